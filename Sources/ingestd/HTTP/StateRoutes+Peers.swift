@@ -1,0 +1,174 @@
+import ClusterCore
+import Hummingbird
+import IngestAPI
+import Multiformats
+import Pinset
+import ShardPlanner
+
+extension StateRoutes {
+    func identity() async throws -> PeerDocument {
+        let members = try await peer.driver.read { $0.members }
+        guard let own = members.first(where: { $0.peer == peer.id }) else {
+            throw Problem(.unavailable, "this peer has not joined its own state yet; try again")
+        }
+        return Self.document(own, peer.lifeSigns[peer.id], members: members)
+    }
+
+    func members() async throws -> [PeerDocument] {
+        let (members, spare) = try await peer.driver.read { state in
+            let draining = state.members.filter(\.isDraining).map(\.peer)
+            return (state.members, draining.filter(state.isSpare))
+        }
+        let signs = peer.lifeSigns
+        let errors = await peer.callErrors(of: members)
+        return members.map { member in
+            var document = Self.document(member, signs[member.peer], members: members)
+            document.error = errors[member.peer] ?? ""
+            if member.isDraining { document.storage?.isSpare = spare.contains(member.peer) }
+            return document
+        }
+    }
+
+    static func document(
+        _ record: PeerRecord, _ sign: LifeSign?, members: [PeerRecord]
+    ) -> PeerDocument {
+        PeerDocument(
+            id: record.peer.description, peername: record.name, version: Version.text,
+            addresses: record.addresses.map(multiaddress),
+            clusterPeers: members.map(\.peer.description),
+            storage: .init(
+                capacityBytes: UInt64(record.capacityByteCount),
+                usedBytes: UInt64(record.usedByteCount),
+                reservedBytes: UInt64(record.reservedByteCount),
+                headroomBytes: sign?.headroomByteCount.map(UInt64.init(clamping:)),
+                zone: record.zone, host: record.host, state: record.stateName))
+    }
+
+    /// HOST:PORT as ipfs-cluster's clients read it.
+    private static func multiaddress(_ address: String) -> String {
+        guard let colon = address.lastIndex(of: ":") else { return address }
+        let host = address[..<colon].filter { !"[]".contains($0) }
+        let kind =
+            host.contains(":")
+            ? "ip6" : host.allSatisfy { $0.isNumber || $0 == "." } ? "ip4" : "dns"
+        return "/\(kind)/\(host)/tcp/\(address[address.index(after: colon)...])"
+    }
+
+    var scrubStatus: ScrubStatus {
+        let round = scrubber.state
+        return ScrubStatus(
+            peer: peer.id.description, peername: peer.name, began: round.beganAt.map(WallTime.init),
+            ended: round.endedAt.map(WallTime.init), bytes: UInt64(round.byteCount),
+            whole: round.wholeCount, damaged: round.damagedCount)
+    }
+
+    func beginScrub() throws -> ScrubStatus {
+        guard scrubber.begin() else {
+            throw Problem(
+                .conflict, "this peer does not read its shards: storage.scrub-rate is 0 there")
+        }
+        return scrubStatus
+    }
+
+    func setDraining(_ text: String, _ isDraining: Bool) async throws -> Response {
+        let member = try await member(text)
+        try await peer.perform(isDraining ? .drainPeer(member) : .undrainPeer(member))
+        return Response(status: .noContent)
+    }
+
+    func removePeer(_ text: String, _ query: [QueryItem]) async throws -> Response {
+        let member = try await member(text)
+        guard member != peer.id else {
+            throw Problem(
+                .conflict, "\(member) is this peer; ask another one to remove it, or stop it")
+        }
+        let acceptsLoss = query.contains { $0.name == "accept-loss" && $0.value == "true" }
+        let (isUp, copyCount, isSpare, lost) = try await peer.driver.read { state in
+            (
+                state.peer(member)?.status == .up, state.peer(member)?.copyCount ?? 0,
+                state.isSpare(member),
+                state.roots(lostWithout: member)
+            )
+        }
+        // A shard that is wanted everywhere lacks nothing where nobody else may have it.
+        guard isSpare && lost.isEmpty || acceptsLoss else {
+            throw Problem(.conflict, Self.lossText(of: member, isUp: isUp, copyCount, lost))
+        }
+        // Nobody else can end them, and what they reserved would keep the peer.
+        let (orphans, isPromised) = try await peer.driver.read { state in
+            (
+                state.allOpenUploads.filter { $0.options.coordinator == member }.map(\.id),
+                state.isPromisedToOthers(member)
+            )
+        }
+        guard !isPromised else {
+            throw Problem(
+                .conflict,
+                "uploads under way have space reserved on peer \(member); try again later")
+        }
+        for upload in orphans {
+            do {
+                try await peer.perform(
+                    .abortUpload(upload, reason: "peer \(member), which took it, was removed"))
+            } catch let error as CommandRefused {
+                // It has ended by itself.
+                guard case .uploadEnded = error.refusal else { throw error }
+            }
+        }
+        try await peer.perform(.forgetPeer(member, acceptingLoss: acceptsLoss))
+        return Response(status: .noContent)
+    }
+
+    private static func lossText(
+        of member: PeerID, isUp: Bool, _ copyCount: Int, _ lost: [CID]
+    ) -> String {
+        let named = lost.prefix(100).map(\.description).joined(separator: ", ")
+        let more = lost.count > 100 ? " and \(lost.count - 100) more" : ""
+        let roots =
+            lost.isEmpty
+            ? "no root would lose its last copy of a shard"
+            : "\(lost.count) roots would lose their last copy of a shard: \(named)\(more)"
+        return
+            "peer \(member) holds \(copyCount) copies, not all of them as often elsewhere as they "
+            + "should be; \(roots); \(isUp ? "drain it" : "start it again") and wait (ingest-cli status --wait 1h), "
+            + "add a peer where the others are too few, too full, or not among the --allocations of a root, or give "
+            + "them up with ingest-cli peers rm "
+            + "--accept-loss (accept-loss=true here)"
+    }
+
+    func safeToStop(_ text: String) async throws -> SafeToStop {
+        let member = try await member(text)
+        let (unreadable, uploads) = try await peer.driver.read { state in
+            (
+                state.roots(unreadableWithout: member),
+                state.allOpenUploads.filter { $0.options.coordinator == member }.count
+            )
+        }
+        let voters = try await whoVotes()
+        let others = voters.filter { $0.value && $0.key != member }.count
+        // Where nobody votes, the log is somebody else's.
+        let keepsQuorum = voters.isEmpty || others > voters.count / 2
+        return SafeToStop(
+            isSafe: unreadable.isEmpty && uploads == 0 && keepsQuorum,
+            unreadableRoots: unreadable.map(\.description), openUploads: uploads,
+            keepsQuorum: keepsQuorum,
+            votersDown: voters.filter { !$0.value }.map(\.key.description).sorted())
+    }
+
+    private func member(_ text: String) async throws -> PeerID {
+        let id = try PeerID(text)
+        let isKnown = try await peer.driver.read { $0.peer(id) != nil }
+        guard isKnown else {
+            throw Problem(
+                .peerNotFound, "peer \(id) is not a member; GET /peers lists those who are")
+        }
+        return id
+    }
+
+    /// What tells whether this peer agrees with another one that has applied as much.
+    func stateDigest() async throws -> StateDigestDocument {
+        let digest = try await peer.driver.stateDigest()
+        return StateDigestDocument(
+            appliedIndex: digest.appliedIndex.description, digest: Hexadecimal.text(digest.digest))
+    }
+}
