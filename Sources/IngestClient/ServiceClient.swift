@@ -229,7 +229,7 @@ package final class ServiceClient: Sendable {
         }
     }
 
-    private func call(
+    func call(
         _ request: HTTPClientRequest
     ) async throws -> (bytes: [UInt8], headers: HTTPHeaders) {
         let response = try await execute(request)
@@ -241,11 +241,11 @@ package final class ServiceClient: Sendable {
         }
     }
 
-    private func get<Value: Decodable>(_ path: String) async throws -> Value {
-        try decoded(try await call(request(.GET, path)).bytes)
+    func get<Value: Decodable>(_ path: String, _ query: [QueryItem] = []) async throws -> Value {
+        try decoded(try await call(request(.GET, path, query)).bytes)
     }
 
-    private func page<Value: Decodable>(
+    func page<Value: Decodable>(
         _ path: String, _ query: [QueryItem] = []
     ) async throws -> (values: [Value], next: String?) {
         let (bytes, headers) = try await call(request(.GET, path, query))
@@ -255,7 +255,7 @@ package final class ServiceClient: Sendable {
         return (values, headers.first(name: "X-Next-After"))
     }
 
-    private func decoded<Value: Decodable>(_ bytes: [UInt8]) throws(ClientError) -> Value {
+    func decoded<Value: Decodable>(_ bytes: [UInt8]) throws(ClientError) -> Value {
         do {
             return try JSONBody.decode(Value.self, from: bytes)
         } catch {
