@@ -12,6 +12,8 @@ package struct ClusterInfo: Codable, Sendable {
     package var endpoints: [String]
     /// Peers run these members themselves.
     package var isManaged: Bool
+    /// The member's cluster.copies; released peers do not report it.
+    package var copies: Int?
 
     package init(cluster: String, endpoints: [String], isManaged: Bool) {
         self.cluster = cluster
@@ -22,7 +24,7 @@ package struct ClusterInfo: Codable, Sendable {
     }
 
     enum CodingKeys: String, CodingKey {
-        case cluster, time, endpoints
+        case cluster, time, endpoints, copies
         case stateFormat = "state_format"
         case isManaged = "managed"
     }
