@@ -9,7 +9,7 @@ package enum ChunkerSpecError: Error, Equatable, Sendable, CustomStringConvertib
         switch self {
         case .unknownChunker(let given):
             """
-            chunker "\(abridged(given))" is not known; use size-N, rabin, rabin-AVG, \
+            unknown chunker "\(abridged(given))"; use size-N, rabin, rabin-AVG, \
             rabin-MIN-AVG-MAX or buzhash, for example size-1048576
             """
         case .malformed(let given, let form):
@@ -19,7 +19,7 @@ package enum ChunkerSpecError: Error, Equatable, Sendable, CustomStringConvertib
             """
         case .outOfRange(let given, let name, let form, let allowed):
             """
-            chunker "\(abridged(given))": \(name) of \(form) is a number of bytes \
+            chunker "\(abridged(given))": \(name) of \(form) must be a number of bytes \
             from \(allowed.lowerBound) to \(allowed.upperBound)
             """
         case .notAscending(let given, let minimum, let average, let maximum):

@@ -477,8 +477,9 @@ package enum ImportPipelineError: Error, CustomStringConvertible {
     package var description: String {
         switch self {
         case .chunkTooLong(let chunker, let limit):
-            "chunker '\(chunker)' found no boundary within \(limit) bytes, and a block may not be "
-                + "longer; choose a chunker with a maximum, such as size-1048576 or buzhash"
+            "chunker '\(chunker)' found no boundary within the maximum block size of "
+                + "\(limit) bytes; choose a chunker with a size limit, such as size-1048576 or "
+                + "buzhash"
         }
     }
 }

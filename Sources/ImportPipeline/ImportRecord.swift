@@ -111,7 +111,7 @@ package struct ImportRecordError: Error, CustomStringConvertible {
 
     package init(offset: Int) { self.offset = offset }
 
-    package var description: String { "at byte \(offset) is no record of an import" }
+    package var description: String { "invalid import record at byte \(offset)" }
 
     static func decodingAll<Record>(
         _ bytes: [UInt8], _ decode: (inout ByteCursor) throws -> Record

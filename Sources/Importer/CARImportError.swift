@@ -13,7 +13,7 @@ package enum CARImportError: Error, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .noRoots: "the CAR names no root; write it with the CID of what it holds as its root"
+        case .noRoots: "the CAR header lists no root; export it again with a root CID"
         case .missingRoot(let cid):
             "the CAR has no block for its root \(cid); export it again with all blocks"
         case .missingBlock(let cid, let parent, let others):
@@ -22,12 +22,12 @@ package enum CARImportError: Error, CustomStringConvertible {
                 + "; export it again with all blocks"
         case .malformedBlock(let error): error.description
         case .identityMismatch(let cid):
-            "the CAR has a section for the identity CID \(cid) with other bytes than the CID holds"
+            "the CAR section for identity CID \(cid) does not match the data inlined in the CID"
         case .codecWithUnknownLinks(let cid):
-            "block \(cid) has codec \(cid.codec), whose links cannot be followed, so nothing can "
-                + "prove that the CAR is complete; dag-pb, dag-cbor, raw, cbor, json and "
-                + "libp2p-key can be imported"
-        case .scratch(let error): "scratch space failed: \(error)"
+            "cannot verify that the CAR is complete: block \(cid) has unsupported codec "
+                + "\(cid.codec); supported codecs are dag-pb, dag-cbor, raw, cbor, json and "
+                + "libp2p-key"
+        case .scratch(let error): "scratch file error: \(error)"
         }
     }
 }

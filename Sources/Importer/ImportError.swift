@@ -35,50 +35,50 @@ package enum ImportError: Error, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .pathConflict(let path, let existing, let added):
-            "\(readable(path)) is already a \(existing) of this upload and cannot also be "
+            "\(readable(path)) is already a \(existing) in this upload and cannot also be "
                 + "\(existing == added ? "another" : "a") \(added); send each path once"
         case .severalRoots(let first, let second):
-            "an upload has one root, but both \(readable(first)) and \(readable(second)) are at its "
-                + "top; add wrap-with-directory=true, or put them into one directory"
+            "an upload must have one root, but both \(readable(first)) and "
+                + "\(readable(second)) are top-level entries; add wrap-with-directory=true, or put "
+                + "them into one directory"
         case .pathTooDeep(let path, let count):
-            "\(readable(path)) has \(count) components, at most \(ImportPath.maximumDepth) are "
-                + "possible; send it as an archive file"
+            "\(readable(path)) has \(count) components, the limit is "
+                + "\(ImportPath.maximumDepth); send it as an archive file"
         case .pathTooLong(let count):
-            "a path has \(count) bytes, at most \(ImportPath.maximumByteCount) are possible; "
-                + "shorten it"
+            "a path has \(count) bytes, the limit is \(ImportPath.maximumByteCount); shorten it"
         case .nameTooLong(let name, let count):
-            "the name \(readable(name)) has \(count) bytes, at most "
-                + "\(ImportPath.maximumNameByteCount) are possible; shorten it"
+            "the name \(readable(name)) has \(count) bytes, the limit is "
+                + "\(ImportPath.maximumNameByteCount); shorten it"
         case .nameContainsNUL(let name):
-            "the name \(readable(name)) contains a NUL byte, which no file system can hold; "
+            "the name \(readable(name)) contains a NUL byte, which is invalid in file names; "
                 + "rename it"
         case .symlinkTargetTooLong(let path, let count):
-            "the target of symlink \(readable(path)) has \(count) bytes, at most "
-                + "\(TreeImporter.maximumSymlinkTargetByteCount) are possible; shorten it"
+            "the target of symlink \(readable(path)) has \(count) bytes, the limit is "
+                + "\(TreeImporter.maximumSymlinkTargetByteCount); shorten it"
         case .directoryTooLarge(let path, let count):
-            "directory \(readable(path)) needs a block of \(count) bytes, at most "
-                + "\(Self.maximumBlockByteCount) are possible; lower "
-                + "hamt-directory-size-threshold or set max-directory-links, "
-                + "so that it becomes a HAMT"
+            "directory \(readable(path)) needs a block of \(count) bytes, the limit is "
+                + "\(Self.maximumBlockByteCount); lower hamt-directory-size-threshold or set "
+                + "max-directory-links to store it as a HAMT"
         case .tooManyEntries(let path, let count, let limit):
-            "directory \(readable(path)) has \(count) entries, max-directory-links allows \(limit) "
-                + "and hamt-directory-size-threshold forbids to make it a HAMT; change one of them"
+            "directory \(readable(path)) has \(count) entries, but max-directory-links "
+                + "allows \(limit) and hamt-directory-size-threshold disables HAMT conversion; "
+                + "change one of these options"
         case .shardTooDeep(let path, let name):
-            "directory \(readable(path)) cannot become a HAMT: the hash of \(readable(name)) equals "
-                + "that of another name; rename it"
+            "directory \(readable(path)) cannot be stored as a HAMT: the hash of "
+                + "\(readable(name)) collides with that of another name; rename it"
         case .blockTooLarge(let path, let count):
-            "\(readable(path)) needs a block of \(count) bytes, at most "
-                + "\(Self.maximumBlockByteCount) are possible; lower max-file-links or "
-                + "max-hamt-fanout, or shorten names"
+            "\(readable(path)) needs a block of \(count) bytes, the limit is "
+                + "\(Self.maximumBlockByteCount); lower max-file-links or max-hamt-fanout, or "
+                + "shorten names"
         case .chunkTooLarge(let path, let count):
-            "\(readable(path)) has a chunk of \(count) bytes, more than a block can hold; "
+            "\(readable(path)) has a chunk of \(count) bytes, above the maximum block size; "
                 + "choose another chunker"
         case .nothingToImport:
             "the upload contains neither a file nor a directory; add at least one, or "
                 + "wrap-with-directory=true for an empty directory"
         case .hash(let error): error.description
-        case .scratch(let error): "scratch space failed: \(error)"
-        case .output(let error): "the imported blocks could not be passed on: \(error)"
+        case .scratch(let error): "scratch file error: \(error)"
+        case .output(let error): "cannot write the imported blocks: \(error)"
         }
     }
 }

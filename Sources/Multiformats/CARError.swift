@@ -53,37 +53,36 @@ package enum CARError: Error, Equatable, Sendable, CustomStringConvertible {
         case .headerMalformed(let error, let offset):
             "the CAR header at byte \(offset) is not valid: \(error); check that this is a CAR"
         case .unsupportedVersion(let version, let offset):
-            "the CAR header at byte \(offset) says version \(version), which cannot be read here; "
-                + "convert the file to CARv1 or CARv2"
+            "the CAR header at byte \(offset) has unsupported version \(version); convert "
+                + "the file to CARv1 or CARv2"
         case .v2HeaderCut(let found):
             "the CARv2 header should have \(CARv2.Header.byteCount) bytes, but the file ends after "
                 + "\(found); send the whole file"
         case .v2Unfinished:
             "the CARv2 header at byte 11 has no data size: the program that wrote the file did not "
-                + "finish; write it again"
+                + "finish; export the CAR again"
         case .v2HeaderInvalid(let dataOffset, let dataByteCount, let indexOffset):
-            "the CARv2 header at byte 11 contradicts itself (data offset \(dataOffset), data size "
-                + "\(dataByteCount), index offset \(indexOffset)); write the file again"
+            "the CARv2 header at byte 11 is inconsistent (data offset \(dataOffset), data "
+                + "size \(dataByteCount), index offset \(indexOffset)); export the CAR again"
         case .v2DataOffsetBeyondEnd(let dataOffset, let fileByteCount):
-            "the CARv2 header says the data starts at byte \(dataOffset), but the file has "
+            "the CARv2 header puts the start of the data at byte \(dataOffset), but the file has "
                 + "\(fileByteCount) bytes; send the whole file"
         case .v2DataCut(let dataEnd, let fileByteCount):
-            "the CARv2 header says the data ends at byte \(dataEnd), but the file has "
+            "the CARv2 header puts the end of the data at byte \(dataEnd), but the file has "
                 + "\(fileByteCount) bytes; send the whole file"
         case .lengthMalformed(let error, let offset):
-            "the length at byte \(offset) of the CAR cannot be read: \(error); "
-                + "write the file again"
+            "invalid length at byte \(offset) of the CAR: \(error); export the CAR again"
         case .lengthCut(let offset):
             "the CAR ends inside the length of the item at byte \(offset); send the whole file"
         case .sectionEmpty(let offset):
-            "the CAR section at byte \(offset) has no bytes; cut the zeros at the end of the file "
-                + "off, or write it again"
+            "the CAR section at byte \(offset) is empty; remove the zero padding from the "
+                + "end of the file, or export the CAR again"
         case .sectionTooLong(let byteCount, let limit, let offset):
             "the CAR section at byte \(offset) claims \(byteCount) bytes, the limit is \(limit); "
-                + "the file is damaged there, write it again"
+                + "the file is corrupt, so export the CAR again"
         case .itemBeyondData(let byteCount, let dataEnd, let offset):
-            "the CAR item at byte \(offset) claims \(byteCount) bytes, but the data ends at "
-                + "byte \(dataEnd) by the CARv2 header; write the file again"
+            "the CAR item at byte \(offset) claims \(byteCount) bytes, but the CARv2 header "
+                + "puts the end of the data at byte \(dataEnd); export the CAR again"
         case .sectionCutInCID(let offset):
             "the CAR ends inside the CID of the section at byte \(offset); send the whole file"
         case .sectionCut(let cid, let expected, let found, let offset):
@@ -91,10 +90,10 @@ package enum CARError: Error, Equatable, Sendable, CustomStringConvertible {
                 + "the file ends after \(found); send the whole file"
         case .cidMalformed(let error, let offset):
             "the CAR section at byte \(offset) does not start with a CID: \(error); "
-                + "write the file again"
+                + "export the CAR again"
         case .unavailableHash(let function, let cid, let offset):
-            "the CAR section at byte \(offset) has block \(cid), which cannot be checked: hash "
-                + "function \(function) is not available here; import the data with one of "
+            "the CAR section at byte \(offset) has block \(cid), which cannot be verified: hash "
+                + "function \(function) is not supported; import the data with one of "
                 + HashFunction.availableNames
         case .blockTooLarge(let cid, let byteCount, let limit, let offset):
             "the CAR section at byte \(offset) has block \(cid) of \(byteCount) bytes, the limit "

@@ -54,8 +54,8 @@ package enum CARHeaderError: Error, Equatable, Sendable, CustomStringConvertible
     package var description: String {
         switch self {
         case .notCBOR(let error): error.description
-        case .noVersion: "it has no version number"
-        case .noRoots: "it has no list of root CIDs"
+        case .noVersion: "the version number is missing"
+        case .noRoots: "the list of root CIDs is missing"
         }
     }
 }

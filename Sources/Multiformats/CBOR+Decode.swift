@@ -25,13 +25,14 @@ package enum CBORError: Error, Equatable, Sendable, CustomStringConvertible {
     package var description: String {
         let reason =
             switch self {
-            case .truncated(let offset): "the item at byte \(offset) is cut"
-            case .trailingBytes(let offset): "more bytes follow its end at byte \(offset)"
+            case .truncated(let offset): "the item at byte \(offset) is truncated"
+            case .trailingBytes(let offset): "unexpected trailing data at byte \(offset)"
             case .notMinimal(let offset):
                 "the number at byte \(offset) is not in its shortest form"
             case .unsupportedItem(let byte, let offset):
-                "byte \(offset) is 0x" + String(byte, radix: 16) + ", a kind of item it has not"
-            case .unsupportedTag(let tag, let offset): "tag \(tag) at byte \(offset) is not 42"
+                "byte \(offset) is 0x" + String(byte, radix: 16) + ", an unsupported item type"
+            case .unsupportedTag(let tag, let offset):
+                "unsupported tag \(tag) at byte \(offset); only tag 42 is allowed"
             case .malformedLink(let error, let offset):
                 "the link at byte \(offset) is "
                     + (error?.description ?? "not a byte string that starts with zero")
@@ -40,7 +41,7 @@ package enum CBORError: Error, Equatable, Sendable, CustomStringConvertible {
             case .keyOutOfOrder(let offset):
                 "the map key at byte \(offset) is repeated or out of order"
             case .tooDeep(let limit, let offset):
-                "it is nested deeper than \(limit) levels at byte \(offset)"
+                "nesting exceeds \(limit) levels at byte \(offset)"
             }
         return "not valid DAG-CBOR: \(reason)"
     }

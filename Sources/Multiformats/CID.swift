@@ -20,17 +20,18 @@ package enum CIDError: Error, Equatable, Sendable, CustomStringConvertible {
     package var description: String {
         let reason =
             switch self {
-            case .truncated: "it ends too early"
+            case .truncated: "it is truncated"
             case .malformedVarint(let error): error.description
             case .unsupportedVersion(let version):
                 "version \(version) does not exist; use version 0 or 1"
             case .digestTooLong(let byteCount):
-                "its digest claims \(byteCount) bytes, the most is \(CID.maximumDigestByteCount)"
-            case .trailingBytes(let count): "\(count) more bytes follow its end"
+                "its digest claims \(byteCount) bytes, the maximum is \(CID.maximumDigestByteCount)"
+            case .trailingBytes(let count): "it has \(count) trailing bytes"
             case .textTooLong(let byteCount):
-                "its text has \(byteCount) bytes, the most is \(CID.maximumTextByteCount)"
+                "its text has \(byteCount) bytes, the maximum is \(CID.maximumTextByteCount)"
             case .malformedText(let error): error.description
-            case .versionZeroInMultibase: "version 0 has only the plain base58 form, “Qm…”"
+            case .versionZeroInMultibase:
+                "a version 0 CID must be base58 without a multibase prefix (“Qm…”)"
             }
         return "not a valid CID: \(reason)"
     }

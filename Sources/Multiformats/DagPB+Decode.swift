@@ -16,7 +16,7 @@ package enum DagPBError: Error, Equatable, Sendable, CustomStringConvertible {
     package var description: String {
         let reason =
             switch self {
-            case .truncated(let offset): "it ends inside the field at byte \(offset)"
+            case .truncated(let offset): "the field at byte \(offset) is truncated"
             case .malformedVarint(let offset): "the number at byte \(offset) is longer than 64 bits"
             case .unexpectedField(let number, let wireType, let offset):
                 "unexpected field \(number) with wire type \(wireType) at byte \(offset)"
@@ -25,7 +25,7 @@ package enum DagPBError: Error, Equatable, Sendable, CustomStringConvertible {
             case .missingHash(let offset): "the link at byte \(offset) has no hash"
             case .malformedCID(let error, let offset): "the link at byte \(offset): \(error)"
             }
-        return "not a valid dag-pb block: \(reason); make the block again from its source"
+        return "not a valid dag-pb block: \(reason); recreate the block from its source"
     }
 }
 

@@ -129,15 +129,15 @@ package enum HashError: Error, Equatable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .unknownName(let name):
-            "there is no hash function “\(name)”; choose one of \(HashFunction.availableNames)"
+            "unknown hash function “\(name)”; choose one of \(HashFunction.availableNames)"
         case .unavailable(let function):
-            "hash function \(function) is not available here; "
+            "hash function \(function) is not supported; "
                 + "choose one of \(HashFunction.availableNames)"
         case .identityTooLong(let byteCount):
             "\(byteCount) bytes do not fit an identity CID, which carries at most "
-                + "\(HashFunction.maximumIdentityByteCount); use a real hash function"
+                + "\(HashFunction.maximumIdentityByteCount); use a hash function such as sha2-256"
         case .digestLength(let function, let byteCount):
-            "a \(function) digest of \(byteCount) bytes cannot be checked; "
+            "a \(function) digest of \(byteCount) bytes cannot be verified; "
                 + "\(function) digests have \(function.digestByteCount ?? 0) bytes"
         }
     }

@@ -13,12 +13,11 @@ package enum MultibaseError: Error, Equatable, Sendable, CustomStringConvertible
         switch self {
         case .empty: "the text is empty"
         case .unknownBase(let character):
-            "the text starts with “\(character)”, which names no known base; "
-                + "expected one of b B z k K f F"
+            "unknown multibase prefix “\(character)”; expected one of b B z k K f F"
         case .invalidCharacter(let base, let offset):
-            "character \(offset + 1) of the text does not belong to \(base.name)"
+            "character \(offset + 1) is not valid in \(base.name)"
         case .incomplete(let base):
-            "the text is cut or damaged: it is not whole bytes in \(base.name)"
+            "the \(base.name) text is truncated or corrupt"
         }
     }
 }

@@ -11,11 +11,11 @@ package enum MultihashIndexError: Error, Equatable, Sendable, CustomStringConver
         let reason =
             switch self {
             case .unsupportedCodec(let codec):
-                "it is of kind 0x\(String(codec, radix: 16)), only 0x401 can be read"
-            case .truncated(let offset): "it ends inside the part at byte \(offset)"
-            case .malformed(let offset): "the part at byte \(offset) is damaged"
+                "unsupported index type 0x\(String(codec, radix: 16)) (expected 0x401)"
+            case .truncated(let offset): "the data at byte \(offset) is truncated"
+            case .malformed(let offset): "the data at byte \(offset) is corrupt"
             }
-        return "the CAR index cannot be used: \(reason); make it again from the CAR's sections"
+        return "invalid CAR index: \(reason); regenerate the index from the CAR"
     }
 }
 

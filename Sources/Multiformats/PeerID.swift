@@ -12,7 +12,7 @@ package enum PeerIDError: Error, Equatable, Sendable, CustomStringConvertible {
             switch self {
             case .keyLength(let byteCount):
                 "an Ed25519 public key has 32 bytes, not \(byteCount)"
-            case .malformedText: "the text is damaged or something else"
+            case .malformedText: "the text is malformed"
             case .unsupportedKey: "its key is not an Ed25519 key"
             }
         return "not a valid peer ID: \(reason); it should look like 12D3KooW…"

@@ -9,9 +9,9 @@ package enum VarintError: Error, Equatable, Sendable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .truncated: "the bytes end inside a varint"
+        case .truncated: "a varint is truncated"
         case .overflow: "a varint is longer than 64 bits"
-        case .notMinimal: "a varint is padded with needless zero bytes"
+        case .notMinimal: "a varint is not minimally encoded"
         }
     }
 }

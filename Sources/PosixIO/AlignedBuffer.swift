@@ -20,7 +20,7 @@ package final class AlignedBuffer: @unchecked Sendable {
         let memory = mmap(
             nil, byteCount, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
         guard let memory, memory != MAP_FAILED else {
-            fatalError("no memory for a buffer of \(byteCount) bytes")
+            fatalError("cannot allocate a buffer of \(byteCount) bytes")
         }
         // Fewer, larger pages are cheaper to make, to look up and to pin for direct I/O. Where the
         // system has none to give, ordinary ones serve as well.

@@ -93,7 +93,7 @@ package final class FileDescriptor: Sendable {
     /// - Parameter isDirect: As when a file is opened by its name.
     package func reopen(isDirect: Bool) throws(IOError) -> FileDescriptor {
         let again = repeatingInterrupted { open("/proc/self/fd/\(number)", O_RDONLY | O_CLOEXEC) }
-        guard again >= 0 else { throw IOError.current("open again", path) }
+        guard again >= 0 else { throw IOError.current("reopen", path) }
         let file = FileDescriptor(owning: again, path: path)
         if isDirect { file.setDirect(true) }
         return file

@@ -55,8 +55,8 @@ package struct IOError: Error, Equatable, Sendable, CustomStringConvertible {
         case .system(let code):
             "cannot \(operation) \(path): \(String(cString: strerror(code)))\(advice(for: code))"
         case .endOfFile(let offset, let missingByteCount):
-            "cannot \(operation) \(path): it ends \(missingByteCount) bytes too early, at byte"
-                + " \(offset); the file was cut short, restore or rebuild it"
+            "cannot \(operation) \(path): unexpected end of file at byte \(offset), "
+                + "\(missingByteCount) bytes are missing; restore or rebuild the truncated file"
         }
     }
 
@@ -64,10 +64,10 @@ package struct IOError: Error, Equatable, Sendable, CustomStringConvertible {
         switch code {
         case ENOSPC: "; free some space on that file system"
         case EDQUOT: "; free some space or raise the quota"
-        case EMFILE: "; raise the limit of open files (ulimit -n)"
-        case ENFILE: "; raise the system's limit of open files (fs.file-max)"
+        case EMFILE: "; raise the open file limit (ulimit -n)"
+        case ENFILE: "; raise the system-wide open file limit (fs.file-max)"
         case EACCES, EPERM: "; check the owner and mode of the file and of its directories"
-        case EROFS: "; remount the file system for writing"
+        case EROFS: "; remount the file system read-write"
         case EIO, ENODATA, EILSEQ, EREMOTEIO: "; check the disk and the kernel log"
         default: ""
         }

@@ -8,11 +8,11 @@ package enum SpillError: Error, Equatable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .readPastEnd(let offset, let byteCount, let fileByteCount):
-            "scratch file of \(fileByteCount) bytes was asked for \(byteCount) bytes at \(offset);"
-                + " something cut it short, start the job again"
+            "cannot read \(byteCount) bytes at offset \(offset) of a scratch file of "
+                + "\(fileByteCount) bytes; the file was truncated, so retry the operation"
         case .recordTooLong(let byteCount, let limit):
-            "record of \(byteCount) bytes is larger than the \(limit) bytes that can be sorted;"
-                + " give the sorter more memory"
+            "record of \(byteCount) bytes exceeds the sort limit of \(limit) bytes; increase "
+                + "the sorter's memory limit"
         }
     }
 }

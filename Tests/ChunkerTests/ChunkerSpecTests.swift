@@ -108,7 +108,8 @@ import Testing
     @Test func messagesNameWhatWasGivenAndWhatIsAllowed() {
         #expect(
             message(of: "size-3000000")
-                == #"chunker "size-3000000": N of size-N is a number of bytes from 1 to 2096896"#)
+                == #"chunker "size-3000000": N of size-N must be a number of bytes from 1 to 2096896"#
+        )
         #expect(
             message(of: "rabin-100-50-10")
                 == """

@@ -45,7 +45,7 @@ import Testing
     ])
     func severalEntriesAtTheTopNeedAWrapper(steps: [Step]) throws {
         var driver = try ImportDriver(ImportOptions(profile: .unixfsV0_2015))
-        expectError("both “a” and “b” are at its top; add wrap-with-directory=true") {
+        expectError("both “a” and “b” are top-level entries; add wrap-with-directory=true") {
             for step in steps { try driver.add(step) }
             _ = try driver.finish()
         }
@@ -85,7 +85,7 @@ import Testing
 
     @Test func aTargetBeyondTheLimitIsRefused() throws {
         var driver = try ImportDriver(ImportOptions(profile: .unixfsV0_2015))
-        expectError("has 65537 bytes, at most 65536") {
+        expectError("has 65537 bytes, the limit is 65536") {
             try driver.addSymlink("l", target: String(repeating: "x", count: 65537))
         }
     }

@@ -34,7 +34,7 @@ import VectorInputs
         options.hamtThreshold = 1
         var driver = try ImportDriver(ImportOptions(options))
         for name in Self.collidingNames(count: count) { try driver.addFile("d", name) }
-        expectError("equals that of another name; rename it") { _ = try driver.finish() }
+        expectError("collides with that of another name; rename it") { _ = try driver.finish() }
     }
 
     @Test func crowdedIndexesAreNoticed() {

@@ -17,14 +17,14 @@ import Testing
     }
 
     static let refusals = [
-        Refusal(option: "max-file-links", says: ["=0", "2 to 16384", "leave it out"]) {
+        Refusal(option: "max-file-links", says: ["=0", "2 to 16384", "omit it"]) {
             $0.maxFileLinks = 0
         },
         Refusal(option: "max-file-links", says: ["=1", "2 to 16384"]) { $0.maxFileLinks = 1 },
         Refusal(option: "max-hamt-fanout", says: ["=7", "powers of two, 8 to 1024"]) {
             $0.hamtFanout = 7
         },
-        Refusal(option: "max-hamt-fanout", says: ["=4096", "leave it out"]) {
+        Refusal(option: "max-hamt-fanout", says: ["=4096", "omit it"]) {
             $0.hamtFanout = 4096
         },
         Refusal(option: "max-hamt-fanout", says: ["=0"]) { $0.hamtFanout = 0 },
@@ -35,7 +35,7 @@ import Testing
             $0.inline = true
             $0.inlineLimit = 500
         },
-        Refusal(option: "raw-leaves", says: ["=true", "preserve-mode=true", "leave out one"]) {
+        Refusal(option: "raw-leaves", says: ["=true", "preserve-mode=true", "omit one"]) {
             $0.rawLeaves = true
             $0.preserveMode = true
         },
@@ -47,7 +47,7 @@ import Testing
             $0.rawLeaves = true
             $0.mtime = -5
         },
-        Refusal(option: "mtime-nsecs", says: ["=5", "no mtime", "give mtime as well"]) {
+        Refusal(option: "mtime-nsecs", says: ["=5", "no mtime", "set mtime as well"]) {
             $0.mtimeNanoseconds = 5
         },
         Refusal(option: "mtime-nsecs", says: ["=5", "mtime=0"]) {
@@ -68,7 +68,7 @@ import Testing
         Refusal(option: "hash", says: ["=nonsense", "sha2-256, sha2-512"]) {
             $0.hash = "nonsense"
         },
-        Refusal(option: "hash", says: ["=md5", "leave it out"]) { $0.hash = "md5" },
+        Refusal(option: "hash", says: ["=md5", "omit it"]) { $0.hash = "md5" },
         Refusal(option: "hash", says: ["=murmur3-x64-64"]) { $0.hash = "murmur3-x64-64" },
         Refusal(option: "hash", says: ["=keccak-256", "sha3-256"]) { $0.hash = "keccak-256" },
         Refusal(option: "chunker", says: ["=size-0", "2096896"]) { $0.chunker = "size-0" },

@@ -27,15 +27,15 @@ import Testing
     @Test func limitsAreReachedAndNotPassed() throws {
         let deep = [[UInt8]](repeating: [0x61], count: ImportPath.maximumDepth)
         #expect(try ImportPath(components: deep).components.count == 1024)
-        expectError("1025 components, at most 1024") { () throws(ImportError) in
+        expectError("1025 components, the limit is 1024") { () throws(ImportError) in
             _ = try ImportPath(components: deep + [[0x61]])
         }
         let long = [UInt8](repeating: 0x61, count: ImportPath.maximumNameByteCount)
         #expect(try ImportPath(components: [long]).components == [long])
-        expectError("4097 bytes, at most 4096") { () throws(ImportError) in
+        expectError("4097 bytes, the limit is 4096") { () throws(ImportError) in
             _ = try ImportPath(components: [long + [0x61]])
         }
-        expectError("at most 32768") { () throws(ImportError) in
+        expectError("the limit is 32768") { () throws(ImportError) in
             _ = try ImportPath(components: [[UInt8]](repeating: long, count: 9))
         }
         expectError("NUL") { () throws(ImportError) in

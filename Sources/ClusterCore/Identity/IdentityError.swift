@@ -13,16 +13,17 @@ package enum IdentityError: Error, Equatable, Sendable, CustomStringConvertible 
     package var description: String {
         switch self {
         case .missing(let path):
-            "\(path) is missing; mount the data directory, or run ingestd init for a new one"
+            "\(path) is missing; mount the data directory, or run ingestd init to create one"
         case .exists(let path):
-            "\(path) exists already and is never overwritten; move it away to make a new identity"
+            "\(path) already exists and will not be overwritten; move it away to create a "
+                + "new identity"
         case .readableByOthers(let path, let permissions):
             """
-            \(path) has mode \(String(permissions, radix: 8)), so other users may have read what is \
-            secret in it; run chmod 600 on it
+            \(path) has mode \(String(permissions, radix: 8)), so other users may have read the \
+            secret it contains; run chmod 600 on it
             """
         case .malformed(let path, let finding):
-            "\(path) is damaged (\(finding)); restore it from a backup"
+            "\(path) is corrupt (\(finding)); restore it from a backup"
         case .keyDiffers(let path, let named, let found):
             "\(path) names peer \(named) but holds the key of \(found); restore it from a backup"
         case .io(let error):

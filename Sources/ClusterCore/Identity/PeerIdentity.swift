@@ -64,11 +64,11 @@ extension PeerIdentity {
         do {
             document = try JSONDecoder().decode(Document.self, from: Data(bytes))
         } catch {
-            throw .malformed(path: path, finding: "not the JSON of an identity")
+            throw .malformed(path: path, finding: "invalid identity JSON")
         }
         let framed = Data(base64Encoded: document.privateKey).map(Array.init) ?? []
         guard framed.count == 68, framed.starts(with: frame) else {
-            throw .malformed(path: path, finding: "the private key is not an Ed25519 key of libp2p")
+            throw .malformed(path: path, finding: "the private key is not a libp2p Ed25519 key")
         }
         let identity: PeerIdentity
         do {
@@ -78,7 +78,7 @@ extension PeerIdentity {
             throw .malformed(path: path, finding: "the private key is not an Ed25519 key")
         }
         guard Array(framed[36...]) == identity.peer.publicKey else {
-            throw .malformed(path: path, finding: "the halves of the key do not belong together")
+            throw .malformed(path: path, finding: "the public key does not match the private key")
         }
         guard document.id == identity.peer.description else {
             throw .keyDiffers(

@@ -18,7 +18,8 @@ extension StorageID {
         guard bytes.last == 0x0A,
             let id = StorageID(String(decoding: bytes.dropLast(), as: UTF8.self))
         else {
-            throw .malformed(path: file.path, finding: "not 32 hexadecimal digits and a line feed")
+            throw .malformed(
+                path: file.path, finding: "expected 32 hexadecimal digits and a newline")
         }
         return id
     }

@@ -102,7 +102,7 @@ package final class Reconciler: Sendable {
         } catch let error as CancellationError {
             throw error
         } catch {
-            log.error("the disk cannot be put in order now", metadata: ["error": "\(error)"])
+            log.error("cannot reconcile local storage; retrying", metadata: ["error": "\(error)"])
             try await Task.sleep(for: .seconds(1))
             wake()
         }
@@ -139,7 +139,7 @@ package final class Reconciler: Sendable {
             if let generation = dropped[copy.shard], copy.generation < generation { continue }
             if let listed = missing.first(where: { $0.shard == copy.shard }) {
                 log.warning(
-                    "taking another copy of a shard for the one that is not here",
+                    "replica file is missing; using another generation of the same shard",
                     metadata: ["shard": "\(copy.shard)", "generation": "\(copy.generation)"])
                 try await workers.run { [store] in
                     _ = store.release(try store.renew(copy, generation: listed.generation))
@@ -149,12 +149,12 @@ package final class Reconciler: Sendable {
             }
             if missed.contains(copy.shard) {
                 log.warning(
-                    "keeping a copy of a shard that the state does not list here: it has too few others",
+                    "keeping an unlisted replica because its shard is under-replicated",
                     metadata: ["shard": "\(copy.shard)"])
                 kept.withLock { _ = $0.insert(copy) }
                 continue
             }
-            log.notice("removing a shard file no root needs", metadata: ["shard": "\(copy.shard)"])
+            log.notice("removing an unreferenced shard file", metadata: ["shard": "\(copy.shard)"])
             try await workers.run { [store] in try store.removeUnknown(copy) }
         }
         // Until all of them are told, nobody may rely on any.
@@ -165,7 +165,7 @@ package final class Reconciler: Sendable {
         }
         for copy in missing {
             log.error(
-                "a shard this peer should hold is not on its disk",
+                "a replica assigned to this peer is missing from disk",
                 metadata: ["shard": "\(copy.shard)", "generation": "\(copy.generation)"])
             try await driver.appendPersistently(
                 .markDamaged(peer, shard: copy.shard, generation: copy.generation), logger: log)
@@ -198,8 +198,8 @@ package final class Reconciler: Sendable {
         }
         log.warning(
             """
-            the state of the cluster is new here and knows nothing of some shards or roots; they are set aside, not removed. To \
-            look at their roots: ingestd init --data FOLDER, ingestd rebuild --data FOLDER, ingestd --data FOLDER
+            moved aside shards and root records that are not in the newly received cluster state. To \
+            inspect them, run: ingestd init --data FOLDER, ingestd rebuild --data FOLDER, ingestd --data FOLDER
             """,
             metadata: [
                 "folder": "\(folder)", "shards": "\(copies.count)", "roots": "\(uploads.count)",
@@ -249,7 +249,7 @@ package final class Reconciler: Sendable {
             state.allOpenUploads.filter { $0.options.coordinator == peer }.map(\.id)
         }
         for upload in open where !live.contains(upload) {
-            log.notice("aborting an upload nobody works on", metadata: ["upload": "\(upload)"])
+            log.notice("aborting an orphaned upload", metadata: ["upload": "\(upload)"])
             try await driver.appendPersistently(
                 .abortUpload(
                     upload, reason: "the daemon stopped, or lost the log, during the upload"),

@@ -96,7 +96,7 @@ package final class Scrubber: Sendable {
                 guard try await read(copy, description, whenRead) else { return .none }
             } catch let error as ShardFileError {
                 guard peer.store.condemn(copy, lastClaim: lastClaim) else { return .none }
-                peer.log.error("a copy of a shard here is damaged", metadata: ["error": "\(error)"])
+                peer.log.error("local replica is corrupt", metadata: ["error": "\(error)"])
                 if isGood {
                     try await tell(
                         .markDamaged(peer.id, shard: copy.shard, generation: copy.generation))
@@ -107,7 +107,7 @@ package final class Scrubber: Sendable {
         peer.store.acquit(copy)
         if !isGood {
             peer.log.notice(
-                "a copy of a shard here is whole again", metadata: ["shard": "\(copy.shard)"])
+                "local replica is intact again", metadata: ["shard": "\(copy.shard)"])
             try await tell(.markWhole(peer.id, shard: copy.shard, generation: copy.generation))
         }
         return .whole
@@ -148,7 +148,7 @@ package final class Scrubber: Sendable {
             try await body()
         } catch let error as IOError {
             peer.log.warning(
-                "a copy of a shard cannot be checked now", metadata: ["error": "\(error)"])
+                "cannot verify a local replica", metadata: ["error": "\(error)"])
         }
     }
 
@@ -208,7 +208,7 @@ package final class Scrubber: Sendable {
         let found = state
         if found.wholeCount + found.damagedCount == 0 { return }
         peer.log.notice(
-            "has read all copies of shards here",
+            "scrub complete",
             metadata: ["whole": "\(found.wholeCount)", "damaged": "\(found.damagedCount)"])
     }
 

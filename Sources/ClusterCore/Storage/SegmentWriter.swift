@@ -222,6 +222,6 @@ final class SegmentWriter {
 /// What is to go on behind the skipped bytes is not as long as they say.
 struct SegmentRestMismatch: Error, CustomStringConvertible {
     var description: String {
-        "the unfinished part of a shard file has another length than its blocks say"
+        "the length of a partial shard file does not match its blocks"
     }
 }

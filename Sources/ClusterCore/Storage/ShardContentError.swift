@@ -17,18 +17,18 @@ package enum ShardContentError: Error, CustomStringConvertible {
         case .wrongHash(let cid, let offset):
             "the block at byte \(offset) of the shard does not match its CID \(cid)"
         case .differs(let expected, let found):
-            "these are the blocks of shard \(found), not of \(expected)"
+            "the blocks belong to shard \(found), expected \(expected)"
         case .listNodeDiffers(let expected, let found):
-            "where list node \(expected) belongs the shard has \(found)"
-        case .tooManyBlocks(let limit): "the shard has more than the \(limit) blocks announced"
+            "expected list node \(expected) in the shard, found \(found)"
+        case .tooManyBlocks(let limit): "the shard has more than the declared \(limit) blocks"
         case .tooFewBlocks(let found, let expected):
-            "the shard ended after \(found) of \(expected) blocks"
+            "the shard is truncated after \(found) of \(expected) blocks"
         case .listNodesMissing(let count): "\(count) list nodes are missing at the shard's end"
         case .wrongRoots(let expected):
-            "the header of the archive does not name \(expected) as its one root"
+            "the CAR header does not list \(expected) as its only root"
         case .largerThanReserved(let byteCount):
-            "the shard does not fit into the \(byteCount) bytes reserved for it"
-        case .malformed(let error): "the shard is not a CAR: \(error)"
+            "the shard exceeds its reservation of \(byteCount) bytes"
+        case .malformed(let error): "the shard is not a valid CAR: \(error)"
         }
     }
 }

@@ -11,12 +11,13 @@ package enum ShardFileError: Error, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .damaged(let path, let reason): "shard file \(path) is damaged: \(reason)"
+        case .damaged(let path, let reason): "shard file \(path) is corrupt: \(reason)"
         case .truncated(let path, let found, let expected):
-            "shard file \(path) has \(found) bytes, its header speaks of \(expected): it was cut"
+            "shard file \(path) is truncated: it has \(found) bytes, but its header declares "
+                + "\(expected)"
         case .unreadable(let path, let cause):
             "shard file \(path) cannot be read: \(cause)"
-        case .gone(let path): "shard file \(path) is not there any more"
+        case .gone(let path): "shard file \(path) is missing"
         }
     }
 }
@@ -86,7 +87,7 @@ package final class ShardFile: Sendable {
         }
         guard let offset = found else { return nil }
         guard offset < header.dataByteCount else {
-            throw ShardFileError.damaged(path: path, "the index points beyond the blocks")
+            throw ShardFileError.damaged(path: path, "the index points past the end of the data")
         }
         let start = Int(header.dataOffset) + Int(offset)
         return try readSectionHead(at: start, end: payloadRange.upperBound)
@@ -103,18 +104,20 @@ package final class ShardFile: Sendable {
                 let cidStart = position
                 cid = try CID.decode(bytes, at: &position)
                 guard contentByteCount <= UInt64(end - start) else {
-                    throw ShardFileError.damaged(path: path, "a section at \(start) is too long")
+                    throw ShardFileError.damaged(
+                        path: path, "the section at byte \(start) is too long")
                 }
                 let blockByteCount = Int(contentByteCount) - (position - cidStart)
                 guard blockByteCount >= 0, start + position + blockByteCount <= end else {
-                    throw ShardFileError.damaged(path: path, "a section at \(start) is too long")
+                    throw ShardFileError.damaged(
+                        path: path, "the section at byte \(start) is too long")
                 }
                 return BlockLocation(
                     file: self, cid: cid, offset: start + position, byteCount: blockByteCount)
             } catch let error as ShardFileError {
                 throw error
             } catch {
-                throw ShardFileError.damaged(path: path, "section at \(start): \(error)")
+                throw ShardFileError.damaged(path: path, "section at byte \(start): \(error)")
             }
         }
     }

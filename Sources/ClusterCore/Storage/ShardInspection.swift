@@ -29,7 +29,7 @@ package final class ShardInspection: @unchecked Sendable {
         order = ShardOrder(shard: description.cid, blockCount: description.blockCount)
         position = file.payloadRange.lowerBound
         guard file.byteCount == description.fileByteCount else {
-            throw damaged("it has \(file.byteCount) bytes, not \(description.fileByteCount)")
+            throw damaged("it has \(file.byteCount) bytes, expected \(description.fileByteCount)")
         }
         try checkHeader()
     }
@@ -40,10 +40,12 @@ package final class ShardInspection: @unchecked Sendable {
             CARv2.Header(dataByteCount: UInt64(payload.count)).encoded
             + CARHeader(roots: [description.cid]).encoded
         guard payload.upperBound <= file.byteCount, expected.count <= file.byteCount else {
-            throw damaged("its blocks go on behind its end")
+            throw damaged("its data extends past the end of the file")
         }
         let found = try readingDisk { try reader.read(0..<expected.count) }
-        guard found.elementsEqual(expected) else { throw damaged("its header is another one") }
+        guard found.elementsEqual(expected) else {
+            throw damaged("its header does not match its content")
+        }
     }
 
     /// Reads and checks the next piece.
@@ -98,7 +100,7 @@ package final class ShardInspection: @unchecked Sendable {
                 found.add(function, digest, offset: offset)
             }
         }
-        guard found == entries else { throw damaged("its index does not fit its blocks") }
+        guard found == entries else { throw damaged("its index does not match its blocks") }
     }
 
     private func damaged(_ reason: String) -> ShardFileError { .damaged(path: file.path, reason) }

@@ -499,7 +499,7 @@ enum ShardStoreError: Error, CustomStringConvertible {
 
     var description: String {
         switch self {
-        case .gone(let copy): "the file of shard \(copy.shard) is not on this peer any more"
+        case .gone(let copy): "shard \(copy.shard) is no longer stored on this peer"
         }
     }
 }

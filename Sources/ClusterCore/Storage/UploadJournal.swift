@@ -38,9 +38,9 @@ package enum UploadJournalError: Error, CustomStringConvertible {
     package var description: String {
         switch self {
         case .damaged(let path, let offset):
-            "the upload's journal \(path) is damaged at byte \(offset)"
+            "upload journal \(path) is corrupt at byte \(offset)"
         case .otherFormat(let path, let format):
-            "the upload's journal \(path) has format \(format), which this version does not read"
+            "upload journal \(path) has format \(format), which this version does not support"
         }
     }
 }

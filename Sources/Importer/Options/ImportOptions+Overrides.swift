@@ -48,7 +48,7 @@ extension ImportOptions {
         layout = try Self.choice("layout", overrides.layout, default: .balanced)
         maxFileLinks = try Self.number(
             "max-file-links", overrides.maxFileLinks ?? (isV1 ? 1024 : 174), in: 2...16384,
-            advice: "leave it out for the profile's value")
+            advice: "omit it to use the profile's value")
         maxDirectoryLinks = try Self.number(
             "max-directory-links", overrides.maxDirectoryLinks ?? 0, in: 0...Int(Int32.max),
             advice: "0 means no limit")
@@ -56,7 +56,7 @@ extension ImportOptions {
         let inlineLimit = try Self.number(
             "inline-limit", overrides.inlineLimit ?? 32,
             in: 0...HashFunction.maximumIdentityByteCount,
-            advice: "larger blocks are stored anyway and need no limit")
+            advice: "larger blocks cannot be inlined")
         self.inlineLimit = overrides.inline == true ? inlineLimit : nil
         wrap = overrides.wrap ?? false
         preserveMode = overrides.preserveMode ?? false
@@ -69,7 +69,7 @@ extension ImportOptions {
             guard overrides.rawLeaves != true else {
                 throw .contradiction(
                     option: "raw-leaves", value: "true", other: Self.metadataOption(overrides),
-                    advice: "leave out one of them: raw leaves have no room for modes and times")
+                    advice: "omit one of them: raw leaves cannot store a mode or mtime")
             }
             rawLeaves = false
         }
@@ -85,7 +85,7 @@ extension ImportOptions {
             // Whether it is unknown or only unavailable, the remedy is the same list.
             throw .outOfRange(
                 option: "hash", value: name, allowed: HashFunction.availableNames,
-                advice: "leave it out for sha2-256")
+                advice: "omit it to use sha2-256")
         }
         return function
     }
@@ -97,12 +97,12 @@ extension ImportOptions {
         guard number == 0 || number == 1 else {
             throw .outOfRange(
                 option: "cid-version", value: "\(number)", allowed: "0, 1",
-                advice: "leave it out for the profile's version")
+                advice: "omit it to use the profile's version")
         }
         guard number == 1 || hash == .sha2_256 else {
             throw .contradiction(
                 option: "cid-version", value: "0", other: "hash=\(hash.name)",
-                advice: "version 0 has sha2-256 only: use cid-version=1 or leave out the hash")
+                advice: "CID version 0 requires sha2-256: use cid-version=1 or omit hash")
         }
         return number == 1 ? .v1 : .v0
     }
@@ -122,7 +122,7 @@ extension ImportOptions {
         guard (8...1024).contains(fanout), fanout.nonzeroBitCount == 1 else {
             throw .outOfRange(
                 option: "max-hamt-fanout", value: "\(fanout)", allowed: "powers of two, 8 to 1024",
-                advice: "leave it out for 256")
+                advice: "omit it to use 256")
         }
         let threshold = overrides.hamtThreshold ?? 262144
         return HAMTOptions(
@@ -156,8 +156,8 @@ extension ImportOptions {
             guard nanoseconds == 0 else {
                 throw .contradiction(
                     option: "mtime-nsecs", value: "\(nanoseconds)",
-                    other: seconds == nil ? "no mtime" : "mtime=0, which counts as not given",
-                    advice: "give mtime as well")
+                    other: seconds == nil ? "no mtime" : "mtime=0, which means unset",
+                    advice: "set mtime as well")
             }
             return nil
         }

@@ -25,13 +25,13 @@ package enum ImportOptionsError: Error, Equatable, Sendable, CustomStringConvert
     package var description: String {
         switch self {
         case .unknown(let option, let value, let allowed):
-            "\(option)=\(value) is not known; choose one of \(allowed.joined(separator: ", "))"
+            "\(option)=\(value) is not recognized; choose one of \(allowed.joined(separator: ", "))"
         case .outOfRange(let option, let value, let allowed, let advice):
-            "\(option)=\(value) is not possible; allowed: \(allowed); \(advice)"
+            "\(option)=\(value) is invalid; allowed: \(allowed); \(advice)"
         case .contradiction(let option, let value, let other, let advice):
-            "\(option)=\(value) does not go with \(other); \(advice)"
+            "\(option)=\(value) conflicts with \(other); \(advice)"
         case .chunker(let value, let reason):
-            "chunker=\(value) is not possible: \(reason)"
+            "chunker=\(value) is invalid: \(reason)"
         }
     }
 }

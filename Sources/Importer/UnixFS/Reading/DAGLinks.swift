@@ -45,14 +45,14 @@ enum DAGLinks {
 /// Why a dag-cbor block cannot be scanned, and where.
 struct DagCBORScanError: Error, Equatable, CustomStringConvertible {
     enum Reason: String {
-        case truncated = "the block is cut off"
-        case trailingBytes = "bytes follow the value"
+        case truncated = "the block is truncated"
+        case trailingBytes = "unexpected trailing data"
         case badHead = "a length or tag is written in a form dag-cbor does not allow"
         case badKey = "a map key is not a text string"
         case badTag = "a tag other than 42 (a link)"
         case badLink = "a link does not hold a CID"
         case badSimple = "a simple value other than true, false, null or a number"
-        case badText = "a text is not UTF-8"
+        case badText = "a string is not valid UTF-8"
         case tooDeep = "values are nested more than 1024 levels deep"
     }
 

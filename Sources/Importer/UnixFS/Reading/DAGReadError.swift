@@ -20,16 +20,16 @@ package enum DAGReadError: Error, CustomStringConvertible {
         case .notAFile(let cid, let type): "\(cid) is a \(type), not a file or a part of one"
         case .notADirectory(let cid, let type): "\(cid) is a \(type), not a directory"
         case .sizeMismatch(let cid, let expected, let actual):
-            "block \(cid) holds \(actual) bytes of the file where its parent says \(expected)"
+            "block \(cid) holds \(actual) bytes of the file, but its parent declares \(expected)"
         case .blockTooLarge(let cid, let byteCount):
             "block \(cid) has \(byteCount) bytes; the limit is "
                 + "\(ReadingLimits.maximumBlockByteCount)"
-        case .tooDeep(let cid, let limit): "block \(cid) lies more than \(limit) levels deep"
+        case .tooDeep(let cid, let limit): "block \(cid) is nested more than \(limit) levels deep"
         case .tooManyOpenLinks(let cid, let limit):
-            "reading block \(cid) would keep more than \(limit) links open"
+            "reading block \(cid) would exceed the limit of \(limit) pending links"
         case .unexpectedBlock(let cid, let awaited):
-            "block \(cid) was supplied where \(awaited.map { "\($0)" } ?? "none") was awaited"
-        case .scratch(let error): "scratch space failed: \(error)"
+            "received block \(cid), expected \(awaited.map { "\($0)" } ?? "none")"
+        case .scratch(let error): "scratch file error: \(error)"
         }
     }
 }

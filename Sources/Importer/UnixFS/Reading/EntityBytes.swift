@@ -3,8 +3,8 @@ package struct EntityBytesError: Error, Equatable, CustomStringConvertible {
     let text: String
 
     package var description: String {
-        "entity-bytes '\(text)' is not a range: write from:to with whole numbers, both ends "
-            + "inclusive, negative ones counted from the end, and * for the end of the file"
+        "entity-bytes '\(text)' is not a valid range: use from:to with inclusive integer "
+            + "offsets; negative offsets count from the end, and * means the end of the file"
     }
 }
 

@@ -18,7 +18,7 @@ package enum PathResolutionError: Error, CustomStringConvertible {
             "cannot look up \(quoted(component)) in \(parent), which is not a directory"
         case .symlinkInPath(let component, let link, let target):
             "cannot look up \(quoted(component)) in \(link), a symlink to \(quoted(target)); "
-                + "symlinks are not followed, ask for the target's path"
+                + "symlinks are not followed, so request the target path"
         case .unreadable(let error): error.description
         }
     }

@@ -30,11 +30,11 @@ package enum UnixFSNodeError: Error, Equatable, Sendable, CustomStringConvertibl
         switch self {
         case .notDagPB(let error): "not a dag-pb node: \(error)"
         case .codecNotUnixFS(let code):
-            "codec 0x\(String(code, radix: 16)) holds no UnixFS; expected dag-pb or raw"
+            "codec 0x\(String(code, radix: 16)) is not a UnixFS codec; expected dag-pb or raw"
         case .noData: "dag-pb node without Data is not UnixFS"
-        case .truncated: "UnixFS message is cut off or has an oversized number"
+        case .truncated: "UnixFS message is truncated or has an oversized number"
         case .missingType: "UnixFS message without a type"
-        case .unknownType(let type): "UnixFS type \(type) is not known (0 to 5 are)"
+        case .unknownType(let type): "unknown UnixFS type \(type); expected 0 to 5"
         case .repeatedField(let field): "UnixFS field \(field) appears twice"
         case .wrongWireType(let field): "UnixFS field \(field) has the wrong wire type"
         case .valueOutOfRange(let field): "UnixFS field \(field) has a value out of range"
@@ -50,7 +50,7 @@ package enum UnixFSNodeError: Error, Equatable, Sendable, CustomStringConvertibl
         case .badFanout(let fanout):
             "directory fanout \(fanout) is not a power of two from 8 to 1024"
         case .fanoutChanges(let parent, let child):
-            "directory fanout changes from \(parent) to \(child) on the way down"
+            "directory fanout differs between parent (\(parent)) and child (\(child))"
         case .badHashFunction(let code):
             "sharded directory uses hash function 0x\(String(code, radix: 16)), not murmur3 (0x22)"
         case .badBitfield: "bit field of a sharded directory does not match its links"
@@ -59,9 +59,9 @@ package enum UnixFSNodeError: Error, Equatable, Sendable, CustomStringConvertibl
         case .slotsOutOfOrder(let name):
             "link \(quoted(name)) of a sharded directory is not in ascending slot order"
         case .nameInWrongSlot(let name):
-            "the hash of name \(quoted(name)) does not lead to the slot that holds it"
-        case .emptyShard: "a part of a sharded directory has no entries"
-        case .shardTooDeep: "sharded directory is deeper than its hash has bits"
+            "the hash of name \(quoted(name)) does not match the slot that holds it"
+        case .emptyShard: "a node of a sharded directory has no entries"
+        case .shardTooDeep: "sharded directory exceeds the maximum depth for its hash length"
         }
     }
 }
