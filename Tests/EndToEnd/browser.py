@@ -71,7 +71,7 @@ def open_browser(bench, *arguments):
     """Ends the browser with the block; pictures go to the directory of `--pictures`."""
     programs = [shutil.which(name) for name in ('chromium', 'chromedriver')]
     expect(all(programs), 'there is no Chromium; install it with: Scripts/prerequisites chromium chromium-driver')
-    python = install(bench.directory, SELENIUM)
+    python = install(SELENIUM)
     places = [str(path) for path in python.parents[1].glob('lib/python*/site-packages')]
     sys.path += places
     try:

@@ -5,8 +5,9 @@ import subprocess
 
 from archives import read_carv1
 from checks_client import make_tree
-from daemon import CheckSkipped, expect
+from daemon import expect
 from forms import random_bytes
+from packages import conda_program
 
 KUBO = 'kubo=0.40.1'
 
@@ -15,18 +16,9 @@ class Kubo:
     """The program with a repository of its own, which talks to nobody."""
 
     def __init__(self, bench):
-        self._program = shutil.which('ipfs') or self._install(bench.directory / 'kubo')
+        self._program = shutil.which('ipfs') or str(conda_program(KUBO, 'ipfs'))
         self._environment = {**os.environ, 'IPFS_PATH': str(bench.directory / 'ipfs'), 'HOME': str(bench.directory)}
         self.run('init', '--profile=test')
-
-    @staticmethod
-    def _install(directory):
-        if not shutil.which('micromamba'):
-            raise CheckSkipped('there is neither ipfs nor micromamba, which installs it')
-        command = ['micromamba', 'create', '-y', '-q', '-p', str(directory), '-c', 'conda-forge', KUBO]
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
-        expect(done.returncode == 0, '%s: %s', ' '.join(command), done.stdout + done.stderr)
-        return str(directory / 'bin' / 'ipfs')
 
     def run(self, *words, content=b''):
         done = subprocess.run([self._program, *words], input=content, capture_output=True, env=self._environment)

@@ -257,7 +257,7 @@ expected-statuses = ["2xx", "3xx", "4xx", 507]
 
 def the_api_answers_as_it_is_described(bench):
     """Whatever is sent: no failure of the service, and no status, type or shape that the description lacks."""
-    python = packages.install(bench.directory, 'schemathesis==4.32.5')
+    python = packages.install('schemathesis==4.32.5')
     (bench.directory / 'hooks.py').write_text(HOOKS)
     (bench.directory / 'schemathesis.toml').write_text(EXPECTED_STATUSES)
     with bench.daemon() as daemon:
@@ -315,7 +315,7 @@ class Collector(http.server.BaseHTTPRequestHandler):
 
 
 def a_trace_shows_what_peers_did_for_a_request(bench):
-    python = packages.install(bench.directory, 'opentelemetry-proto')
+    python = packages.install('opentelemetry-proto==1.46.2')
     trace, caller = '4bf92f3577b34da6a3ce929d0e0e4736', '00f067aa0ba902b7'
     with http.server.ThreadingHTTPServer(('127.0.0.1', 0), Collector) as collector:
         collector.batches = []

@@ -652,7 +652,7 @@ print(uploader.url)
 def a_client_of_tus_goes_on_after_the_daemon_was_killed(bench):
     content, path = random_bytes('tus', 9 * MIB), bench.directory / 'content'
     path.write_bytes(content)
-    python = install(bench.directory, 'tuspy==1.1.0')
+    python = install('tuspy==1.1.0')
 
     def run(*arguments):
         done = subprocess.run(

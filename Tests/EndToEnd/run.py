@@ -1,188 +1,108 @@
 #!/usr/bin/env python3
-"""End-to-end checks: starts daemons on free ports with temporary data directories and uses them as clients do.
+"""End-to-end checks: start real daemons in temporary directories and use them as clients do.
 
-  run.py                                     all checks with the release build, which must be there
-  run.py --only 'kill|space' --daemon PATH   some checks with another program
-  run.py --kills 200 --seed 7                more rounds; a failure names its seed
+  run.py                                        the default tier, with the release build
+  run.py --tier ci                              also the checks that need root or third-party programs
+  run.py --only 'kill|checks_space' --bin DIR   matching checks of any tier, with other binaries
+  run.py --only a_kill --kills 200 --seed 7     more rounds and a fixed seed
 
-One line per check, then "N passed, M failed, K skipped", and why those were. Exit status 1 when a check failed, and
-with CI set also when one was skipped.
+Exits with 1 if a check fails or none matches. If CI is set, a skipped check also counts as a failure.
 """
 import argparse
+import collections
 import contextlib
 import os
 import pathlib
-import random
 import re
-import shutil
 import signal
+import subprocess
 import sys
-import tempfile
 import time
-import traceback
 
-from daemon import CheckFailed, CheckSkipped, Daemon
-from wire import WireError
-import checks_acceptance
-import checks_client
-import checks_cluster
-import checks_damage
-import checks_disk
-import checks_kubo
-import checks_lifecycle
-import checks_load
-import checks_machines
-import checks_operation
-import checks_package
-import checks_page
-import checks_reading
-import checks_readme
-import checks_receipt
-import checks_removal
-import checks_resume
-import checks_resume_client
-import checks_resume_protocol
-import checks_soak
-import checks_space
-import checks_turns
-import checks_upgrade
-import checks_upload
-import checks_voters
+import catalog
+from scheduler import FAILED, PASSED, SKIPPED, run_checks
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
-# Those of one group use nothing that those of another one use: they may run at the same time.
-GROUPS = {
-    'daemon': (
-        checks_acceptance, checks_readme, checks_upload, checks_resume, checks_resume_protocol, checks_resume_client, checks_reading,
-        checks_space, checks_removal, checks_lifecycle, checks_client, checks_receipt, checks_operation, checks_page, checks_package,
-        checks_upgrade, checks_kubo),
-    'cluster': (checks_cluster, checks_damage, checks_load, checks_machines, checks_voters, checks_soak),
-    'disk': (checks_disk, checks_turns),
+BUILD = REPOSITORY / '.build'
+# Option: (type, default, default with --tier full, help).
+WORKLOADS = {
+    'kills': (int, 6, 30, 'rounds of the SIGKILL checks'),
+    'ranges': (int, 200, 1000, 'random byte ranges to read'),
+    'rounds': (int, 80, 200, 'operations of the concurrent add, remove and read check'),
+    'limit-bytes': (int, 1 << 20, None, 'omit import vectors with larger inputs'),
+    'disk-share': (float, 0.1, 0.1, 'fraction of the fault modes to inject at each disk operation, at least one'),
+    'copies-share': (float, 0.01, 0.01, 'fraction of the faults to inject on a peer that receives replicas'),
+    'soak': (float, 1, 1, 'minutes of the soak check; raise --timeout with it'),
+    'scale': (int, 1, 1, 'size multiplier of the large dataset; 32 gives 6 GiB'),
 }
-
-
-class Bench:
-    """What a check gets: the options, a directory of its own, and daemons that are ended with it."""
-
-    def __init__(self, options, directory):
-        self.options, self.directory = options, pathlib.Path(directory)
-        self.random = random.Random(options.seed)
-        # Shown beside the outcome.
-        self.note = ''
-        self._daemons = []
-
-    def make_daemon(self, *arguments, **settings):
-        """A daemon that is not started yet."""
-        directory = settings.pop('directory', self.directory / ('data-%d' % len(self._daemons)))
-        daemon = Daemon(self.options.daemon, directory, arguments, **settings)
-        self._daemons.append(daemon)
-        return daemon
-
-    @contextlib.contextmanager
-    def daemon(self, *arguments, **settings):
-        """A running daemon that must end well when the check is done with it."""
-        daemon = self.make_daemon(*arguments, **settings).start()
-        yield daemon
-        daemon.stop()
-
-    def end(self):
-        for daemon in self._daemons:
-            daemon.discard()
-
-    @property
-    def logs(self):
-        # Who runs comes first: whoever shows only the beginning of this shows the most important.
-        words = [daemon.last_words for daemon in self._daemons]
-        text = ''.join(first for first, *_ in words) + ''.join(line for lines in words for line in lines)
-        return ''.join('    | %s' % line for line in text.splitlines(keepends=True))
-
-
-def perform(check, options):
-    """(outcome, reason) of one check."""
-    directory = tempfile.mkdtemp(prefix='ingestd-end-to-end-', dir=options.directory)
-    bench = Bench(options, directory)
-    try:
-        check(bench)
-        return 'passed', bench.note
-    except CheckSkipped as reason:
-        return 'skipped', str(reason)
-    except (CheckFailed, WireError) as failure:
-        return 'FAILED', '%s\n%s' % (failure, bench.logs)
-    except Exception:       # a mistake in a check fails that check, not the whole run
-        return 'FAILED', traceback.format_exc() + bench.logs
-    finally:
-        bench.end()
-        if options.keep:
-            print('    kept %s' % directory)
-        else:
-            shutil.rmtree(directory, ignore_errors=True)
 
 
 def read_options():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    build = REPOSITORY / '.build' / 'release'
-    parser.add_argument('--only', default='', help='regular expression on the names of checks')
-    parser.add_argument('--daemon', type=pathlib.Path, default=build / 'ingestd')
-    parser.add_argument('--cli', type=pathlib.Path, default=build / 'ingest-cli')
-    parser.add_argument(
-        '--debug-daemon', type=pathlib.Path, default=REPOSITORY / '.build' / 'debug' / 'ingestd',
-        help='a debug build, whose disk can be made to fail')
-    parser.add_argument(
-        '--group', action='append', choices=GROUPS,
-        help='checks of one daemon, of clusters, or of a debug build, whose disks fail and whose patience is short')
-    parser.add_argument(
-        '--disk-share', type=float, default=0.1,
-        help='each change of the disk fails in this share of all ways, and in one at least')
-    parser.add_argument(
-        '--copies-share', type=float, default=0.01,
-        help='share of all faults that are tried on the disk of a peer that gets copies')
-    parser.add_argument('--list', action='store_true', help='print the names and do nothing')
-    parser.add_argument('--ranges', type=int, default=1000, help='of a file that are read at random')
-    parser.add_argument('--seed', type=int, default=int.from_bytes(os.urandom(4), 'big'), help='of everything random')
-    parser.add_argument('--kills', type=int, default=30, help='rounds of the kill -9 check')
-    parser.add_argument('--rounds', type=int, default=200, help='adds, removals and reads of the removal check')
-    parser.add_argument('--soak', type=float, default=1, help='minutes of the check that works for long; 60 for a soak')
-    parser.add_argument('--scale', type=int, default=1, help='times the size of the large dataset; 32 for 6 GiB')
-    parser.add_argument('--tree', type=pathlib.Path, help='add and get this directory instead of a small one')
-    parser.add_argument('--limit-bytes', type=int, help='leave out import vectors with longer inputs')
-    parser.add_argument('--directory', help='where temporary directories are made; a disk, not a memory file system')
-    parser.add_argument(
-        '--pictures', type=pathlib.Path, default=REPOSITORY / '.build' / 'pictures',
-        help='where pictures of the page are put')
-    parser.add_argument('--keep', action='store_true', help='keep temporary directories')
-    parser.add_argument(
-        '--acceptance', type=pathlib.Path,
-        default=os.environ.get('INGEST_ACCEPTANCE') or REPOSITORY.parent / 'shared' / 'accept',
-        help='directory with the acceptance scripts; also INGEST_ACCEPTANCE')
-    return parser.parse_args()
+    add, path = parser.add_argument, lambda text: pathlib.Path(text).absolute()
+    add('--tier', choices=catalog.TIERS, help='run this tier and the lower ones')
+    add('--only', default='', metavar='REGEX', help='select checks by function or module name')
+    add('--list', action='store_true', help='list the selected checks with their tiers')
+    add('--jobs', type=int, default=len(os.sched_getaffinity(0)) + 1, help='concurrent checks; default: cores + 1')
+    add('--timeout', type=float, metavar='SECONDS', help='override the timeout of each check')
+    add('--seed', type=int, help='default: derived from the commit')
+    add('--bin', type=path, default=BUILD / 'release', help='directory with ingestd and ingest-cli')
+    add('--daemon', type=path, help='default: ingestd in --bin')
+    add('--cli', type=path, help='default: ingest-cli in --bin')
+    add('--debug-daemon', type=path, default=BUILD / 'checked' / 'ingestd', help='ingestd with disk fault injection')
+    add('--tree', type=path, help='add and download this directory instead of a generated one')
+    add('--directory', type=path, help='parent of the temporary directories; use a disk, not tmpfs')
+    add('--pictures', type=path, default=BUILD / 'pictures', help='directory for screenshots of the web UI')
+    add('--keep', action='store_true', help='keep the temporary directories')
+    for name, (kind, short, _, text) in WORKLOADS.items():
+        add('--' + name, type=kind, default=short, help=text)
+    if parser.parse_args().tier == 'full':
+        parser.set_defaults(**{name.replace('-', '_'): full for name, (_, _, full, _) in WORKLOADS.items()})
+    options = parser.parse_args()
+    if options.jobs < 1:
+        parser.error('--jobs must be at least 1')
+    try:
+        re.compile(options.only)
+    except re.error as error:
+        parser.error(f'--only is not a regular expression: {error}')
+    options.tier = options.tier or ('full' if options.only else 'default')
+    options.daemon = options.daemon or options.bin / 'ingestd'
+    options.cli = options.cli or options.bin / 'ingest-cli'
+    if options.seed is None:
+        options.seed = int(subprocess.check_output([REPOSITORY / 'Scripts' / 'seed']))
+    return options
+
+
+def report(results, seed):
+    """Prints each result as it arrives and then a summary. Returns the exit status."""
+    start, names = time.monotonic(), collections.defaultdict(list)
+    for result in results:
+        names[result.outcome].append(result.name)
+        times = f'{result.seconds:6.1f} s {result.cpu_seconds:6.1f} s CPU'
+        print(f'{result.outcome:7} {times}  {result.name}{result.detail and ": " + result.detail}', flush=True)
+    if names[FAILED]:
+        print(f"To rerun the failed checks, add: --seed {seed} --only '{'|'.join(names[FAILED])}'")
+    counts = ', '.join(f'{len(names[outcome])} {outcome.lower()}' for outcome in (PASSED, FAILED, SKIPPED))
+    print(f'{counts} in {time.monotonic() - start:.0f} s')
+    return 1 if names[FAILED] or names[SKIPPED] and os.environ.get('CI') else 0
 
 
 def main():
     options = read_options()
-    # A shell lets its background ignore it, and whoever is started here would, too.
-    signal.signal(signal.SIGINT, signal.default_int_handler)
-    chosen = [
-        check for group in options.group or GROUPS for module in GROUPS[group] for check in module.CHECKS
-        if re.search(options.only, check.__name__)]
+    checks = catalog.select(catalog.discover(), options.tier, options.only)
+    if not checks:
+        sys.exit(f'no check up to the {options.tier} tier matches {options.only!r}; see --tier full --list')
     if options.list:
-        print('\n'.join(check.__name__ for check in chosen))
+        print('\n'.join(f'{check.tier:8}{check.name}' for check in checks))
         return 0
-    if not os.access(options.daemon, os.X_OK):
-        sys.exit('there is no program %s; build it with: swift build -c release' % options.daemon)
-    print('daemon %s, seed %d' % (options.daemon, options.seed), flush=True)
-    counts, reasons = {'passed': 0, 'FAILED': 0, 'skipped': 0}, set()
-    for check in chosen:
-        start = time.monotonic()
-        outcome, reason = perform(check, options)
-        counts[outcome] += 1
-        if outcome == 'skipped':
-            reasons.add(reason)
-        note = ': ' + reason.rstrip() if reason else ''
-        print('%-7s %6.1f s  %s%s' % (outcome, time.monotonic() - start, check.__name__, note), flush=True)
-    why = ': ' + '; '.join(sorted(reasons)) if reasons else ''
-    print('%d passed, %d failed, %d skipped%s' % (*counts.values(), why))
-    # In CI, what cannot be checked is no success.
-    return 1 if counts['FAILED'] or counts['skipped'] and os.environ.get('CI') else 0
+    for program in options.daemon, options.cli:
+        if not os.access(program, os.X_OK):
+            sys.exit(f'{program} not found; run Scripts/build or pass --bin')
+    for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
+        signal.signal(number, lambda received, _: sys.exit(128 + received))
+    print(f'{len(checks)} checks, {options.jobs} at a time, daemon {options.daemon}, seed {options.seed}', flush=True)
+    with contextlib.closing(run_checks(checks, options)) as results:
+        return report(results, options.seed)
 
 
 if __name__ == '__main__':

@@ -1,0 +1,42 @@
+"""The fixture that every check receives."""
+import contextlib
+import pathlib
+import random
+
+from daemon import Daemon
+
+
+class Bench:
+    """The options, a private directory, a seeded generator, and daemons that are killed after the check."""
+
+    def __init__(self, options, directory):
+        self.options, self.directory = options, pathlib.Path(directory)
+        self.random = random.Random(options.seed)
+        # Shown beside the outcome.
+        self.note = ''
+        self._daemons = []
+
+    def make_daemon(self, *arguments, **settings):
+        """A daemon that is not started yet."""
+        directory = settings.pop('directory', self.directory / ('data-%d' % len(self._daemons)))
+        daemon = Daemon(self.options.daemon, directory, arguments, **settings)
+        self._daemons.append(daemon)
+        return daemon
+
+    @contextlib.contextmanager
+    def daemon(self, *arguments, **settings):
+        """A running daemon that must end well when the check is done with it."""
+        daemon = self.make_daemon(*arguments, **settings).start()
+        yield daemon
+        daemon.stop()
+
+    def end(self):
+        for daemon in self._daemons:
+            daemon.discard()
+
+    @property
+    def logs(self):
+        # Who runs comes first: whoever shows only the beginning of this shows the most important.
+        words = [daemon.last_words for daemon in self._daemons]
+        text = ''.join(first for first, *_ in words) + ''.join(line for lines in words for line in lines)
+        return ''.join('    | %s' % line for line in text.splitlines(keepends=True))
