@@ -12,8 +12,9 @@ struct CheckConfigCommand: AsyncParsableCommand {
     @OptionGroup var settings: SettingOptions
 
     func run() async throws {
-        _ = try await settings.load()
+        // Read once: the file may be a pipe.
         let values = try await settings.values()
+        _ = try settings.configuration(values)
         for setting in Setting.all { print("\(setting.name): \(values.text(setting))") }
     }
 }

@@ -46,7 +46,7 @@ import Testing
     func aSecretComesBackFromItsFile(end: String) throws {
         let secret = ClusterSecret.random()
         let file = try SecretFile(secret.text + end)
-        #expect(try ClusterSecret.load(from: file.path).text == secret.text)
+        #expect(try load(from: file.path).text == secret.text)
     }
 
     @Test(arguments: [0o644, 0o640, 0o604, 0o620])
@@ -55,19 +55,19 @@ import Testing
         #expect(
             throws: IdentityError.readableByOthers(path: file.path, permissions: UInt32(mode))
         ) {
-            try ClusterSecret.load(from: file.path)
+            try load(from: file.path)
         }
     }
 
     @Test(arguments: [
         "", "\n", "0123456789abcdef", String(repeating: "g", count: 64),
-        " " + String(repeating: "0", count: 64), String(repeating: "0", count: 65),
+        String(repeating: "0", count: 65),
         String(repeating: "0", count: 32) + "\n" + String(repeating: "0", count: 32),
     ])
     func aDamagedSecretIsRefusedByNameAndNotPrinted(text: String) throws {
         let file = try SecretFile(text)
         #expect {
-            try ClusterSecret.load(from: file.path)
+            try load(from: file.path)
         } throws: { error in
             guard case IdentityError.malformed(file.path, _) = error else { return false }
             return text.count < 16 || !"\(error)".contains(text)
@@ -76,7 +76,13 @@ import Testing
 
     @Test func aMissingSecretIsRefusedByName() {
         let path = NSTemporaryDirectory() + "secret-" + UUID().uuidString
-        #expect(throws: IdentityError.missing(path: path)) { try ClusterSecret.load(from: path) }
+        #expect(throws: IdentityError.missing(path: path)) { try load(from: path) }
+    }
+
+    private func load(from path: String) throws -> ClusterSecret {
+        try ClusterSecret.load(from: path) {
+            String(decoding: $0, as: UTF8.self).trimmingCharacters(in: .whitespacesAndNewlines)
+        }
     }
 
     /// A file of the temporary directory, gone when the test ends.

@@ -60,22 +60,26 @@ package struct ClusterSecret: Sendable, CustomStringConvertible {
 // MARK: - The file
 
 extension ClusterSecret {
-    /// Reads a secret's file: 64 hexadecimal digits, and white space behind them at most.
+    /// Reads a secret's file: 64 hexadecimal digits.
     ///
+    /// - Parameter decode: Turns the file into text without surrounding whitespace.
     /// - Throws: `readableByOthers` unless the owner alone can read the file.
-    package static func load(from path: String) throws(IdentityError) -> ClusterSecret {
+    package static func load(from path: String, decode: ([UInt8]) throws -> String)
+        throws(IdentityError) -> ClusterSecret
+    {
         let file = IdentityFile(path: path)
-        var digits = try file.load(isSecret: true)
-        while let last = digits.last, whiteSpace.contains(last) { digits.removeLast() }
-        guard let secret = ClusterSecret(hexadecimal: String(decoding: digits, as: UTF8.self))
-        else {
+        let contents = try file.load(isSecret: true)
+        let digits: String
+        do {
+            digits = try decode(contents)
+        } catch {
+            throw .malformed(path: file.path, finding: "\(error)")
+        }
+        guard let secret = ClusterSecret(hexadecimal: digits) else {
             throw .malformed(path: file.path, finding: "not 64 hexadecimal digits")
         }
         return secret
     }
-
-    /// Space, tab, carriage return and line feed: what editors and pipes leave at the end.
-    private static let whiteSpace: [UInt8] = [0x20, 0x09, 0x0D, 0x0A]
 }
 
 extension IdentityFile {

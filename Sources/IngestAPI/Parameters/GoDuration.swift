@@ -1,14 +1,16 @@
-/// Spans of time as Go writes them: `90s`, `1h30m`, `1.5h`, `-2ms`, `0`.
+/// Spans of time as Go writes them: `90s`, `1h30m`, `1.5h`, `-2ms`, `0`. Days (`7d`), weeks (`2w`)
+/// and spaces around units are also accepted.
 package enum GoDuration {
     private static let nanosecondsPerUnit: [(unit: String, nanoseconds: Int64)] = [
         ("ns", 1), ("us", 1000), ("µs", 1000), ("μs", 1000), ("ms", 1_000_000),
         ("s", 1_000_000_000), ("m", 60_000_000_000), ("h", 3_600_000_000_000),
+        ("d", 86_400_000_000_000), ("w", 604_800_000_000_000),
     ]
 
-    /// Reads what Go's `time.ParseDuration` reads; nil for anything else and beyond 64 bits of
+    /// Returns nil for invalid text and beyond 64 bits of
     /// nanoseconds (292 years). Fractions of a nanosecond are dropped.
     package static func parse(_ text: String) -> Duration? {
-        var rest = Substring(text)
+        var rest = Substring(TextFile.trimmed(text))
         let isNegative = rest.first == "-"
         if let sign = rest.first, sign == "-" || sign == "+" { rest.removeFirst() }
         if rest == "0" { return .zero }
@@ -41,11 +43,12 @@ package enum GoDuration {
         guard !(whole.isEmpty && fraction.isEmpty), whole.isEmpty || Int64(whole) != nil else {
             return nil
         }
-        let unit = rest.prefix { !$0.isASCII || $0.isLetter }
+        rest = rest.drop(while: \.isWhitespace)
+        let unit = rest.prefix(while: \.isLetter)
         guard let scale = nanosecondsPerUnit.first(where: { $0.unit == unit })?.nanoseconds else {
             return nil
         }
-        rest = rest.dropFirst(unit.count)
+        rest = rest.dropFirst(unit.count).drop(while: \.isWhitespace)
         let (product, overflow) = (Int64(whole) ?? 0).multipliedReportingOverflow(by: scale)
         guard !overflow else { return nil }
         let (sum, isTooLong) = product.addingReportingOverflow(part(fraction, of: scale))

@@ -62,6 +62,22 @@ struct ParameterReader {
         return number
     }
 
+    /// A size with an optional unit, within `range`.
+    mutating func size<Number: FixedWidthInteger>(
+        _ name: String, in range: ClosedRange<Number> = 0 ... .max
+    ) throws(ParameterError) -> Number? {
+        guard let value = try text(name) else { return nil }
+        // Unsigned parameters take plain numbers above Int.max.
+        let parsed = ByteSize.parse(value).flatMap { Number(exactly: $0) } ?? Number(value)
+        guard let number = parsed, range.contains(number) else {
+            throw .invalid(
+                name: name, value: value,
+                expected:
+                    "a size such as 500MiB, from \(range.lowerBound) to \(range.upperBound) bytes")
+        }
+        return number
+    }
+
     /// Permission bits as Kubo reads them: octal with a leading zero, otherwise decimal, which its client sends.
     mutating func permissions(_ name: String) throws(ParameterError) -> UInt32? {
         guard let value = try text(name) else { return nil }

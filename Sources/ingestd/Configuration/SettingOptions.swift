@@ -69,8 +69,12 @@ struct SettingOptions: ParsableArguments {
 
     /// Reads flags before environment before file before defaults, and checks them.
     func load() async throws -> DaemonConfiguration {
+        try configuration(await values())
+    }
+
+    func configuration(_ values: SettingValues) throws -> DaemonConfiguration {
         try DaemonConfiguration(
-            dataDirectory: data.directory, try await values(),
+            dataDirectory: data.directory, values,
             machineName: ProcessInfo.processInfo.hostName)
     }
 

@@ -1,7 +1,6 @@
 import Configuration
 import IngestAPI
 import PosixIO
-import SystemPackage
 import Yams
 
 /// Where settings come from.
@@ -16,32 +15,23 @@ extension SettingValues {
     ) async throws -> SettingValues {
         try checkVariables(environment.keys)
         let exists = try FileSystem.loadStatus(file) != nil
-        let hasSections = exists || fileIsRequired ? try checkKeys(file) : false
-        var providers: [any ConfigProvider] = [
-            InMemoryProvider(
-                name: "flags",
-                values: Dictionary(
-                    uniqueKeysWithValues: flags.map {
-                        (AbsoluteConfigKey(ConfigKey($0)), ConfigValue(stringLiteral: $1))
-                    })),
+        let saved = exists || fileIsRequired ? try readFile(file) : [:]
+        let reader = ConfigReader(providers: [
+            provider("flags", flags),
             EnvironmentVariablesProvider(environmentVariables: environment)
                 .prefixKeys(with: "ingestd"),
-        ]
-        if hasSections {
-            providers.append(try await FileProvider<YAMLSnapshot>(filePath: FilePath(file)))
-        }
-        providers.append(
-            InMemoryProvider(
-                name: "defaults",
-                values: Dictionary(
-                    uniqueKeysWithValues: Setting.all.map {
-                        (
-                            AbsoluteConfigKey(ConfigKey($0.name)),
-                            ConfigValue(stringLiteral: $0.defaultValue)
-                        )
-                    })))
-        let reader = ConfigReader(providers: providers)
+            provider("file", saved),
+        ])
         return SettingValues { reader.string(forKey: ConfigKey($0)) }
+    }
+
+    private static func provider(_ name: String, _ values: [String: String]) -> InMemoryProvider {
+        InMemoryProvider(
+            name: name,
+            values: Dictionary(
+                uniqueKeysWithValues: values.map {
+                    (AbsoluteConfigKey(ConfigKey($0)), ConfigValue(stringLiteral: $1))
+                }))
     }
 
     /// A misspelt variable would silently leave its default in force.
@@ -63,45 +53,53 @@ extension SettingValues {
 
     /// A misspelt key, or a value of another form, would silently leave its default in force.
     ///
-    /// - Returns: Whether the file has anything but comments.
-    private static func checkKeys(_ path: String) throws -> Bool {
-        let text = String(
-            decoding: try FileSystem.loadFile(path, byteLimit: 1 << 20), as: UTF8.self)
+    /// - Returns: The values by setting name. A YAML null counts as not set.
+    private static func readFile(_ path: String) throws -> [String: String] {
+        let contents = try FileSystem.loadFile(path, byteLimit: 1 << 20)
         let root: Node?
         do {
-            root = try Yams.compose(yaml: text)
+            root = try Yams.compose(yaml: TextFile.decode(contents))
         } catch {
             throw ConfigurationError.malformedFile(path: path, reason: "\(error)")
         }
-        guard let root else { return false }
+        guard let root, !isNull(root) else { return [:] }
         guard let sections = root.mapping else {
             throw ConfigurationError.malformedFile(
                 path: path, reason: "it must consist of sections such as 'api:'")
         }
         let known = Setting.all.map(\.name)
         let knownSections = Set(Setting.all.map(\.section)).sorted()
+        func place(_ key: Node) -> String { key.mark.map { "\(path), line \($0.line)" } ?? path }
+        var values: [String: String] = [:]
         for (key, value) in sections {
             let section = key.string ?? "?"
             guard knownSections.contains(section) else {
                 throw ConfigurationError.unknownKey(
                     section, nearest: EditDistance.nearest(to: section, among: knownSections),
-                    path: path)
+                    path: place(key))
             }
-            if value.scalar?.string.isEmpty == true { continue }
+            if isNull(value) || value.scalar?.string.isEmpty == true { continue }
             guard let settings = value.mapping else {
-                throw ConfigurationError.notASection(section, path: path)
+                throw ConfigurationError.notASection(section, path: place(key))
             }
             for (key, value) in settings {
                 let name = "\(section).\(key.string ?? "?")"
                 guard known.contains(name) else {
                     throw ConfigurationError.unknownKey(
-                        name, nearest: EditDistance.nearest(to: name, among: known), path: path)
+                        name, nearest: EditDistance.nearest(to: name, among: known),
+                        path: place(key))
                 }
-                guard value.scalar != nil else {
-                    throw ConfigurationError.notAValue(name, path: path)
+                guard let scalar = value.scalar else {
+                    throw ConfigurationError.notAValue(name, path: place(key))
                 }
+                if !isNull(value) { values[name] = scalar.string }
             }
         }
-        return true
+        return values
+    }
+
+    private static func isNull(_ node: Node) -> Bool {
+        guard let scalar = node.scalar, scalar.style == .plain else { return false }
+        return ["", "~", "null", "Null", "NULL"].contains(scalar.string)
     }
 }

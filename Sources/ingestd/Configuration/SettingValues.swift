@@ -1,6 +1,6 @@
 import Foundation
+import IngestAPI
 import PosixIO
-import ShardPlanner
 
 /// Reads the text of settings as what they mean.
 struct SettingValues {
@@ -16,7 +16,7 @@ struct SettingValues {
 
     func integer(_ setting: Setting, in range: ClosedRange<Int>) throws -> Int {
         let given = text(setting)
-        guard let number = Int(given), range.contains(number) else {
+        guard let number = Int(TextFile.trimmed(given)), range.contains(number) else {
             throw ConfigurationError.value(
                 setting, given: given,
                 allowed: "a whole number from \(range.lowerBound) to \(range.upperBound)")
@@ -28,27 +28,24 @@ struct SettingValues {
     func byteCount(_ setting: Setting) throws -> Int? {
         let given = text(setting)
         if given.isEmpty { return nil }
-        guard let byteCount = ByteCountText.parse(given) else {
+        guard let byteCount = ByteSize.parse(given) else {
             throw ConfigurationError.value(
-                setting, given: given, allowed: "a number of bytes such as 1048576, 500MiB or 2TB")
+                setting, given: given, allowed: "a size such as 1048576, 500G or 1.5 TB")
         }
         return byteCount
     }
 
     func duration(_ setting: Setting, in range: ClosedRange<Duration>) throws -> Duration {
         let given = text(setting)
-        let digits = given.prefix { $0.isASCII && $0.isNumber }
-        let factors = ["s": 1, "m": 60, "h": 3600, "": 1]
-        guard let number = Int(digits), number < 1 << 40,
-            let factor = factors[String(given.dropFirst(digits.count))],
-            range.contains(.seconds(number * factor))
-        else {
+        // A number without a unit is in seconds.
+        let parsed = GoDuration.parse(UInt(given) == nil ? given : given + "s")
+        guard let duration = parsed, range.contains(duration) else {
             throw ConfigurationError.value(
                 setting, given: given,
-                allowed: "a time such as 90s, 5m or 1h, from \(range.lowerBound) "
+                allowed: "a duration such as 90s, 1h30m or 7d, from \(range.lowerBound) "
                     + "to \(range.upperBound)")
         }
-        return .seconds(number * factor)
+        return duration
     }
 
     /// A URL of HTTP; `nil` for an empty value.
@@ -65,7 +62,7 @@ struct SettingValues {
     }
 
     func address(_ setting: Setting) throws -> (host: String, port: Int) {
-        let given = text(setting)
+        let given = TextFile.trimmed(text(setting))
         guard let colon = given.lastIndex(of: ":"),
             let port = UInt16(given[given.index(after: colon)...])
         else {

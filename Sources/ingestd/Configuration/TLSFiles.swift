@@ -1,3 +1,4 @@
+import IngestAPI
 import NIOSSL
 import PosixIO
 
@@ -65,13 +66,14 @@ struct PEMFile: Sendable {
         _ contents: [UInt8], _ body: ([UInt8]) throws -> Content
     ) throws -> Content {
         do {
-            return try body(contents)
+            let lines = try TextFile.lines(contents)
+            return try body(lines.flatMap { Array(($0.text + "\n").utf8) })
         } catch {
             throw unreadable(error)
         }
     }
 
     func unreadable(_ error: any Error) -> ConfigurationError {
-        .value(setting, given: path, allowed: "a file in PEM that can be read (\(error))")
+        .value(setting, given: path, allowed: "a readable PEM file (\(error))")
     }
 }

@@ -1,6 +1,5 @@
 import IngestAPI
 import Pinset
-import ShardPlanner
 
 /// The tokens of a file, which is read again when it changes: whoever is not in it any more is refused at once.
 ///
@@ -17,14 +16,25 @@ struct AccessTokens: Sendable {
     }
 
     static func parse(_ contents: [UInt8], path: String) throws -> [TokenRecord] {
-        let lines = String(decoding: contents, as: UTF8.self).split(whereSeparator: \.isNewline)
-        let tokens = try lines.enumerated().compactMap { number, line -> TokenRecord? in
-            var words = line.split(whereSeparator: \.isWhitespace).map(String.init)
-            guard let text = words.first, !text.hasPrefix("#") else { return nil }
-            let hasQuota = words.count > 1 && words.last?.hasPrefix(quotaPrefix) == true
-            let quota = hasQuota ? words.removeLast() : nil
+        let lines: [TextFile.Line]
+        do throws(TextFileError) {
+            lines = try TextFile.lines(contents)
+        } catch {
+            throw ConfigurationError.malformedFile(path: path, reason: "\(error)")
+        }
+        let tokens = try lines.compactMap { line -> TokenRecord? in
+            var words = line.text.split(whereSeparator: \.isWhitespace).map(String.init)
+            // A mis-decoded byte order mark in front of a comment must not turn it into a token.
+            guard let text = words.first,
+                text.utf8.first(where: { (0x21..<0x7F).contains($0) }) != UInt8(ascii: "#")
+            else { return nil }
+            var quota: String?
+            if let start = words.dropFirst().firstIndex(where: { $0.hasPrefix(quotaPrefix) }) {
+                quota = words[start...].joined(separator: " ")
+                words.removeSubrange(start...)
+            }
             let quotaByteCount = quota.flatMap {
-                ByteCountText.parse(String($0.dropFirst(quotaPrefix.count)))
+                ByteSize.parse(String($0.dropFirst(quotaPrefix.count)))
             }
             let names =
                 words.count > 1 ? words[1].split(separator: ",").map(String.init) : ["admin"]
@@ -34,10 +44,11 @@ struct AccessTokens: Sendable {
                 words.count < 3 || end != nil, (quota == nil) == (quotaByteCount == nil)
             else {
                 throw ConfigurationError.value(
-                    .tokenFile, given: "\(path), line \(number + 1)",
-                    allowed: "a token of at least 16 characters, then any of "
+                    .tokenFile, given: "\(path), line \(line.number)",
+                    allowed: "a token of at least 16 characters, then optional scopes from "
                         + AccessScope.allCases.map(\.rawValue).joined(separator: ",")
-                        + ", then an end such as 2030-01-31T00:00:00Z, then quota=500GiB, say")
+                        + ", an expiry such as 2030-01-31T00:00:00Z, and a quota such as quota=500GiB"
+                )
             }
             return TokenRecord(
                 text, scopes: Set(scopes), end: end.map { LogTime($0) },

@@ -1,0 +1,9 @@
+import ClusterCore
+import IngestAPI
+
+extension ClusterSecret {
+    /// Reads a secret file in any encoding that `TextFile` accepts.
+    static func load(from path: String) throws(IdentityError) -> ClusterSecret {
+        try load(from: path) { TextFile.trimmed(try TextFile.decode($0)) }
+    }
+}
