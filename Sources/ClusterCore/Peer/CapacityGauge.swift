@@ -4,8 +4,6 @@ import ShardPlanner
 /// How many bytes a peer can lend: the configured limit, or what its own files and the free space
 /// of the file system allow, whichever is smaller.
 package struct CapacityGauge: Sendable {
-    /// Time between two measurements.
-    static let interval = Duration.seconds(10)
     /// Free bytes kept for what no reservation counts: the state, its log, root records, catalogue.
     static let ownByteCount = 32 << 20
 

@@ -128,7 +128,7 @@ extension LocalPeer {
             } catch is CommandRefused {
                 // It was too late, or this peer is none any more, which is noticed elsewhere.
             }
-            try await Task.sleep(for: CapacityGauge.interval)
+            try await Task.sleep(for: timers.capacity)
         }
     }
 

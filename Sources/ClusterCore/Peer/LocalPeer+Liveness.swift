@@ -48,7 +48,7 @@ extension LocalPeer {
     /// Tells the operator, every now and then, why this peer does not start yet.
     func sayWhatIsAwaited() async throws {
         while true {
-            try await Task.sleep(for: Self.lookInterval)
+            try await Task.sleep(for: timers.liveness)
             do throws(LogError) {
                 _ = try await driver.livePeers()
                 log.notice(
@@ -109,14 +109,11 @@ extension LocalPeer {
         }
     }
 
-    /// Time between two looks at who is there.
-    private static let lookInterval = Duration.seconds(3)
-
     /// Tells the state of members that are not there, also of those that went while nobody looked.
     func reportLostPeers() async throws {
         var missing: Set<PeerID> = []
         while true {
-            try await Task.sleep(for: Self.lookInterval)
+            try await Task.sleep(for: timers.liveness)
             let live: Set<PeerID>
             do throws(LogError) {
                 guard let found = try await driver.livePeers() else { return }

@@ -26,6 +26,7 @@ package final class LocalPeer: Sendable {
     let keptCommandCount: Int
     /// How long a peer is down until it counts as lost.
     let gracePeriod: Duration
+    package let timers: Timers
     private let live: LiveUploads
     let signs = Mutex<[PeerID: LifeSign]>([:])
     private let started = Mutex(false)
@@ -57,7 +58,7 @@ package final class LocalPeer: Sendable {
         store: ShardStore, roots: RootRecords, received: ReceivedShards,
         journals: UploadJournals, snapshots: SnapshotFiles, client: PeerClient?,
         keptCommandCount: Int, gracePeriod: Duration, workers: WorkerPool,
-        scratch: any ScratchSpace, capacity: CapacityGauge, log: Logger
+        scratch: any ScratchSpace, capacity: CapacityGauge, timers: Timers = Timers(), log: Logger
     ) {
         self.identity = identity
         self.storageID = storageID
@@ -75,6 +76,7 @@ package final class LocalPeer: Sendable {
         self.workers = workers
         self.scratch = scratch
         self.capacity = capacity
+        self.timers = timers
         self.log = log
         live = LiveUploads()
         reconciler = Reconciler(

@@ -17,13 +17,9 @@ import Synchronization
 package final class Repairer: Sendable {
     /// Time between two looks for peers that are lost.
     private static let interval = Duration.seconds(1)
-    /// Time between two looks for shards that lack copies, unless another peer was lost; and most shards
-    /// taken from one.
-    private static let shardInterval = Duration.seconds(5)
+    /// Most shards taken from one scan.
     private static let batchCount = 16
-    /// Time until a shard is tried again that could not be copied.
-    private static let failurePause = Duration.seconds(60)
-    /// The same where the peer was why that should have got it: it may only have been started again.
+    /// Retry delay when the target peer was unreachable: it may only have restarted.
     private static let awayPause = Duration.seconds(10)
 
     private let peer: LocalPeer
@@ -32,8 +28,6 @@ package final class Repairer: Sendable {
     private let bytesPerSecond: Int?
     /// Time until a peer that a copy did not reach is tried again while there are others.
     private static let missPause = Duration.seconds(600)
-    /// Time that a holder has to see to a shard before the next one does, too.
-    private static let turn = Duration.seconds(DiskSeam.limit(600, "TURN"))
     /// Time until it is tried again to put a shard together that has blocks without a whole copy.
     private static let mendingPause = Duration.seconds(3600)
 
@@ -66,9 +60,9 @@ package final class Repairer: Sendable {
         var known: Set<PeerID> = []
         var turns = RepairTurns()
         let began = ContinuousClock.now
-        var nextLook = began + Self.shardInterval
+        var nextLook = began + peer.timers.repair
         while true {
-            try await Task.sleep(for: Self.interval)
+            try await Task.sleep(for: min(Self.interval, peer.timers.repair))
             let down = try await peer.driver.read { state in
                 state.members.filter { $0.status != .up }.map { ($0.peer, $0.status) }
             }
@@ -81,7 +75,7 @@ package final class Repairer: Sendable {
                 })
             let lost = Set(absent.filter { now - $0.value.since >= peer.gracePeriod }.keys)
             guard now >= nextLook || !lost.isSubset(of: known) else { continue }
-            nextLook = now + Self.shardInterval
+            nextLook = now + peer.timers.repair
             known = lost
             beyondMending = beyondMending.filter { now - $0.value < Self.mendingPause }
             do {
@@ -90,7 +84,8 @@ package final class Repairer: Sendable {
                     let left = try await peer.driver.read { [id = peer.id] state in
                         state.shardsLeftToOthers(by: id, lost: lost)
                     }
-                    let overdue = turns.overdue(left, at: now - began, turn: Self.turn)
+                    let overdue = turns.overdue(
+                        left, at: now - began, turn: peer.timers.repairTakeover)
                     let mayBeMore = try await copyShards(
                         lost: lost, overdue: overdue, failed: &failed,
                         bytesPerSecond: bytesPerSecond)
@@ -139,7 +134,7 @@ package final class Repairer: Sendable {
         bytesPerSecond: Int
     ) async throws -> Bool {
         let now = ContinuousClock.now
-        failed = failed.filter { now - $0.value < Self.failurePause }
+        failed = failed.filter { now - $0.value < peer.timers.repairRetry }
         let skipped = Set(failed.keys)
         let shards = try await peer.driver.read { [id = peer.id] state in
             state.shardsToCopy(
@@ -207,7 +202,7 @@ package final class Repairer: Sendable {
         } catch {
             let wasAway = (error as? PeerError)?.isPassing == true
             failed[shard.description.cid] =
-                .now - (wasAway ? Self.failurePause - Self.awayPause : .zero)
+                .now - (wasAway ? max(.zero, peer.timers.repairRetry - Self.awayPause) : .zero)
             peer.log.warning(
                 "a shard got no new copy; it is tried again",
                 metadata: ["shard": "\(shard.description.cid)", "error": "\(error)"])

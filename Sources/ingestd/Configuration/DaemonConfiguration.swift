@@ -1,3 +1,4 @@
+import ClusterCore
 import Logging
 
 /// Why the daemon cannot be configured as asked.
@@ -71,6 +72,7 @@ struct DaemonConfiguration: Sendable {
     /// `nil` for a machine that is alone.
     var cluster: ClusterConfiguration?
     var machineName: String
+    var timers: Timers
 
     init(
         dataDirectory: String, _ values: SettingValues, machineName: String
@@ -116,6 +118,7 @@ struct DaemonConfiguration: Sendable {
             keptCount: try values.integer(.backupCount, in: 1...10_000))
         self.backups = backupDirectory.isEmpty ? nil : backups
         self.machineName = machineName
+        timers = try values.timers()
         let (zone, hostTag) = (values.text(.zone), values.text(.hostTag))
         self.zone = zone.isEmpty ? nil : zone
         self.hostTag = hostTag.isEmpty ? nil : hostTag

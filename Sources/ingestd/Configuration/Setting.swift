@@ -156,7 +156,9 @@ struct Setting: Sendable {
             "URL to which a trace of each request is sent, as OpenTelemetry's OTLP over HTTP, such as\n"
             + "http://127.0.0.1:4318/v1/traces. Empty: none.")
 
-    static let all = [
+    static let all: [Setting] = general + timers
+
+    private static let general = [
         listen, tlsCertificate, tlsKey, tokenFile, apiNames, idleTimeout, uploadLease, maxUploads,
         requestRate, peerName,
         zone, hostTag,

@@ -9,7 +9,6 @@ import ShardPlanner
 actor OpenUploads {
     /// Uploads that are kept in memory although nobody uses them now.
     private static let idleLimit = 8
-    private static let sweepInterval = Duration.seconds(15)
     private static let idlePatience = Duration.seconds(60)
 
     private let maker: UploadMaker
@@ -122,7 +121,7 @@ actor OpenUploads {
             renewIfClockWasSet()
             await forgetUnused()
             await lookAtJournals()
-            try await Task.sleep(for: Self.sweepInterval)
+            try await Task.sleep(for: maker.peer.timers.housekeeping)
         }
     }
 

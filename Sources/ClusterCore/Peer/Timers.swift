@@ -1,0 +1,23 @@
+/// Intervals of a peer's background jobs. They affect how soon it reacts, not what it decides.
+package struct Timers: Sendable {
+    /// Between checks for peers whose lease has expired.
+    package var liveness: Duration = .seconds(3)
+    /// Between scans for under-replicated shards.
+    package var repair: Duration = .seconds(5)
+    /// Before a failed repair is retried.
+    package var repairRetry: Duration = .seconds(60)
+    /// Before the next holder of a shard takes over its repair.
+    package var repairTakeover: Duration = .seconds(600)
+    /// Between checks for expired pins and abandoned uploads.
+    package var housekeeping: Duration = .seconds(15)
+    /// Between measurements of free disk space.
+    package var capacity: Duration = .seconds(10)
+    /// Between checks whether the log needs a snapshot or a trim.
+    package var history: Duration = .seconds(10)
+    /// Between checks of etcd's membership.
+    package var voters: Duration = .seconds(2)
+    /// Before an etcd learner that has not caught up is removed.
+    package var learnerTimeout: Duration = .seconds(30)
+
+    package init() {}
+}
