@@ -3,10 +3,10 @@ import ArgumentParser
 struct IngestCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ingest-cli",
-        abstract: "Puts files and directories into an ingestd service and gets them back.",
+        abstract: "Upload, download and manage datasets in an ingestd service.",
         discussion: """
-            Exit codes: 0 done, 1 local or network failure, 2 refused by the service, 3 done in \
-            part, 4 verification failed, 5 no space, 6 the source changed meanwhile, 130 interrupted.
+            Exit codes: 0 success, 1 local or network failure, 2 rejected by the service, 3 incomplete \
+            or unhealthy, 4 verification failed, 5 no space, 6 source changed, 130 interrupted.
             """,
         version: Version.text,
         subcommands: [

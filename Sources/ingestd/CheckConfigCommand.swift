@@ -3,10 +3,13 @@ import ArgumentParser
 struct CheckConfigCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check-config",
-        abstract: "Checks the settings a daemon would start with, and prints them.",
+        abstract: "Validate the configuration and print the effective settings.",
         discussion: """
-            Takes the same flags, environment and file as the daemon, and reads the certificates and the token \
-            that they name. Starts nothing.
+            Reads the same flags, environment, configuration file, certificates and token file as \
+            the daemon, without starting it.
+
+            Example:
+              ingestd check-config --data ./data
             """)
 
     @OptionGroup var settings: SettingOptions

@@ -301,7 +301,7 @@ enum DaemonError: Error, CustomStringConvertible {
     var description: String {
         switch self {
         case .noDataDirectory(let path):
-            "there is no data directory \(path); make one with: ingestd init --data \(path)"
+            "data directory \(path) does not exist; create it with: ingestd init --data \(path)"
         }
     }
 }

@@ -11,7 +11,7 @@ import PosixIO
 struct IngestDaemon: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ingestd",
-        abstract: "Takes large datasets in over HTTP, in shards that are content-addressed.",
+        abstract: "Ingest large datasets over HTTP and store them as content-addressed shards.",
         version: Version.text,
         subcommands: [
             InitCommand.self, RunCommand.self, SecretCommand.self, StateCommand.self,
@@ -121,7 +121,8 @@ extension InitCommand {
 struct SecretCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "secret",
-        abstract: "Prints a new secret for a cluster; keep it in a file only its owner can read.")
+        abstract: "Print a new cluster secret.",
+        discussion: "Example:\n  (umask 077; ingestd secret > cluster.secret)")
 
     func run() {
         print(ClusterSecret.random().text)
@@ -130,16 +131,17 @@ struct SecretCommand: ParsableCommand {
 
 struct RunCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "run", abstract: "Runs the daemon until SIGTERM or SIGINT.")
+        commandName: "run", abstract: "Run the daemon until SIGTERM or SIGINT.",
+        discussion: "Example:\n  ingestd --init --data ./data --capacity 500GiB")
 
     @OptionGroup var settings: SettingOptions
 
-    @Flag(name: .customLong("init"), help: "Make the data directory first if there is none.")
+    @Flag(name: .customLong("init"), help: "Create the data directory if it does not exist.")
     var makesDirectory = false
 
     @Flag(
         help:
-            "What this peer had on its disk is lost: forget its copies and go on with what is there."
+            "Start with a replacement disk and mark this peer's previous replicas as lost."
     )
     var replaceStorage = false
 

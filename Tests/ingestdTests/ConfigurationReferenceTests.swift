@@ -8,9 +8,15 @@ struct ConfigurationReferenceTests {
     private static let head = """
         # Configuration
 
-        Every setting of `ingestd` with its default. A flag (`ingestd --help`) beats the environment, which beats the file
-        `ingestd.yaml` in the data directory, where the part before the dot is a section. `ingestd check-config` prints what is in
-        force, or what is wrong. Sizes take units such as `500GiB` or `2TB`, times `90s`, `5m` or `1h`.
+        A flag (`ingestd run --help`) overrides the environment, which overrides `ingestd.yaml` in the data directory. In that
+        file, the part of a name before the dot is a section, and a YAML null selects the default. `ingestd check-config`
+        validates the settings and prints their effective values.
+
+        - **Sizes** take a fraction and a case-insensitive unit: `500G`, `2GiB`, `1.5 TB`. `GB` is decimal; `G` and `GiB` are
+          binary. The same syntax applies to flags and URL parameters.
+        - **Durations** combine `ms`, `s`, `m`, `h`, `d` and `w`: `7d`, `1h30m`. In settings, a plain number means seconds.
+          Timers range from `50ms` to `1h`.
+        - **Files** may be UTF-8 or UTF-16, with or without a byte order mark, and with any line ending.
 
         """
 
@@ -21,7 +27,7 @@ struct ConfigurationReferenceTests {
             if setting.section != section {
                 section = setting.section
                 text +=
-                    "\n## \(section)\n\n| Setting | Environment | Default | |\n|---|---|---|---|\n"
+                    "\n## \(section)\n\n| Setting | Environment | Default | Description |\n|---|---|---|---|\n"
             }
             let help = setting.help.replacingOccurrences(of: "\n", with: " ")
             let value = setting.defaultValue.isEmpty ? "" : "`\(setting.defaultValue)`"

@@ -140,9 +140,9 @@ package struct IdentityInUse: Error, CustomStringConvertible {
     package var description: String {
         """
         another process has the identity of peer \(peer): its data directory was copied, or is used on \
-        two machines; stop one of them, and give a copy an identity of its own with ingestd init. If the \
-        copy is to stay and the other goes, remove the directory etcd from the copy first: it is older \
-        than what the other has voted for
+        two machines; stop one of them, and create new peers with ingestd init. To keep the \
+        copy instead of the original, first remove the copy's etcd directory: its Raft state \
+        is stale
         """
     }
 }

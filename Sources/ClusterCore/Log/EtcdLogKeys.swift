@@ -82,11 +82,12 @@ struct EtcdLogKeys: Sendable {
         let digits = keyValue.key.dropFirst(commands.count)
         guard let bytes = Hexadecimal.bytes(String(decoding: digits, as: UTF8.self)),
             let requestID = RequestID(bytes: bytes)
-        else { throw Self.unreadable(index, "its key is no request ID") }
+        else { throw Self.unreadable(index, "its key is not a request ID") }
         let value = keyValue.value
         guard value.first == Self.version, value.count >= 9 else {
             throw Self.unreadable(
-                index, "it has format \(value.first ?? 0), and this daemon knows \(Self.version)")
+                index, "it has format \(value.first ?? 0), but this daemon supports \(Self.version)"
+            )
         }
         let time = value[1..<9].reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
         let commandBytes = Array(value[9...])
@@ -160,7 +161,7 @@ extension EtcdClient {
     private static func number(of mark: EtcdKeyValue?) throws -> UInt64 {
         guard let mark else { return 0 }
         guard let revision = UInt64(String(decoding: mark.value, as: UTF8.self)) else {
-            throw EtcdError.malformed("the mark of what was trimmed is no number")
+            throw EtcdError.malformed("the trim marker is not a number")
         }
         return revision
     }

@@ -120,7 +120,7 @@ package struct SpoolFull: Error, CustomStringConvertible {
     let freeByteCount: Int
 
     package var description: String {
-        "shards that wait here until other peers have them may still take \(neededByteCount) bytes, "
+        "spooling shards for other peers needs up to \(neededByteCount) bytes, "
             + "but \(max(0, freeByteCount)) are free on this peer's disk; upload through another peer"
     }
 }

@@ -109,7 +109,7 @@ extension LocalPeer {
         let record = try await driver.read { [id] in $0.peer(id) }
         guard let record, record.freeByteCount == 0 else { return }
         log.warning(
-            "no shard fits on this peer: what its disk has free is promised to uploads or kept free (storage.headroom)",
+            "no shard fits on this peer: its free space is reserved for uploads or by storage.headroom",
             metadata: [
                 "capacity": "\(record.capacityByteCount)", "used": "\(record.usedByteCount)",
                 "reserved": "\(record.reservedByteCount)",
@@ -122,7 +122,7 @@ extension LocalPeer {
             do {
                 try await capacityTurns.take { try await self.reportCapacityOnce() }
             } catch let error as IOError {
-                log.warning("the disk's room cannot be told now", metadata: ["error": "\(error)"])
+                log.warning("cannot report disk capacity", metadata: ["error": "\(error)"])
             } catch let error as LogError where error.isPassing {
                 // Uploads must not wait for this one's turn to end. The log's own messages say why.
             } catch is CommandRefused {

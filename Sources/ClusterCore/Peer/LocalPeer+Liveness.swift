@@ -52,7 +52,7 @@ extension LocalPeer {
             do throws(LogError) {
                 _ = try await driver.livePeers()
                 log.notice(
-                    "waiting: a former process of this peer, or a copy of its data directory, still lives"
+                    "waiting for this peer's lease to expire; it is held by a previous process or a copy of the data directory"
                 )
             } catch {
                 log.warning("waiting for the log", metadata: ["cause": "\(error)"])
@@ -130,7 +130,7 @@ extension LocalPeer {
             let gone = up.subtracting(live).subtracting([id])
             // Twice in a row: one that comes back joins a moment before it can be seen.
             for peer in gone.intersection(missing).sorted() {
-                log.warning("a peer is gone", metadata: ["peer": "\(peer)"])
+                log.warning("peer is down", metadata: ["peer": "\(peer)"])
                 try await driver.appendPersistently(
                     .setPeerStatus(peer, .down(since: max(now, .wallClock()))), logger: log)
             }
@@ -145,8 +145,8 @@ package struct PeerRemoved: Error, CustomStringConvertible {
 
     package var description: String {
         """
-        peer \(peer) was removed from the cluster; it stops. Started again, it joins as a new member with \
-        what is on its disk: disable its unit if that is not wanted
+        peer \(peer) was removed from the cluster and is exiting. If restarted, it rejoins as a new member \
+        with its existing shards; disable its service to prevent that
         """
     }
 }

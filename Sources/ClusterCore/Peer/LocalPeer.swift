@@ -255,7 +255,7 @@ package final class LocalPeer: Sendable {
             try await releaseClaim(copy)
         } catch {
             log.error(
-                "a former copy of a shard may stay until the next start",
+                "cannot remove a superseded replica; it may remain until the next restart",
                 metadata: ["shard": "\(copy.shard)", "error": "\(error)"])
         }
         return renewed
@@ -292,7 +292,7 @@ package final class LocalPeer: Sendable {
             try store.openCatalogue(readable: readable)
         }
         for error in damage {
-            log.error("a shard here is damaged", metadata: ["error": "\(error)"])
+            log.error("local shard is corrupt", metadata: ["error": "\(error)"])
         }
     }
 
@@ -345,7 +345,7 @@ package final class LocalPeer: Sendable {
             }
         } catch {
             log.warning(
-                "the journal of a complete upload cannot be shortened",
+                "cannot truncate the journal of a completed upload",
                 metadata: ["upload": "\(upload)", "error": "\(error)"])
         }
     }
@@ -381,7 +381,7 @@ package final class LocalPeer: Sendable {
             }
         } catch {
             log.warning(
-                "no disk space could be set aside for the log; free some",
+                "cannot preallocate the write-ahead log; free some disk space",
                 metadata: ["error": "\(error)"])
         }
     }
@@ -405,8 +405,8 @@ package struct StateOutdated: Error, CustomStringConvertible {
         let more =
             records.count > Self.namedCount ? " and \(records.count - Self.namedCount) more" : ""
         return """
-            the state in \(path) is older than \(records.count) roots here: by it their shards would be removed; \
-            `ingestd rebuild` makes one that has all roots, and keeps this one; where nobody needs them, move away \
+            the state in \(path) is older than \(records.count) local roots, and starting would delete their shards; \
+            run `ingestd rebuild` to recover them (the current state is saved), or, to discard them, move away \
             \(records.prefix(Self.namedCount).joined(separator: ", "))\(more)
             """
     }
@@ -423,21 +423,21 @@ struct StateMismatch: Error, CustomStringConvertible {
     let members: [PeerID]
 
     var description: String {
-        let what = "there are \(shardCount) shards and the records of \(rootCount) roots"
+        let what = "the data directory has \(shardCount) shards and \(rootCount) root records"
         guard isAlone else {
             return """
-                \(what), and the state of the cluster knows neither this peer nor any of the shards: by it they \
-                would be removed; connect the cluster that they are of, or, where nobody needs them, move the \
-                folders shards and roots away
+                \(what), but the cluster state lists neither this peer nor its shards, and starting \
+                would delete them; connect to their original cluster, or, to discard them, move the \
+                directories shards and roots away
                 """
         }
         guard members.isEmpty else {
             let names = members.map(\.description).joined(separator: ", ")
-            return "\(what), but the state in \(path) is of \(names) and not of this peer; put "
-                + "back its identity and its settings of the cluster"
+            return "\(what), but the state in \(path) belongs to \(names), not to this peer; "
+                + "restore the original identity and cluster settings"
         }
         return
-            "\(what), but the state in \(path) is new: by it they would be removed; make it again from them "
-            + "with ingestd rebuild; to begin anew, move the folders shards and roots away"
+            "\(what), but the state in \(path) is empty, and starting would delete them; recover the state "
+            + "with ingestd rebuild; to discard them, move the directories shards and roots away"
     }
 }

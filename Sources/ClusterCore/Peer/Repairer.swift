@@ -104,7 +104,7 @@ package final class Repairer: Sendable {
                 throw error
             } catch {
                 peer.log.warning(
-                    "copies are still missing; it is tried again", metadata: ["error": "\(error)"])
+                    "repair pass failed; will retry", metadata: ["error": "\(error)"])
             }
         }
     }
@@ -204,7 +204,7 @@ package final class Repairer: Sendable {
             failed[shard.description.cid] =
                 .now - (wasAway ? max(.zero, peer.timers.repairRetry - Self.awayPause) : .zero)
             peer.log.warning(
-                "a shard got no new copy; it is tried again",
+                "shard replication failed; will retry",
                 metadata: ["shard": "\(shard.description.cid)", "error": "\(error)"])
             return false
         }
@@ -243,14 +243,14 @@ package final class Repairer: Sendable {
 
     /// Ends damaged copies that are of no more use.
     private func dropDamaged(lost: Set<PeerID>) async throws {
-        try await drop("a damaged copy of a shard is given up", Command.dropDamaged) { state, id in
+        try await drop("removed a corrupt replica", Command.dropDamaged) { state, id in
             state.damagedCopies(toDropBy: id, lost: lost, limit: Self.batchCount)
         }
     }
 
     /// Ends copies that their shards can do without.
     private func dropSurplus() async throws {
-        try await drop("a shard has a copy too many, which goes", Command.dropSurplus) {
+        try await drop("removed a surplus replica", Command.dropSurplus) {
             state, id in
             state.surplusCopies(toDropBy: id, limit: Self.batchCount)
         }
@@ -272,7 +272,7 @@ package final class Repairer: Sendable {
                 guard case .whole = try await scrubber.inspect(own) else { continue }
             } catch let error as PosixIO.IOError {
                 peer.log.warning(
-                    "a copy here cannot be read now, so no other one goes",
+                    "cannot verify the local replica; postponing replica removal",
                     metadata: ["shard": "\(copy.shard)", "error": "\(error)"])
                 continue
             }
@@ -323,7 +323,7 @@ package final class Repairer: Sendable {
         // Another holder may have been faster.
         if case .sealed(let sealed) = end, sealed.surplus.contains(chosen) { return }
         peer.log.notice(
-            "made another copy of a shard",
+            "created a replica",
             metadata: ["shard": "\(description.cid)", "peer": "\(chosen)"])
     }
 
@@ -358,7 +358,7 @@ package final class Repairer: Sendable {
             while try await workers.run({ try inspection.advance() }) > 0 {}
         } catch let error as ShardFileError {
             peer.log.warning(
-                "a file that was to count again is damaged", metadata: ["error": "\(error)"])
+                "cannot reuse a corrupt shard file", metadata: ["error": "\(error)"])
             return nil
         }
         let generation = max(kept.generation, try await peer.generation(ofShard: shard.cid))
@@ -411,9 +411,9 @@ private enum RepairError: Error, CustomStringConvertible {
 
     var description: String {
         switch self {
-        case .targetIsGone(let peer): "peer \(peer) was removed meanwhile"
+        case .targetIsGone(let peer): "peer \(peer) was removed during the repair"
         case .noFile(let shard):
-            "shard \(shard) should be on this peer's disk and is not; verify what is here"
+            "shard \(shard) is missing from this peer's disk; run ingest-cli scrub"
         }
     }
 }

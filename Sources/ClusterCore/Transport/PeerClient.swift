@@ -87,7 +87,7 @@ package final class PeerClient: Sendable {
             receipt = try JSONDecoder().decode(
                 SignedReceipt.self, from: Data(bytes.readableBytesView))
         } catch {
-            throw PeerError.badReceipt(peer.peer, "it cannot be read: \(error)")
+            throw PeerError.badReceipt(peer.peer, "cannot parse it: \(error)")
         }
         return try receipt.verified(
             shard: cid, upload: shard.upload, number: shard.number, from: peer.peer)
@@ -123,7 +123,8 @@ package final class PeerClient: Sendable {
         let bytes = try await call(
             .GET, "/peer/applied", on: peer, timeout: patience, limit: 64)
         guard let number = UInt64(String(buffer: bytes)) else {
-            throw PeerError.refused(peer.peer, status: 200, message: "its answer is no index")
+            throw PeerError.refused(
+                peer.peer, status: 200, message: "the response is not a log index")
         }
         return LogIndex(rawValue: number)
     }

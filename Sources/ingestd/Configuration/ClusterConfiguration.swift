@@ -50,7 +50,7 @@ struct ClusterConfiguration: Sendable {
         if let tls, urls.isEmpty || !urls.allSatisfy({ $0.hasPrefix("https://") }) {
             throw ConfigurationError.value(
                 tls, given: values.text(tls),
-                allowed: "nothing unless every URL of cluster.etcd begins with https://")
+                allowed: "no value unless every URL of cluster.etcd begins with https://")
         }
         if !urls.isEmpty {
             etcd = .given(
@@ -74,7 +74,7 @@ struct ClusterConfiguration: Sendable {
         }
         for url in urls where !url.hasPrefix("http://") && !url.hasPrefix("https://") {
             throw ConfigurationError.value(
-                .etcd, given: url, allowed: "URLs such as http://127.0.0.1:2379, with commas")
+                .etcd, given: url, allowed: "comma-separated URLs such as http://127.0.0.1:2379")
         }
         gracePeriod = try values.duration(.gracePeriod, in: .seconds(1)...(.seconds(30 * 86_400)))
         copyCount = try values.integer(.copies, in: 1...ReplicationFactors.maximum)
@@ -87,7 +87,7 @@ struct ClusterConfiguration: Sendable {
             guard case .missing = error else { throw error }
             throw ConfigurationError.value(
                 .clusterSecret, given: path,
-                allowed: "a file that is there; ingestd secret > FILE makes one")
+                allowed: "an existing file; create one with: ingestd secret > FILE")
         }
         (host, port) = try values.address(.peerListen)
         let given = values.text(.advertise)

@@ -17,23 +17,22 @@ enum ConfigurationError: Error, CustomStringConvertible {
         case .unknownKey(let key, let nearest, let path):
             "unknown setting '\(key)' in \(path)"
                 + (nearest.map { "; did you mean '\($0)'?" }
-                    ?? "; ingestd init writes a file with all there are")
+                    ?? "; ingestd init writes a file that lists every setting")
         case .notASection(let key, let path):
             "'\(key)' in \(path) must be a section with settings below it"
         case .notAValue(let key, let path):
-            "'\(key)' in \(path) must be one value, not a list or a section; several are written in one, "
-                + "separated by commas, where a setting takes several"
-        case .malformedFile(let path, let reason): "\(path) cannot be read: \(reason)"
+            "'\(key)' in \(path) must be one value, not a list or a section; separate multiple items with commas"
+        case .malformedFile(let path, let reason): "cannot read \(path): \(reason)"
         case .value(let setting, let given, let allowed):
-            "setting \(setting.name) is '\(given)'; allowed is \(allowed)"
+            "setting \(setting.name) is '\(given)'; expected \(allowed)"
         case .exposed(let address, let missing):
-            "refusing to listen on \(address), which others can reach, without \(missing); set "
-                + "api.tls-certificate, api.tls-key and api.token-file, or listen on 127.0.0.1"
+            "refusing to listen on non-loopback address \(address) without \(missing); set "
+                + "api.tls-certificate, api.tls-key and api.token-file (ingestd init --tls HOST does this), or listen on 127.0.0.1"
         case .halfCluster:
-            "cluster.secret-file and cluster.etcd go together; one of them is missing. For a cluster "
+            "cluster.secret-file and cluster.etcd must be set together. For a cluster "
                 + "that runs its own etcd: ingestd init --cluster, or ingestd init --join HOST:PORT"
         case .halfTLS(let certificate, let key):
-            "\(certificate.name) and \(key.name) go together; one of them is missing"
+            "\(certificate.name) and \(key.name) must be set together"
         }
     }
 }

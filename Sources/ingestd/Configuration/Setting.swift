@@ -20,141 +20,166 @@ struct Setting: Sendable {
 
     static let listen = Setting(
         name: "api.listen", defaultValue: "127.0.0.1:9094",
-        help: "Address and port of the HTTP API. Beyond loopback it needs TLS and a token.\n"
-            + "Port 0 takes a free one; the log says which.")
+        help: """
+            Address and port of the HTTP API. A non-loopback address requires TLS and a token
+            file. Port 0 selects a free port, which is logged.
+            """)
     static let tlsCertificate = Setting(
         name: "api.tls-certificate", defaultValue: "",
-        help: "Certificate chain in PEM. Empty: no TLS. A renewed one counts at once, with its key."
-    )
+        help: "PEM certificate chain. Reloaded with its key when the files change. Empty: no TLS.")
     static let tlsKey = Setting(
-        name: "api.tls-key", defaultValue: "", help: "Private key of the certificate in PEM.")
+        name: "api.tls-key", defaultValue: "",
+        help: "PEM private key of the certificate.")
     static let tokenFile = Setting(
         name: "api.token-file", defaultValue: "",
-        help:
-            "File with the tokens of which every request must carry one, but for /livez, /readyz and\n"
-            + "the page at /ui/. A line each: TOKEN [read,ingest,metrics,admin [2030-01-31T00:00:00Z]] [quota=500GiB];\n"
-            + "without a list it is good for everything; the quota is for what is stored with it. A changed\n"
-            + "file counts at once. Tokens for all peers are made with ingest-cli tokens. Empty: no token."
-    )
+        help: """
+            File of bearer tokens, reloaded when it changes. Every route except /livez, /readyz
+            and /ui/ then requires a token. One per line: TOKEN [read,ingest,metrics,admin
+            [2030-01-31T00:00:00Z]] [quota=500GiB]. The default scope is admin; the quota limits
+            the data stored with the token. Create cluster-wide tokens with ingest-cli tokens.
+            Empty: no authentication.
+            """)
     static let apiNames = Setting(
         name: "api.names", defaultValue: "",
-        help:
-            "Names, with commas, by which clients call an API that asks for no token, such as that of a\n"
-            + "proxy. Its addresses, localhost and the machine's name always do; requests for others are\n"
-            + "refused, because any web page could make its visitors send them.")
+        help: """
+            Comma-separated host names that an API without authentication accepts, e.g. the name
+            of a proxy. IP addresses, localhost and the machine's host name are always accepted.
+            Other names are rejected to prevent DNS rebinding.
+            """)
     static let idleTimeout = Setting(
         name: "api.idle-timeout", defaultValue: "300s",
-        help: "A connection that sends nothing, or takes nothing of an answer, for this long is\n"
-            + "closed.")
+        help: "Close a connection when the client sends or reads nothing for this long.")
     static let uploadLease = Setting(
         name: "api.upload-lease", defaultValue: "168h",
-        help: "Uploads that can be resumed are aborted when nothing has come for this long.")
+        help: "Abort a resumable upload that receives no data for this long.")
     static let maxUploads = Setting(
         name: "api.max-uploads", defaultValue: "16",
-        help:
-            "Uploads taken at once, 1 to 256; more are answered 429. Each may use 10 MiB of memory."
-    )
+        help: """
+            Maximum concurrent uploads, 1 to 256; further uploads get HTTP 429. Each may use 10
+            MiB of memory.
+            """)
     static let requestRate = Setting(
         name: "api.request-rate", defaultValue: "0",
-        help:
-            "Requests a second with one token, or from one address where there are none; more are\n"
-            + "answered 429. 0: as many as come.")
+        help: """
+            Maximum requests per second per token, or per client address without authentication;
+            further requests get HTTP 429. 0: unlimited.
+            """)
     static let peerName = Setting(
         name: "peer.name", defaultValue: "",
-        help: "Name shown for this peer. Empty: the name of the machine.")
+        help: "Display name of this peer. Empty: the host name.")
     static let zone = Setting(
         name: "peer.zone", defaultValue: "",
-        help: "Failure domain of this peer, such as a room: copies go to different ones first.")
+        help: "Failure domain of this peer, e.g. a rack. Replicas are spread over zones first.")
     static let hostTag = Setting(
         name: "peer.host", defaultValue: "",
-        help: "The machine, when several peers share one: copies go to different ones next.")
+        help: """
+            Label shared by peers on the same machine. Replicas and voters are spread over hosts.
+            """)
     static let clusterSecret = Setting(
         name: "cluster.secret-file", defaultValue: "",
-        help:
-            "File with the 64 hexadecimal digits all peers of a cluster share (ingestd secret makes\n"
-            + "them). Empty: this machine is alone.")
+        help: """
+            File with the cluster secret: 64 hexadecimal digits, generated by ingestd secret.
+            Empty: the secret saved by init --cluster or --join; without one, the daemon is
+            standalone.
+            """)
     static let etcd = Setting(
         name: "cluster.etcd", defaultValue: "",
-        help:
-            "Client URLs of the etcd that holds the cluster's log, with commas between them. Empty:\n"
-            + "the peers run it (ingestd init --cluster and --join).")
+        help: """
+            Comma-separated client URLs of an external etcd for the cluster log. Use a dedicated
+            etcd: trimming the log compacts the history of all its keys. Empty: the peers manage
+            etcd (ingestd init --cluster and --join).
+            """)
     static let etcdAuthority = Setting(
         name: "cluster.etcd-authority", defaultValue: "",
-        help: "Certificates in PEM that vouch for the etcd of cluster.etcd. Empty: the system's.")
+        help: "PEM CA certificates for the external etcd. Empty: the system trust store.")
     static let etcdCertificate = Setting(
         name: "cluster.etcd-certificate", defaultValue: "",
-        help: "Certificate chain in PEM that is shown to the etcd of cluster.etcd. Empty: none.")
+        help: "PEM client certificate chain for the external etcd. Empty: none.")
     static let etcdKey = Setting(
-        name: "cluster.etcd-key", defaultValue: "", help: "Private key of that certificate in PEM.")
+        name: "cluster.etcd-key", defaultValue: "",
+        help: "PEM private key of the etcd client certificate.")
     static let etcdClientListen = Setting(
         name: "cluster.etcd-client-listen", defaultValue: "0.0.0.0:9097",
-        help: "Address and port of this peer's own etcd for the daemons of the cluster.")
+        help: "Address and port of the managed etcd for client traffic from peers.")
     static let etcdPeerListen = Setting(
         name: "cluster.etcd-peer-listen", defaultValue: "0.0.0.0:9098",
-        help: "Address and port of this peer's own etcd for the others' etcd.")
+        help: "Address and port of the managed etcd for Raft traffic.")
     static let etcdQuota = Setting(
         name: "cluster.etcd-quota", defaultValue: "2GiB",
-        help: "Bytes of the file of this peer's own etcd, 16MiB to 8GiB.")
+        help: "Maximum database size of the managed etcd, 16MiB to 8GiB.")
     static let peerListen = Setting(
         name: "cluster.listen", defaultValue: "0.0.0.0:9096",
-        help: "Address and port for other peers. Whoever does not know the secret gets no byte.")
+        help: "Address and port for traffic between peers, authenticated by the cluster secret.")
     static let advertise = Setting(
         name: "cluster.advertise", defaultValue: "",
-        help:
-            "HOST:PORT at which other peers reach this one. Empty: what is listened on, with the\n"
-            + "name of the machine for 0.0.0.0.")
+        help: """
+            HOST:PORT at which other peers reach this peer. Empty: cluster.listen, with the host
+            name in place of 0.0.0.0.
+            """)
     static let copies = Setting(
         name: "cluster.copies", defaultValue: "1",
-        help:
-            "Copies of each shard where an upload does not say how many. Of one copy, nothing is left when\n"
-            + "its disk is lost.")
+        help: """
+            Default replicas per shard for uploads through this peer. With 1, losing a disk loses
+            data.
+            """)
     static let keptCommands = Setting(
         name: "cluster.kept-commands", defaultValue: "10000",
-        help:
-            "Commands the log keeps for peers that were away; at most 256 MiB of them. Who was away\n"
-            + "for longer takes the whole state from another peer.")
+        help: """
+            Log entries retained for lagging peers, up to 256 MiB. A peer that falls further
+            behind fetches a snapshot from another peer.
+            """)
     static let gracePeriod = Setting(
         name: "cluster.grace-period", defaultValue: "5m",
-        help: "A peer that is down for longer is lost: its shards get new copies on others.")
+        help: "How long a peer may be down before its shards are replicated to other peers.")
     static let repairRate = Setting(
         name: "cluster.repair-rate", defaultValue: "100MiB",
-        help: "Bytes a second that this peer spends on new copies of shards. 0: it makes none.")
+        help: """
+            Maximum bytes per second that this peer sends for repair and rebalancing. 0: disabled.
+            """)
     static let capacity = Setting(
         name: "storage.capacity", defaultValue: "",
-        help:
-            "Bytes lent to shards, such as 500GiB. Empty: all of the file system but the headroom.")
+        help: """
+            Maximum disk space for shards, e.g. 500GiB. Empty: the file system minus the headroom.
+            """)
     static let headroom = Setting(
         name: "storage.headroom", defaultValue: "1GiB",
-        help:
-            "Free bytes of the file system that are never lent; at least 32 MiB are kept for the\n"
-            + "daemon's own records, and what its etcd will take.")
+        help: """
+            Disk space to keep free. At least 32 MiB is reserved for the daemon's metadata, plus
+            the space that the managed etcd needs.
+            """)
     static let scrubRate = Setting(
         name: "storage.scrub-rate", defaultValue: "50MiB",
-        help:
-            "Bytes a second at which the shards here are read and checked, a quarter of it while\n"
-            + "uploads are under way. 0: never.")
+        help: """
+            Bytes per second for verifying local shards; a quarter of that during uploads. 0:
+            disabled.
+            """)
     static let scrubPeriod = Setting(
         name: "storage.scrub-period", defaultValue: "168h",
-        help: "How often all shards here are checked.")
+        help: "Interval between scrubs of all local shards.")
     static let backupDirectory = Setting(
         name: "backup.directory", defaultValue: "",
-        help:
-            "Where the daemon saves what ingestd backup does, again and again; best another disk.\n"
-            + "Whoever reads it can act as this peer. Empty: nowhere.")
+        help: """
+            Directory for periodic backups (see ingestd backup), preferably on another disk.
+            Backups contain this peer's private keys. Empty: disabled.
+            """)
     static let backupInterval = Setting(
-        name: "backup.interval", defaultValue: "24h", help: "Time between two backups.")
+        name: "backup.interval", defaultValue: "24h",
+        help: "Interval between backups.")
     static let backupCount = Setting(
-        name: "backup.kept", defaultValue: "7", help: "Backups that are kept, 1 to 10000.")
+        name: "backup.kept", defaultValue: "7",
+        help: "Number of backups to retain, 1 to 10000.")
     static let logLevel = Setting(
         name: "log.level", defaultValue: "info",
         help: "trace, debug, info, notice, warning, error or critical.")
     static let logFormat = Setting(
-        name: "log.format", defaultValue: "text", help: "text, or json for an object a line.")
+        name: "log.format", defaultValue: "text",
+        help: "text, or json for one object per line.")
     static let tracesEndpoint = Setting(
         name: "traces.endpoint", defaultValue: "",
-        help:
-            "URL to which a trace of each request is sent, as OpenTelemetry's OTLP over HTTP, such as\n"
-            + "http://127.0.0.1:4318/v1/traces. Empty: none.")
+        help: """
+            OTLP/HTTP endpoint for OpenTelemetry request traces, e.g.
+            http://127.0.0.1:4318/v1/traces. Empty: disabled.
+            """)
 
     static let all: [Setting] = general + timers
 
@@ -173,8 +198,8 @@ struct Setting: Sendable {
     /// The configuration file that `init` writes: every setting with its default, and what it does.
     static var commentedFile: String {
         var text = """
-            # Configuration of ingestd. Every setting is shown with its default.
-            # A flag beats the environment (INGESTD_API_LISTEN for api.listen), which beats this file.
+            # ingestd configuration. Validate changes with: ingestd check-config
+            # Precedence: flags, then the environment (INGESTD_API_LISTEN for api.listen), then this file.
 
             """
         var section = ""

@@ -13,31 +13,31 @@ struct SettingOptions: ParsableArguments {
     @Option(help: "Address and port of the HTTP API.")
     var listen: String?
 
-    @Option(help: "Bytes lent to shards, such as 500GiB.")
+    @Option(help: "Maximum disk space for shards, e.g. 500GiB.")
     var capacity: String?
 
-    @Option(help: "Free bytes of the file system that are never lent.")
+    @Option(help: "Disk space to keep free, e.g. 1GiB.")
     var headroom: String?
 
-    @Option(help: "Name shown for this peer.")
+    @Option(help: "Display name of this peer.")
     var name: String?
 
     @Option(help: "Failure domain of this peer.")
     var zone: String?
 
-    @Option(help: "The machine, when several peers share one.")
+    @Option(help: "Label shared by peers on the same machine.")
     var hostTag: String?
 
-    @Option(help: "File with the secret of the cluster this peer belongs to.")
+    @Option(help: "File with the cluster secret.")
     var clusterSecret: String?
 
-    @Option(help: "Client URLs of the cluster's etcd, with commas.")
+    @Option(help: "Comma-separated client URLs of an external etcd.")
     var etcd: String?
 
-    @Option(help: "Address and port of this peer's own etcd for daemons.")
+    @Option(help: "Address and port of the managed etcd for client traffic.")
     var etcdClientListen: String?
 
-    @Option(help: "Address and port of this peer's own etcd for other members.")
+    @Option(help: "Address and port of the managed etcd for Raft traffic.")
     var etcdPeerListen: String?
 
     @Option(help: "Address and port for other peers.")
@@ -46,13 +46,13 @@ struct SettingOptions: ParsableArguments {
     @Option(help: "HOST:PORT at which other peers reach this one.")
     var advertise: String?
 
-    @Option(help: "A peer down for longer is lost, such as 5m.")
+    @Option(help: "How long a peer may be down before its shards are repaired, e.g. 5m.")
     var gracePeriod: String?
 
-    @Option(help: "Bytes a second spent on new copies of shards; 0 for none.")
+    @Option(help: "Maximum repair traffic in bytes per second; 0 disables repair.")
     var repairRate: String?
 
-    @Option(help: "Uploads taken at once.")
+    @Option(help: "Maximum concurrent uploads.")
     var maxUploads: String?
 
     @Option(help: "Certificate chain in PEM.")
@@ -61,7 +61,7 @@ struct SettingOptions: ParsableArguments {
     @Option(help: "Private key in PEM.")
     var tlsKey: String?
 
-    @Option(help: "File with the bearer token.")
+    @Option(help: "File of bearer tokens, one per line.")
     var tokenFile: String?
 
     @Option(help: "trace, debug, info, notice, warning, error or critical.")

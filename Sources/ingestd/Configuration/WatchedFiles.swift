@@ -41,13 +41,15 @@ final class WatchedFiles<Content: Sendable>: Sendable {
                 if files != state.withLock(\.files) {
                     let content = try parse(files)
                     state.withLock { $0 = (files, content) }
-                    log.notice("took other \(what)", metadata: ["files": "\(paths)"])
+                    log.notice("reloaded \(what)", metadata: ["files": "\(paths)"])
                 }
                 isTold = false
             } catch {
                 // Half a file must lock nobody out.
                 if !isTold {
-                    log.error("the former \(what) stay valid", metadata: ["error": "\(error)"])
+                    log.error(
+                        "reload failed; keeping the previous \(what)",
+                        metadata: ["error": "\(error)"])
                 }
                 isTold = true
             }

@@ -55,7 +55,7 @@ struct APIResponder: HTTPResponder {
         var reader = reader
         reader.whenDamaged = { [metrics, log] error in
             if case BlockReadError.corrupt = error { metrics.foundCorruptBlock() }
-            log.error("a block cannot be read here", metadata: ["error": "\(error)"])
+            log.error("cannot read a local block", metadata: ["error": "\(error)"])
         }
         content = ContentRoute(reader: reader, scratch: peer.scratch, metrics: metrics)
     }
@@ -87,7 +87,7 @@ struct APIResponder: HTTPResponder {
             guard peer.isReady || !route!.needsMembership else {
                 throw Problem(
                     .unavailable,
-                    "this peer was removed from the cluster and is about to stop; ask another one")
+                    "this peer was removed from the cluster and is shutting down; use another peer")
             }
             response = try await respond(to: request, route!, target, context)
         } catch {
@@ -104,7 +104,7 @@ struct APIResponder: HTTPResponder {
         if route?.isChange == true {
             // Who is refused may ask as often as he likes.
             log.log(
-                level: response.status.code < 400 ? .notice : .debug, "somebody changes something",
+                level: response.status.code < 400 ? .notice : .debug, "audit: write request",
                 metadata: [
                     "by": "\(caller)", "request": "\(requestID)",
                     "what": "\(request.method) \((request.head.path ?? "").prefix(200))",
@@ -221,7 +221,7 @@ struct APIResponder: HTTPResponder {
                 response = try await resumable.describe(request, id, context)
             case .upload(let id): response = try await state.respond(.upload(id), target)
             default:
-                throw Problem(.methodNotAllowed, "peers pass on what is done to uploads alone")
+                throw Problem(.methodNotAllowed, "only upload requests can be forwarded")
             }
         } catch {
             let path = target.path.map { String(decoding: $0, as: UTF8.self) }
@@ -254,8 +254,8 @@ struct APIResponder: HTTPResponder {
             guard await peer.catchUp(within: Self.freshnessPatience) else {
                 throw Problem(
                     .unavailable,
-                    "this peer knows of no such thing, but may be behind, because the log of the "
-                        + "cluster does not answer; try again, or ask another peer")
+                    "not found on this peer, but its state may be stale because the "
+                        + "cluster log is unreachable; retry, or use another peer")
             }
         }
         try await peer.reconciler.makeReadable()
@@ -266,12 +266,12 @@ struct APIResponder: HTTPResponder {
 
     private static func target(of request: Request) throws -> RequestTarget {
         guard request.head.authority?.isEmpty == false else {
-            throw Problem(.badRequest, "the request has no Host field; send one")
+            throw Problem(.badRequest, "the request has no Host header; send one")
         }
         if let coding = request.headers[.transferEncoding], coding.lowercased() != "chunked" {
             throw Problem(
                 .badRequest,
-                "Transfer-Encoding '\(coding)' is not supported; send chunked or a length")
+                "Transfer-Encoding '\(coding)' is not supported; use chunked or Content-Length")
         }
         return try RequestTarget(request.head.path ?? "")
     }
@@ -297,11 +297,11 @@ struct APIResponder: HTTPResponder {
         if let route = match.route { return route }
         guard !match.allowedMethods.isEmpty else {
             throw Problem(
-                .pathUnknown, "there is nothing at this path; GET /id tells who answers here")
+                .pathUnknown, "unknown path; GET /openapi.yaml lists the routes")
         }
         let allowed = match.allowedMethods.map(\.rawValue).joined(separator: ", ")
         var problem = Problem(
-            .methodNotAllowed, "\(method.rawValue) is not possible here; use \(allowed)")
+            .methodNotAllowed, "\(method.rawValue) is not allowed for this path; use \(allowed)")
         problem.allowedMethods = allowed
         throw problem
     }
@@ -353,7 +353,7 @@ struct APIResponder: HTTPResponder {
         _ = try PeerID(join.peerID)
         throw Problem(
             .conflict,
-            "peers join by themselves: start one with the cluster's secret and the cluster's etcd"
+            "peers cannot be added through the API; run ingestd init --join on the new peer"
         )
     }
 

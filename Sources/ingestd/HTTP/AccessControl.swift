@@ -22,7 +22,7 @@ struct AccessControl: Sendable {
         _ authorization: String?, for scopes: Set<AccessScope>
     ) async throws -> TokenRecord {
         guard let authorization, !authorization.isEmpty else {
-            throw Problem(.unauthorized, "a token is needed; send Authorization: Bearer TOKEN")
+            throw Problem(.unauthorized, "a token is required; send Authorization: Bearer TOKEN")
         }
         // Digests are compared, so that the time tells nothing of a token.
         let digest = TokenRecord.digest(of: Self.token(in: authorization))
@@ -34,11 +34,11 @@ struct AccessControl: Sendable {
             found = try await peer.driver.read { $0.token(digest: digest) }
         }
         guard let found, found.removedAt == nil else {
-            throw Problem(.unauthorized, "the token is not one that this service knows")
+            throw Problem(.unauthorized, "unknown or revoked token")
         }
         if let end = found.end, end <= .wallClock() {
             let time = WallTime(milliseconds: end.millisecondsSinceEpoch)
-            throw Problem(.unauthorized, "the token has ended on \(time); ask for a new one")
+            throw Problem(.unauthorized, "token expired at \(time); request a new one")
         }
         guard found.scopes.contains(.admin) || !found.scopes.isDisjoint(with: scopes) else {
             func names(_ scopes: Set<AccessScope>) -> String {
@@ -46,7 +46,7 @@ struct AccessControl: Sendable {
             }
             throw Problem(
                 .forbidden,
-                "the token is for \(names(found.scopes)), and this is for \(names(scopes.union([.admin])))"
+                "the token has scope \(names(found.scopes)), but this request requires \(names(scopes.union([.admin])))"
             )
         }
         return found

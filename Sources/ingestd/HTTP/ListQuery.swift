@@ -44,7 +44,8 @@ struct ListQuery: Sendable {
             case "after":
                 guard let cursor = PinCursor(value) else {
                     throw Problem(
-                        .badParameter, "after '\(value.prefix(80))' is not what X-Next-After said")
+                        .badParameter,
+                        "after '\(value.prefix(80))' is not a cursor from X-Next-After")
                 }
                 after = cursor
             case "cids":
@@ -77,7 +78,7 @@ struct ListQuery: Sendable {
                 let known = PinType.allCases.map(\.rawValue).joined(separator: ", ")
                 throw Problem(
                     .badParameter,
-                    "filter '\(word.prefix(40))' is not known; allowed are all, \(known)")
+                    "filter '\(word.prefix(40))' is unknown; expected one of all, \(known)")
             }
         }
         return types

@@ -28,7 +28,7 @@ struct Problem: Error, Sendable {
     /// A client that goes on with an upload elsewhere than where it stands.
     init(_ code: ErrorCode, at offset: Int, insteadOf provided: Int) {
         self.init(
-            code, "the upload stands at byte \(offset), not at \(provided); go on from there")
+            code, "the upload offset is \(offset), not \(provided); resume from that offset")
         uploadOffsets = (offset, provided)
     }
 
@@ -134,17 +134,17 @@ struct Problem: Error, Sendable {
         case .tooFewCopies(let number, let found, let required) where found > 0:
             self.init(
                 .unavailable,
-                "shard \(number) of this upload has lost copies, \(found) of \(required) are left; others are being made",
+                "shard \(number) of this upload is under-replicated (\(found) of \(required) replicas); retry after repair",
                 retryAfterSeconds: 30)
         case .tooFewCopies(let number, _, _):
             self.init(
                 .uploadGone,
-                "no copy of shard \(number) of this upload is left; send the upload again")
+                "all replicas of shard \(number) of this upload were lost; send the upload again")
         case .uploadEnded(_, committed: false): self.init(.uploadGone, "\(refusal)")
         case .tooFewReceipts(let found, let required):
             self.init(
                 .unavailable,
-                "\(found) of \(required) copies of a shard were made, and no other peer takes one now",
+                "\(found) of \(required) replicas of a shard were stored, and no other peer is available; retry later",
                 retryAfterSeconds: 5)
         case .shardNumber, .shardAlreadySealed:
             // An earlier command, which had no answer, is in the log after all. Whoever goes on sees what it did.

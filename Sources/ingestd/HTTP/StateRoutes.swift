@@ -73,7 +73,8 @@ struct StateRoutes: Sendable {
             }
         guard let (record, progress) = found else {
             throw Problem(
-                .uploadNotFound, "there is no upload '\(text.prefix(64))', or it ended long ago")
+                .uploadNotFound,
+                "upload '\(text.prefix(64))' does not exist, or its record has expired")
         }
         return await status(record, progress)
     }

@@ -56,7 +56,8 @@ struct PeerResponder: HTTPResponder {
             let problem = Problem(error)
             // Who looks for a block asks around.
             let level: Logger.Level = problem.status == .notFound ? .debug : .info
-            log.log(level: level, "refused a peer", metadata: ["error": "\(problem.message)"])
+            log.log(
+                level: level, "rejected a peer request", metadata: ["error": "\(problem.message)"])
             return Response(
                 status: problem.status,
                 body: ResponseBody(byteBuffer: ByteBuffer(string: problem.message + "\n")))
@@ -84,7 +85,7 @@ struct PeerResponder: HTTPResponder {
             let block = try await block(CID(words[2]), target)
             return Response(status: .ok, body: ResponseBody(byteBuffer: block))
         default:
-            throw Problem(.pathUnknown, "peers do not answer at this path")
+            throw Problem(.pathUnknown, "unknown path in the peer protocol")
         }
     }
 
@@ -143,7 +144,8 @@ struct PeerResponder: HTTPResponder {
             let version = Int(value("version")), let index = UInt64(value("index"))
         else {
             throw Problem(
-                .badParameter, "a shard comes with its upload, number, blocks, version and index")
+                .badParameter, "a shard transfer requires upload, number, blocks, version and index"
+            )
         }
         return ShardIntake.Request(
             upload: upload, number: number, shard: try CID(value("shard")), blockCount: blockCount,
@@ -152,7 +154,7 @@ struct PeerResponder: HTTPResponder {
 
     private func caller(on channel: any Channel) async throws -> PeerID {
         guard let certificate = try await channel.nioSSL_peerCertificate().get() else {
-            throw Problem(.forbidden, "a peer shows a certificate of its cluster")
+            throw Problem(.forbidden, "a peer certificate of this cluster is required")
         }
         return try proven.peer(provenBy: certificate.toDERBytes())
     }

@@ -71,7 +71,7 @@ actor OpenUploads {
 
     private static func isOpening(_ id: UploadID) -> Problem {
         Problem(
-            .unavailable, "upload \(id) is just being opened; ask again in a moment",
+            .unavailable, "upload \(id) is still being opened; retry shortly",
             retryAfterSeconds: 1)
     }
 
@@ -131,7 +131,7 @@ actor OpenUploads {
         let lead = wall - start.duration(to: .now)
         defer { clockLead = lead }
         guard let clockLead, lead - clockLead > .seconds(60) else { return }
-        maker.log.warning("the clock was set forward: the leases of open uploads begin anew")
+        maker.log.warning("the clock jumped forward; renewing the leases of open uploads")
         for id in maker.peer.journals.uploads {
             do {
                 try FileSystem.touch(maker.peer.journals.path(of: id))
@@ -175,7 +175,7 @@ actor OpenUploads {
                     guard untouchedSeconds > lease, userCounts[id] == nil else { continue }
                     maker.log.notice("aborting an abandoned upload", metadata: ["upload": "\(id)"])
                     try await using(id) {
-                        try await $0.abort(reason: "nobody has sent anything for \(lease) s")
+                        try await $0.abort(reason: "no data received for \(lease) s")
                     }
                     metrics.uploadAbandoned()
                 case .ended where maker.peer.isLive(id):
@@ -192,7 +192,7 @@ actor OpenUploads {
                 }
             } catch {
                 maker.log.warning(
-                    "what an upload has left could not be put away; it is tried again",
+                    "upload cleanup failed; will retry",
                     metadata: ["upload": "\(id)", "error": "\(error)"])
             }
         }
