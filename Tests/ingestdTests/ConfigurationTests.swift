@@ -30,7 +30,7 @@ struct ConfigurationTests {
     }
 
     @Test func theFileThatInitWritesIsRead() async throws {
-        let configuration = try await load(file: Setting.commentedFile)
+        let configuration = try await load(file: Setting.commentedFile())
         #expect(configuration.port == 9094)
         #expect(configuration.peerName == "machine")
     }

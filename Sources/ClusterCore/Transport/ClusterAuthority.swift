@@ -66,22 +66,39 @@ extension ClusterAuthority {
         to peer: PeerID, key subjectKey: P256.Signing.PublicKey, proof: PeerProof,
         addresses: [String], now: Date
     ) throws -> Certificate {
-        let names = [PeerCredentials.serverName(of: peer)] + addresses
+        try issue(
+            subject: peer.description, names: [PeerCredentials.serverName(of: peer)] + addresses,
+            key: subjectKey, proof: proof, now: now)
+    }
+
+    /// A server certificate that identifies no peer.
+    func issue(
+        toServer hosts: [String], key: P256.Signing.PublicKey, now: Date
+    ) throws -> Certificate {
+        try issue(subject: "ingestd API", names: hosts, key: key, proof: nil, now: now)
+    }
+
+    private func issue(
+        subject: String, names: [String], key subjectKey: P256.Signing.PublicKey,
+        proof: PeerProof?, now: Date
+    ) throws -> Certificate {
+        let usages: [ExtendedKeyUsage.Usage] =
+            proof == nil ? [.serverAuth] : [.serverAuth, .clientAuth]
         return try Certificate(
             version: .v3, serialNumber: Certificate.SerialNumber(),
             publicKey: Certificate.PublicKey(subjectKey),
             notValidBefore: now.addingTimeInterval(-Self.day),
             notValidAfter: now.addingTimeInterval(Self.tenYears),
             issuer: certificate.subject,
-            subject: DistinguishedName { CommonName(peer.description) },
+            subject: DistinguishedName { CommonName(subject) },
             extensions: Certificate.Extensions {
                 Critical(BasicConstraints.notCertificateAuthority)
                 Critical(KeyUsage(digitalSignature: true))
-                try ExtendedKeyUsage([.serverAuth, .clientAuth])
+                try ExtendedKeyUsage(usages)
                 SubjectAlternativeNames(names.map(GeneralName.init(address:)))
                 AuthorityKeyIdentifier(
                     keyIdentifier: SubjectKeyIdentifier(hash: certificate.publicKey).keyIdentifier)
-                proof
+                if let proof { proof }
             },
             issuerPrivateKey: Certificate.PrivateKey(key))
     }

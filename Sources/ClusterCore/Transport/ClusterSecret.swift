@@ -52,6 +52,11 @@ package struct ClusterSecret: Sendable, CustomStringConvertible {
         ).withUnsafeBytes { Array($0) }
     }
 
+    /// An independent secret for one purpose, equal on all peers.
+    func subkey(for purpose: String) -> ClusterSecret {
+        ClusterSecret(unchecked: derive(purpose, byteCount: Self.byteCount))
+    }
+
     private static func hexadecimal(_ bytes: [UInt8]) -> String {
         String(bytes.withUnsafeBytes { Multibase.base16.encode($0) }.dropFirst())
     }

@@ -196,7 +196,9 @@ struct Setting: Sendable {
     ]
 
     /// The configuration file that `init` writes: every setting with its default, and what it does.
-    static var commentedFile: String {
+    ///
+    /// - Parameter values: Replacements for defaults, by setting name.
+    static func commentedFile(with values: [String: String] = [:]) -> String {
         var text = """
             # ingestd configuration. Validate changes with: ingestd check-config
             # Precedence: flags, then the environment (INGESTD_API_LISTEN for api.listen), then this file.
@@ -209,9 +211,15 @@ struct Setting: Sendable {
                 text += "\n\(section):\n"
             }
             for line in setting.help.split(separator: "\n") { text += "  # \(line)\n" }
-            let value = setting.defaultValue.isEmpty ? "\"\"" : setting.defaultValue
+            let value = scalar(values[setting.name] ?? setting.defaultValue)
             text += "  \(setting.name.dropFirst(section.count + 1)): \(value)\n"
         }
         return text
+    }
+
+    private static func scalar(_ value: String) -> String {
+        if value.isEmpty { return "\"\"" }
+        let isPlain = value.allSatisfy { $0.isLetter || $0.isNumber || "/.:-_".contains($0) }
+        return isPlain ? value : "'" + value.replacing("'", with: "''") + "'"
     }
 }

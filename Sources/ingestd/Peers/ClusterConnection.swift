@@ -60,9 +60,11 @@ struct ClusterConnection: Sendable {
 
     /// For who wants to join.
     var info: ClusterInfo {
-        ClusterInfo(
+        var info = ClusterInfo(
             cluster: settings.secret.fingerprint, endpoints: etcd.endpoints,
             isManaged: managed != nil)
+        info.copies = settings.copyCount
+        return info
     }
 }
 

@@ -1,0 +1,24 @@
+import Crypto
+import X509
+
+import struct Foundation.Date
+
+/// A TLS server certificate for the HTTP API, valid for ten years.
+///
+/// Its CA is derived from the cluster secret, so one CA file verifies every peer. It is separate
+/// from the CA of peer and etcd traffic: an API key grants no access there.
+package struct APICertificate {
+    package let authorityPEM: String
+    package let certificatePEM: String
+    package let keyPEM: String
+
+    /// - Parameter hosts: The DNS names and IP addresses that clients connect to.
+    package init(secret: ClusterSecret, hosts: [String], now: Date) throws {
+        let authority = try ClusterAuthority(secret.subkey(for: "ingestd api authority 1"))
+        let key = P256.Signing.PrivateKey()
+        let certificate = try authority.issue(toServer: hosts, key: key.publicKey, now: now)
+        authorityPEM = try authority.certificate.serializeAsPEM().pemString
+        certificatePEM = try certificate.serializeAsPEM().pemString
+        keyPEM = key.pemRepresentation
+    }
+}

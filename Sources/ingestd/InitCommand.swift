@@ -1,0 +1,153 @@
+import ArgumentParser
+import ClusterCore
+import Foundation
+import IngestAPI
+import Multiformats
+import Pinset
+import PosixIO
+
+struct InitCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "init",
+        abstract: "Create a data directory with a peer identity and a configuration file.",
+        discussion: """
+            Examples:
+              ingestd init --data ./data --tls ingest.example.org
+              ingestd init --data ./data --cluster --copies 2
+              ingestd init --data ./data --join one:9096 --secret-file cluster.secret
+            """)
+
+    @OptionGroup var data: DataOption
+
+    @Flag(help: "Create a cluster with this peer as its first member.")
+    var cluster = false
+
+    @Option(help: "Join a cluster through a member's peer address, HOST:PORT.")
+    var join: String?
+
+    @Option(help: "File with the cluster secret. Default with --cluster: generate one.")
+    var secretFile: String?
+
+    @Option(help: "Default replicas per shard. Default: 1, or with --join the member's value.")
+    var copies: Int?
+
+    @Option(
+        help: ArgumentHelp(
+            "Serve the API over TLS at HOST[:PORT]: create a certificate and an admin token, and "
+                + "print the client settings.", valueName: "host"))
+    var tls: String?
+
+    func validate() throws {
+        if let copies {
+            guard cluster || join != nil else {
+                throw ValidationError("--copies requires --cluster or --join")
+            }
+            guard (1...ReplicationFactors.maximum).contains(copies) else {
+                throw ValidationError("--copies must be from 1 to \(ReplicationFactors.maximum)")
+            }
+        }
+        guard !(cluster && join != nil) else {
+            throw ValidationError("--cluster and --join cannot be combined")
+        }
+        guard join == nil || secretFile != nil else {
+            throw ValidationError(
+                "--join needs --secret-file: copy cluster.secret from the data directory of a member"
+            )
+        }
+        guard secretFile == nil || cluster || join != nil else {
+            throw ValidationError("--secret-file requires --cluster or --join")
+        }
+    }
+
+    func run() async throws {
+        let directory = data.directory
+        let credentials = try tls.map { try APICredentials(address: $0, directory: directory) }
+        let membership = cluster || join != nil ? try await readMembership() : nil
+        try FileSystem.makeDirectory(directory, permissions: 0o700)
+        guard try FileSystem.loadStatus(directory + "/" + PeerIdentity.fileName) == nil else {
+            throw ValidationError(
+                "\(directory) is already a data directory; choose another one, or run: "
+                    + "ingestd --data \(directory)")
+        }
+        try credentials?.checkFilesAreNew()
+        try await saveConfiguration(credentials, inheritedCopies: membership?.copies)
+        try credentials?.save(secret: membership?.secret ?? .random())
+        try makeStorageID(in: directory)
+        if let membership {
+            let path = ClusterConfiguration.secretFile(in: directory)
+            try FileSystem.saveFile(
+                path, Array((membership.secret.text + "\n").utf8), permissions: 0o600)
+            try membership.file.save(to: directory)
+            print("cluster \(membership.secret.fingerprint), secret in \(path)")
+        }
+        // Last: a directory with an identity is complete.
+        let identity = PeerIdentity()
+        try identity.save(to: directory)
+        print("peer \(identity.peer)")
+        print("edit \(data.configurationFile), then start: ingestd --data \(directory)")
+        if let credentials {
+            print("client settings (copy both files to remote clients):")
+            for line in credentials.clientExports { print(line) }
+        }
+    }
+}
+
+extension InitCommand {
+    /// Writes the configuration file. An existing file is kept and must agree with the flags.
+    private func saveConfiguration(
+        _ credentials: APICredentials?, inheritedCopies: Int?
+    ) async throws {
+        let path = data.configurationFile
+        var settings = credentials?.settings ?? [:]
+        guard try FileSystem.loadStatus(path) != nil else {
+            settings[Setting.copies.name] = (copies ?? inheritedCopies)?.description
+            try FileSystem.saveFile(path, Array(Setting.commentedFile(with: settings).utf8))
+            return
+        }
+        settings[Setting.copies.name] = copies?.description
+        if let inheritedCopies, inheritedCopies > 1, copies == nil {
+            print("keeping \(path); check that it has cluster.copies: \(inheritedCopies)")
+        }
+        guard !settings.isEmpty else { return }
+        let saved = try await SettingValues.load(
+            flags: [:], file: path, fileIsRequired: true, environment: [:])
+        let missing = Setting.all.compactMap { setting -> String? in
+            guard let value = settings[setting.name], value != saved.text(setting) else {
+                return nil
+            }
+            return "\(setting.name): \(value)"
+        }
+        guard missing.isEmpty else {
+            throw ValidationError(
+                "\(path) already exists; move it away, or set \(missing.joined(separator: ", "))")
+        }
+    }
+
+    /// An `init` that was cut off has left its own; nothing has been stored under it yet.
+    private func makeStorageID(in directory: String) throws {
+        let isUsed = try FileSystem.loadStatus(DataOption.stateFile(in: directory)) != nil
+        let known = isUsed ? nil : try? StorageID.load(from: directory)
+        if known == nil { try StorageID.random().save(to: directory) }
+    }
+
+    /// The secret, and what is known of the cluster; asks the member to join through.
+    private func readMembership() async throws -> (
+        secret: ClusterSecret, file: ClusterFile, copies: Int?
+    ) {
+        let secret = try secretFile.map { try ClusterSecret.load(from: $0) } ?? .random()
+        var file = ClusterFile(joins: join)
+        var copies: Int?
+        if let join {
+            let credentials = try PeerCredentials(
+                secret: secret, identity: PeerIdentity(), now: Date())
+            let workers = try WorkerPool(name: "join", threadCount: 1)
+            defer { workers.shutDown() }
+            let info = try await PeerClient(credentials: credentials, workers: workers)
+                .clusterInfo(at: join)
+            try info.check(cluster: secret.fingerprint, now: .wallClock())
+            file.endpoints = info.endpoints
+            copies = info.copies
+        }
+        return (secret, file, copies)
+    }
+}
