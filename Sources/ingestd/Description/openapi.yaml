@@ -2,41 +2,41 @@ openapi: 3.1.0
 info:
   title: ingestd
   version: "1"
-  summary: Takes in large datasets, cuts them into shards and keeps each where the cluster has room.
+  summary: Ingests large datasets, splits them into shards and stores each shard on peers with enough free space.
   description: |
-    Every error is a JSON object with a stable `type`, and a `detail` that says what is wrong and what to do.
-    Lists are answered as one JSON object a line, as ipfs-cluster does it, under the type application/json.
-    Where tokens are in use, each request names one as `Authorization: Bearer TOKEN`, or as the password of
-    Basic authentication. The scopes that an operation names are alternatives; `admin` is good for all.
+    Errors are JSON objects with a stable `type` and a `detail` that describes the problem and how to fix it.
+    Lists are newline-delimited JSON with the content type application/json, as in ipfs-cluster.
+    If authentication is enabled, send a token as `Authorization: Bearer TOKEN` or as the Basic authentication
+    password. An operation requires any one of its listed scopes; `admin` grants access to every operation.
 security: []
 tags:
-  - {name: add, description: Taking content in}
-  - {name: uploads, description: Uploads that go on after an interruption}
-  - {name: content, description: Reading}
-  - {name: pins, description: What is kept}
-  - {name: shards, description: Where it is kept}
-  - {name: peers, description: Who keeps it}
-  - {name: service, description: This daemon}
+  - {name: add, description: Single-request uploads}
+  - {name: uploads, description: Resumable uploads}
+  - {name: content, description: Content retrieval and receipts}
+  - {name: pins, description: Pin management}
+  - {name: shards, description: Shard placement}
+  - {name: peers, description: Cluster membership}
+  - {name: service, description: Administration and monitoring}
 
 paths:
   /add:
     post:
       tags: [add]
       operationId: add
-      summary: Takes files and directories from a multipart form, or the blocks of a CAR.
-      description: Answers as soon as the first entry is done; a failure after that is the last line.
+      summary: Add files and directories, or a CAR file, from a multipart form.
+      description: The response is streamed. An error that occurs after the status was sent is reported in the last line.
       security: [{token: [ingest]}]
       parameters: &import
         - {name: format, in: query, schema: {enum: [unixfs, car], default: unixfs}}
         - {name: profile, in: query, schema: {enum: [unixfs-v0-2015, unixfs-v1-2025]}}
-        - {name: name, in: query, description: Of the pin, schema: {type: string, maxLength: 255}}
-        - {name: replication, in: query, description: 'Copies of each shard; -1 is one on every peer', schema: {type: integer, minimum: -1, maximum: 1000}}
+        - {name: name, in: query, description: Pin name, schema: {type: string, maxLength: 255}}
+        - {name: replication, in: query, description: 'Replicas per shard; -1 stores a replica on every peer', schema: {type: integer, minimum: -1, maximum: 1000}}
         - {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
-        - {name: shard-size, in: query, description: Bytes of blocks that a shard stays below, schema: {type: integer, minimum: 1, default: 104857600}}
-        - {name: user-allocations, in: query, description: 'IDs of the only peers that may hold copies, between commas', schema: {type: string}}
+        - {name: shard-size, in: query, description: 'Upper limit on the total block size of a shard, in bytes', schema: {type: integer, minimum: 1, default: 104857600}}
+        - {name: user-allocations, in: query, description: 'Comma-separated peer IDs; replicas are stored only on these peers', schema: {type: string}}
         - {name: expire-at, in: query, schema: {type: string, format: date-time}}
-        - {name: expire-in, in: query, description: 'Such as 72h or 1h30m, from the end of the upload on', schema: {type: string}}
+        - {name: expire-in, in: query, description: 'Pin lifetime from the completion of the upload, e.g. 72h or 1h30m', schema: {type: string}}
         - {name: cid-version, in: query, schema: {type: integer, minimum: 0, maximum: 1}}
         - {name: raw-leaves, in: query, schema: {type: boolean}}
         - {name: hash, in: query, schema: {type: string, examples: [sha2-256, blake3]}}
@@ -44,10 +44,10 @@ paths:
         - {name: layout, in: query, schema: {enum: [balanced, trickle]}}
         - {name: wrap-with-directory, in: query, schema: {type: boolean}}
         - {name: inline, in: query, schema: {type: boolean}}
-        - {name: mode, in: query, description: 'Permissions to store for everything, as Kubo reads them: octal with a leading zero, otherwise decimal', schema: {type: string, examples: ['0644']}}
+        - {name: mode, in: query, description: 'Permissions to store for every entry. As in Kubo: octal with a leading zero, otherwise decimal', schema: {type: string, examples: ['0644']}}
         - {name: preserve-mode, in: query, schema: {type: boolean}}
         - {name: preserve-mtime, in: query, schema: {type: boolean}}
-        - {name: stream-channels, in: query, description: 'false answers with one array at the end, as clients need that read nothing before they have sent all', schema: {type: boolean, default: true}}
+        - {name: stream-channels, in: query, description: 'If false, return a single JSON array when the upload completes', schema: {type: boolean, default: true}}
         - {name: progress, in: query, schema: {type: boolean, default: false}}
       requestBody: &form
         required: true
@@ -56,36 +56,36 @@ paths:
             schema: {type: object, properties: {file: {type: string, format: binary}}}
       responses:
         "200":
-          description: A line for each entry, the root last.
+          description: One JSON line per entry. The last line is the root.
           content: {application/json: {}}
         4XX: &failure
-          description: What was wrong with the request, and what to do.
+          description: The request was rejected. The body describes the problem and how to fix it.
           headers: &traced {X-Request-Id: {schema: {type: string}}}
           content: &problem
             application/json: {schema: {$ref: '#/components/schemas/Problem'}}
             application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}
         5XX: &unable
-          description: What the service cannot do now, and why.
+          description: The service could not complete the request. The body gives the reason.
           headers: *traced
           content: *problem
   /api/v0/add:
     post:
       tags: [add]
       operationId: kuboAdd
-      summary: The same for clients of Kubo.
+      summary: Add files and directories through the Kubo-compatible API.
       security: [{token: [ingest]}]
       requestBody: *form
       responses:
-        "200": {description: A line for each entry., content: {application/json: {}}}
+        "200": {description: One JSON line per entry., content: {application/json: {}}}
         4XX: &kuboFailure
-          description: An error in Kubo's form.
+          description: An error in Kubo's format.
           content: {application/json: {schema: {$ref: '#/components/schemas/KuboProblem'}}}
         5XX: *kuboFailure
   /api/v0/version:
     post:
       tags: [add]
       operationId: kuboVersion
-      summary: The version of Kubo whose clients can add here; they ask for it first.
+      summary: Get the compatible Kubo version. Kubo clients request it before adding.
       security: [{token: [read, ingest]}]
       responses:
         "200":
@@ -97,32 +97,32 @@ paths:
     get:
       tags: [uploads]
       operationId: uploads
-      summary: Uploads that are open, one a line.
+      summary: List open uploads.
       security: [{token: [read]}]
       responses:
-        "200": &lines {description: An object a line., content: {application/json: {}}}
+        "200": &lines {description: One JSON object per line., content: {application/json: {}}}
         4XX: *failure
         5XX: *unable
     post:
       tags: [uploads]
       operationId: openUpload
-      summary: Opens an upload, with its first bytes or without.
+      summary: Create a resumable upload, optionally with initial data.
       description: >-
-        After "Resumable Uploads for HTTP" (the IETF draft) or tus 1.0. The query is that of /add, but that
+        Implements the IETF draft "Resumable Uploads for HTTP" and tus 1.0. Accepts the query parameters of /add, except that
         `format` is raw, multipart or car.
       security: [{token: [ingest]}]
       parameters:
         - {name: format, in: query, schema: {enum: [raw, multipart, car], default: raw}}
         - {name: filename, in: query, schema: {type: string}}
         - {name: Upload-Length, in: header, schema: {type: integer, minimum: 0}}
-        - {name: Upload-Complete, in: header, description: '?1 when the body is all there is', schema: {enum: ['?0', '?1']}}
-        - {name: Upload-Lease, in: header, description: 'Seconds that it stays while nothing is sent, where that is to be less than for others', schema: {type: integer, minimum: 1}}
-        - {name: Idempotency-Key, in: header, description: The same key opens the same upload., schema: {type: string, minLength: 1, maxLength: 256}}
+        - {name: Upload-Complete, in: header, description: '?1 if the body contains the entire upload', schema: {enum: ['?0', '?1']}}
+        - {name: Upload-Lease, in: header, description: 'Seconds of inactivity before the upload expires; can only shorten the configured lease', schema: {type: integer, minimum: 1}}
+        - {name: Idempotency-Key, in: header, description: Repeating a request with the same key returns the same upload, schema: {type: string, minLength: 1, maxLength: 256}}
       requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary}}}}
       responses:
-        "200": {description: All of it came with the request., content: {application/json: {}}}
+        "200": {description: 'The request contained the entire upload, which is now committed.', content: {application/json: {}}}
         "201":
-          description: The upload is open.
+          description: The upload was created.
           headers:
             Location: {schema: {type: string}}
             Upload-Offset: {schema: {type: integer}}
@@ -131,65 +131,65 @@ paths:
     options:
       tags: [uploads]
       operationId: uploadLimits
-      summary: What uploads are limited to.
+      summary: Get upload limits and supported tus extensions.
       security: [{token: [read, ingest]}]
       responses:
-        "204": {description: In Upload-Limit and the fields of tus.}
+        "204": {description: 'See the Upload-Limit and Tus-* headers.'}
         4XX: *failure
   /uploads/{id}:
     parameters: [{name: id, in: path, required: true, schema: {type: string, examples: [0123456789abcdef0123456789abcdef]}}]
     get:
       tags: [uploads]
       operationId: upload
-      summary: How an upload is doing, or what became of it.
+      summary: Get the progress or result of an upload.
       security: [{token: [read, ingest]}]
       responses:
         "200":
-          description: Its state.
+          description: The upload status.
           content: {application/json: {schema: {$ref: '#/components/schemas/Upload'}}}
         4XX: *failure
         5XX: *unable
     head:
       tags: [uploads]
       operationId: uploadOffset
-      summary: At which byte an upload goes on. Ends a request that appends to it.
+      summary: Get the offset at which to resume. Interrupts any append request in progress.
       security: [{token: [ingest]}]
       responses:
-        "200": {description: Upload-Offset tells it.}
-        4XX: {description: As for GET.}
-        5XX: {description: As for GET.}
+        "200": {description: See the Upload-Offset header.}
+        4XX: {description: The same status codes as GET.}
+        5XX: {description: The same status codes as GET.}
     patch:
       tags: [uploads]
       operationId: appendToUpload
-      summary: Goes on with an upload at the byte where it stands.
+      summary: Append data to an upload at its current offset.
       security: [{token: [ingest]}]
       parameters:
         - {name: Upload-Offset, in: header, required: true, schema: {type: integer, minimum: 0}}
         - {name: Upload-Complete, in: header, schema: {enum: ['?0', '?1']}}
-        - {name: Upload-Root, in: header, description: 'The root that has to come out, with the last bytes; 409 otherwise, and nothing is pinned', schema: {type: string}}
+        - {name: Upload-Root, in: header, description: 'Expected root CID, sent with the final request. A mismatch returns 409 and pins nothing', schema: {type: string}}
       requestBody:
         content: {application/partial-upload: {schema: {type: string, format: binary}}}
       responses:
-        "200": {description: That was all; the root is in the answer., content: {application/json: {}}}
-        "204": {description: Taken; Upload-Offset tells up to where.}
+        "200": {description: The upload is committed. The body contains the root., content: {application/json: {}}}
+        "204": {description: The data was stored. Upload-Offset contains the new offset.}
         4XX: *failure
         5XX: *unable
     delete:
       tags: [uploads]
       operationId: abortUpload
-      summary: Gives an upload up.
+      summary: Abort an upload.
       security: [{token: [ingest]}]
       responses:
-        "204": {description: It is gone.}
+        "204": {description: The upload was aborted.}
         4XX: *failure
         5XX: *unable
     options:
       tags: [uploads]
       operationId: uploadLimitsOfOne
-      summary: As for /uploads.
+      summary: Get upload limits, like OPTIONS /uploads.
       security: [{token: [read, ingest]}]
       responses:
-        "204": {description: In Upload-Limit and the fields of tus.}
+        "204": {description: 'See the Upload-Limit and Tus-* headers.'}
         4XX: *failure
 
   /ipfs/{cid}:
@@ -197,32 +197,32 @@ paths:
       - name: cid
         in: path
         required: true
-        description: A path below it may follow.
+        description: A CID. Under /ipfs/ it may be followed by a path.
         schema: {type: string, examples: [bafkreifzjut3te7nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e]}
     get:
       tags: [content]
       operationId: content
-      summary: Content by its CID (trustless gateway), every block checked on its way out.
+      summary: Retrieve content by CID (trustless gateway). Every block is verified before it is sent.
       security: [{token: [read]}]
       parameters:
-        - {name: format, in: query, description: 'Without it, the bytes of a file or the entries of a directory', schema: {enum: [raw, car]}}
+        - {name: format, in: query, description: 'If omitted, return the file content or the directory listing', schema: {enum: [raw, car]}}
         - {name: dag-scope, in: query, schema: {enum: [block, entity, all], default: all}}
-        - {name: entity-bytes, in: query, description: 'FROM:TO, TO included; from the end where negative; * is the end', schema: {type: string, examples: ['0:1023', '-1024:*']}}
+        - {name: entity-bytes, in: query, description: 'Inclusive range FROM:TO. Negative offsets count from the end of the file; * means the end', schema: {type: string, examples: ['0:1023', '-1024:*']}}
         - {name: car-dups, in: query, schema: {enum: ['y', 'n'], default: 'n'}}
         - {name: car-order, in: query, schema: {enum: [dfs, unk], default: dfs}}
         - {name: car-version, in: query, schema: {enum: ['1'], default: '1'}}
-        - {name: from, in: query, description: 'ID of the peer whose copies are read, to check them; no gateway has this', schema: {type: string}}
+        - {name: from, in: query, description: 'Read only the replicas on the peer with this ID, to verify them (an ingestd extension)', schema: {type: string}}
         - {name: filename, in: query, schema: {type: string}}
-        - {name: download, in: query, description: 'true asks browsers to save a file instead of showing it', schema: {type: boolean}}
+        - {name: download, in: query, description: 'If true, browsers save the file instead of displaying it', schema: {type: boolean}}
         - {name: Range, in: header, schema: {type: string, examples: [bytes=0-1023]}}
         - {name: If-None-Match, in: header, schema: {type: string}}
       responses:
         "200": &bytes
-          description: The bytes.
+          description: The requested content.
           headers: {ETag: {schema: {type: string}}}
           content: {'*/*': {}}
         "206": *bytes
-        "304": {description: The client has it.}
+        "304": {description: Not modified.}
         4XX: *failure
         5XX: *unable
   /receipts/{cid}:
@@ -230,7 +230,7 @@ paths:
     get:
       tags: [content]
       operationId: receipt
-      summary: What the peers sign for of a root; `ingest-cli receipt verify` checks it without them.
+      summary: Get the signed storage receipt for a root. `ingest-cli receipt verify` checks it offline.
       security: [{token: [read]}]
       responses:
         "200": {description: The receipt., content: {text/plain: {}}}
@@ -241,19 +241,19 @@ paths:
     get:
       tags: [pins]
       operationId: pins
-      summary: Pinned roots, one a line, each with its state on every peer.
+      summary: List pinned roots with their status on each peer.
       security: [{token: [read]}]
       parameters: &page
-        - {name: filter, in: query, description: 'Types between commas: all, pin, meta-pin, clusterdag-pin, shard-pin', schema: {type: string}}
+        - {name: filter, in: query, description: 'Comma-separated pin types: all, pin, meta-pin, clusterdag-pin, shard-pin', schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 100000}}
-        - {name: after, in: query, description: What X-Next-After said, schema: {type: string}}
+        - {name: after, in: query, description: Pagination cursor from the X-Next-After response header, schema: {type: string}}
       responses: {"200": *lines, 4XX: *failure, 5XX: *unable}
   /pins/{cid}:
     parameters: *cid
     get:
       tags: [pins]
       operationId: pin
-      summary: One pin with its state on every peer.
+      summary: Get a pin and its status on each peer.
       security: [{token: [read]}]
       responses:
         "200": &info
@@ -264,7 +264,7 @@ paths:
     post:
       tags: [pins]
       operationId: addPin
-      summary: Pins what is here already, also what was removed and has not gone; nothing is fetched from elsewhere.
+      summary: Pin a root that is already stored, or restore a removed root that is still retained. Never fetches external content.
       security: [{token: [ingest]}]
       responses:
         "200": &pin
@@ -275,23 +275,23 @@ paths:
     delete:
       tags: [pins]
       operationId: removePin
-      summary: Removes a root and what only it needed.
+      summary: Remove a root and the shards that no other root uses.
       security: [{token: [admin]}]
-      parameters: [{name: keep-for, in: query, description: 'How long it can be brought back, such as 24h', schema: {type: string}}]
+      parameters: [{name: keep-for, in: query, description: 'How long the root can still be restored, e.g. 24h', schema: {type: string}}]
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
   /pins/{cid}/recover:
     parameters: *cid
     post:
       tags: [pins]
       operationId: recoverPin
-      summary: Tells how a pin is; missing copies are made without being asked.
+      summary: Get the status of a pin. Missing replicas are repaired automatically, so this request starts no repair.
       security: [{token: [ingest]}]
       responses: {"200": *info, 4XX: *failure, 5XX: *unable}
   /allocations:
     get:
       tags: [pins]
       operationId: allocations
-      summary: Pins of all types with the peers that hold them, one a line.
+      summary: List pins of all types with their allocated peers.
       security: [{token: [read]}]
       parameters: *page
       responses: {"200": *lines, 4XX: *failure, 5XX: *unable}
@@ -300,7 +300,7 @@ paths:
     get:
       tags: [pins]
       operationId: allocation
-      summary: One pin with the peers that hold it.
+      summary: Get a pin and its allocated peers.
       security: [{token: [read]}]
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
 
@@ -308,7 +308,7 @@ paths:
     get:
       tags: [shards]
       operationId: shards
-      summary: The shards of each root, a root a line.
+      summary: List the shards of every root, one root per line.
       security: [{token: [read]}]
       responses: {"200": *lines, 4XX: *failure, 5XX: *unable}
   /shards/{cid}:
@@ -316,7 +316,7 @@ paths:
     get:
       tags: [shards]
       operationId: shardTable
-      summary: The shards of one root, and who has copies.
+      summary: Get the shards of a root and the locations of their replicas.
       security: [{token: [read]}]
       responses:
         "200":
@@ -329,12 +329,12 @@ paths:
     get:
       tags: [shards]
       operationId: shardWhy
-      summary: Why a shard is where it is.
+      summary: Explain the placement of a shard.
       security: [{token: [read]}]
-      parameters: [{name: replay, in: query, description: 'true decides again from the archived log', schema: {type: boolean}}]
+      parameters: [{name: replay, in: query, description: 'If true, recompute the decision from the archived log', schema: {type: boolean}}]
       responses:
         "200":
-          description: The decision, with a verdict on each peer, or with why the shard would get none now.
+          description: The placement decision with a verdict for each peer, or the reason why the shard cannot be placed now.
           content: {application/json: {schema: {type: object, required: [shard, chosen, verdicts, log_index]}}}
         4XX: *failure
         5XX: *unable
@@ -342,12 +342,12 @@ paths:
     get:
       tags: [shards]
       operationId: placement
-      summary: All peers and shards, now or at an earlier place in the log.
+      summary: Get the placement of all shards, either now or at an earlier log index.
       security: [{token: [read]}]
       parameters: [{name: at, in: query, schema: {type: integer, minimum: 0}}]
       responses:
         "200":
-          description: Who has what.
+          description: The peers and the shards of each root.
           content:
             application/json:
               schema:
@@ -356,18 +356,18 @@ paths:
                 properties:
                   peers: {type: array, items: {$ref: '#/components/schemas/Peer'}}
                   roots: {type: array, items: {$ref: '#/components/schemas/Shards'}}
-        "304": {description: Nothing has changed.}
+        "304": {description: Not modified.}
         4XX: *failure
         5XX: *unable
   /balance:
     get:
       tags: [shards]
       operationId: balance
-      summary: Which copies would move until peers are equally full.
+      summary: Preview the replica moves that would equalize disk utilization.
       security: [{token: [read]}]
       responses:
         "200":
-          description: The moves, and how full peers are before and after.
+          description: The planned moves and each peer's utilization before and after them.
           content: {application/json: {schema: {type: object, required: ['on', least_bytes, moves, peers]}}}
         4XX: *failure
         5XX: *unable
@@ -375,11 +375,11 @@ paths:
     get:
       tags: [service]
       operationId: modes
-      summary: What an operator has turned on for all peers.
+      summary: List cluster-wide modes.
       security: [{token: [read]}]
       responses:
         "200": &modes
-          description: Each mode, and whether it is on.
+          description: Whether each mode is enabled.
           content: {application/json: {schema: {type: object, additionalProperties: {type: boolean}}}}
         4XX: *failure
         5XX: *unable
@@ -388,33 +388,33 @@ paths:
     post:
       tags: [service]
       operationId: setMode
-      summary: Turns a mode on.
+      summary: Enable a mode.
       security: [{token: [admin]}]
       responses: {"200": *modes, 4XX: *failure, 5XX: *unable}
     delete:
       tags: [service]
       operationId: endMode
-      summary: Turns it off.
+      summary: Disable a mode.
       security: [{token: [admin]}]
       responses: {"200": *modes, 4XX: *failure, 5XX: *unable}
   /tokens:
     get:
       tags: [service]
       operationId: tokens
-      summary: The tokens that are good on all peers, one a line. Those of a peer's own file are not among them.
+      summary: List cluster-wide tokens. Secret values and tokens from a peer's token file are not included.
       security: [{token: [admin]}]
       responses: {"200": *lines, 4XX: *failure, 5XX: *unable}
     post:
       tags: [service]
       operationId: addToken
-      summary: Makes a token. The answer tells it, and nothing else ever does.
+      summary: Create a token. The secret value is returned only in this response.
       security: [{token: [admin]}]
       parameters:
-        - {name: scopes, in: query, required: true, description: 'What it is for, of read, ingest, metrics and admin, with commas between', schema: {type: string}}
-        - {name: name, in: query, description: Says whose it is, schema: {type: string, maxLength: 255}}
+        - {name: scopes, in: query, required: true, description: 'Comma-separated scopes: read, ingest, metrics, admin', schema: {type: string}}
+        - {name: name, in: query, description: Label that identifies the token or its user, schema: {type: string, maxLength: 255}}
         - {name: expire-at, in: query, schema: {type: string}}
         - {name: expire-in, in: query, schema: {type: string, example: 720h}}
-        - {name: quota, in: query, description: Bytes of what may be stored with it, schema: {type: integer, minimum: 0}}
+        - {name: quota, in: query, description: Maximum number of bytes stored with this token, schema: {type: integer, minimum: 0}}
       responses:
         "200":
           description: The token.
@@ -430,15 +430,15 @@ paths:
     delete:
       tags: [service]
       operationId: removeToken
-      summary: Takes a token back; all peers refuse it.
+      summary: Revoke a token on all peers.
       security: [{token: [admin]}]
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
-      responses: {"204": {description: It is good for nothing any more.}, 4XX: *failure, 5XX: *unable}
+      responses: {"204": {description: The token was revoked.}, 4XX: *failure, 5XX: *unable}
   /plans:
     post:
       tags: [shards]
       operationId: plan
-      summary: Where shards would go if they were added now. Nothing is reserved.
+      summary: Preview the placement of new shards without reserving space.
       security: [{token: [read, ingest]}]
       requestBody:
         required: true
@@ -450,7 +450,7 @@ paths:
               properties: {file_bytes: {type: array, maxItems: 100000, items: {type: integer, minimum: 1}}}
       responses:
         "200":
-          description: The peers of each shard.
+          description: The peers selected for each shard.
           content:
             application/json:
               schema: {type: object, properties: {shards: {type: array, items: {type: array, items: {type: string}}}}}
@@ -461,13 +461,13 @@ paths:
     get:
       tags: [peers]
       operationId: peers
-      summary: The members, one a line.
+      summary: List cluster members.
       security: [{token: [read]}]
       responses: {"200": *lines, 4XX: *failure, 5XX: *unable}
     post:
       tags: [peers]
       operationId: joinPeer
-      summary: Refused; peers join by themselves.
+      summary: Always rejected. A peer joins when it is started with the cluster secret.
       security: [{token: [admin]}]
       requestBody: {content: {application/json: {schema: {type: object}}}}
       responses: {4XX: *failure, 5XX: *unable}
@@ -476,22 +476,22 @@ paths:
     delete:
       tags: [peers]
       operationId: removePeer
-      summary: Ends a membership.
+      summary: Remove a peer from the cluster.
       security: [{token: [admin]}]
-      parameters: [{name: accept-loss, in: query, description: 'true gives up last copies', schema: {type: boolean}}]
-      responses: {"204": &done {description: Done.}, 4XX: *failure, 5XX: *unable}
+      parameters: [{name: accept-loss, in: query, description: 'If true, remove the peer even if it holds the last replica of a shard', schema: {type: boolean}}]
+      responses: {"204": &done {description: The change was applied.}, 4XX: *failure, 5XX: *unable}
   /peers/{id}/drain:
     parameters: *peer
     post:
       tags: [peers]
       operationId: drainPeer
-      summary: Has a peer's copies made elsewhere; it gets no new ones.
+      summary: Drain a peer. Its replicas move to other peers and it receives no new ones.
       security: [{token: [admin]}]
       responses: {"204": *done, 4XX: *failure, 5XX: *unable}
     delete:
       tags: [peers]
       operationId: undrainPeer
-      summary: Takes that back.
+      summary: Stop draining a peer.
       security: [{token: [admin]}]
       responses: {"204": *done, 4XX: *failure, 5XX: *unable}
   /peers/{id}/safe-to-stop:
@@ -499,11 +499,11 @@ paths:
     get:
       tags: [peers]
       operationId: safeToStop
-      summary: Whether everything goes on without a peer.
+      summary: Check whether a peer can be stopped without affecting reads, uploads or quorum.
       security: [{token: [read]}]
       responses:
         "200":
-          description: The answer, and what keeps it.
+          description: Whether stopping the peer is safe, and what would be affected.
           content: {application/json: {schema: {type: object, required: [safe, unreadable_roots, open_uploads, keeps_quorum, voters_down]}}}
         4XX: *failure
         5XX: *unable
@@ -512,7 +512,7 @@ paths:
     get:
       tags: [service]
       operationId: identity
-      summary: Who answers here, and what room it has.
+      summary: Get this peer's identity and capacity.
       security: [{token: [read, ingest]}]
       responses:
         "200":
@@ -524,7 +524,7 @@ paths:
     get:
       tags: [service]
       operationId: version
-      summary: The version of the program.
+      summary: Get the ingestd version.
       security: [{token: [read, ingest]}]
       responses:
         "200":
@@ -535,7 +535,7 @@ paths:
     get:
       tags: [service]
       operationId: stateDigest
-      summary: Equal on all peers that have applied as much of the log.
+      summary: Get a digest of the cluster state. Peers with the same applied log index have the same digest.
       security: [{token: [read]}]
       responses:
         "200":
@@ -547,59 +547,59 @@ paths:
     get:
       tags: [service]
       operationId: scrub
-      summary: How far this peer has read its copies for damage.
+      summary: Get the progress of this peer's scrub, which checks local replicas for corruption.
       security: [{token: [read]}]
       responses:
         "200": &scrub
-          description: The present reading, or the last one.
+          description: The status of the current or most recent scrub.
           content: {application/json: {schema: {type: object, required: [peer, peername, bytes, whole, damaged]}}}
         4XX: *failure
         5XX: *unable
     post:
       tags: [service]
       operationId: beginScrub
-      summary: Begins a reading now.
+      summary: Start a scrub immediately.
       security: [{token: [admin]}]
       responses: {"200": *scrub, 4XX: *failure, 5XX: *unable}
   /metrics:
     get:
       tags: [service]
       operationId: metrics
-      summary: Figures in Prometheus' text format.
+      summary: Get metrics in the Prometheus text format.
       security: [{token: [metrics]}]
       responses:
-        "200": &text {description: Text., content: {text/plain: {}}}
+        "200": &text {description: A plain-text response., content: {text/plain: {}}}
         4XX: *failure
         5XX: *unable
   /livez:
     get:
       tags: [service]
       operationId: alive
-      summary: The process answers.
+      summary: Liveness probe. Succeeds while the process responds.
       responses: {"200": *text, 4XX: *failure}
   /readyz:
     get:
       tags: [service]
       operationId: ready
-      summary: The peer is a member and takes requests.
+      summary: Readiness probe. Succeeds while the peer is a cluster member and accepts requests.
       responses: {"200": *text, 4XX: *failure, 5XX: *unable}
   /ui/:
     get:
       tags: [service]
       operationId: page
-      summary: The placement page. It loads files next to it, and data with the token that it asks for.
+      summary: Open the web UI. Its static files need no token; the UI prompts for one to load data.
       responses:
-        "200": {description: The page., content: {text/html: {}}}
-        "304": {description: The client has it.}
+        "200": {description: The web UI., content: {text/html: {}}}
+        "304": {description: Not modified.}
         4XX: *failure
   /openapi.yaml:
     get:
       tags: [service]
       operationId: description
-      summary: This description.
+      summary: Get this OpenAPI document.
       responses:
-        "200": {description: The description., content: {application/yaml: {}}}
-        "304": {description: The client has it.}
+        "200": {description: The OpenAPI document., content: {application/yaml: {}}}
+        "304": {description: Not modified.}
         4XX: *failure
 
 components:
@@ -610,14 +610,14 @@ components:
       type: object
       required: [code, message, type, title, status, detail]
       properties:
-        code: {type: integer, description: 'The status, as in ipfs-cluster'}
+        code: {type: integer, description: 'HTTP status code, as in ipfs-cluster'}
         message: {type: string}
-        type: {type: string, description: 'urn:ingestd:error:NAME, or what the IETF draft registers; docs/errors.md lists all'}
+        type: {type: string, description: 'urn:ingestd:error:NAME, or a problem type from the IETF resumable upload draft. See docs/errors.md'}
         title: {type: string}
         status: {type: integer}
         detail: {type: string}
         instance: {type: string}
-        request_id: {type: string, description: Finds the request in the daemon's log}
+        request_id: {type: string, description: Identifies the request in the daemon's log}
         expected-offset: {type: integer}
         provided-offset: {type: integer}
     KuboProblem:
@@ -646,7 +646,7 @@ components:
       properties:
         id: {type: string}
         peername: {type: string}
-        error: {type: string, description: Why the peer that was asked cannot call this one. Empty where it can.}
+        error: {type: string, description: Why the responding peer cannot reach this peer. Empty if it is reachable.}
         storage:
           type: object
           required: [capacity_bytes, used_bytes, reserved_bytes, state]
@@ -654,7 +654,7 @@ components:
             capacity_bytes: {type: integer}
             used_bytes: {type: integer}
             reserved_bytes: {type: integer}
-            headroom_bytes: {type: integer, description: Free bytes of the disk that are kept out of the capacity.}
+            headroom_bytes: {type: integer, description: Free disk space that is excluded from the capacity.}
             zone: {type: string}
             host: {type: string}
             state: {enum: [up, draining, down]}
@@ -664,7 +664,7 @@ components:
       properties:
         state: {enum: [open, committed, aborted]}
         offset: {type: integer}
-        received: {type: integer, description: Bytes that have come of an upload that is one request.}
+        received: {type: integer, description: Bytes received so far by a single-request upload.}
         length: {type: integer}
         root: {type: string}
         error: {$ref: '#/components/schemas/Problem'}
