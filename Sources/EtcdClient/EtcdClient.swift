@@ -157,7 +157,7 @@ package final class EtcdClient: Sendable {
     ) async throws -> HTTPClientResponse {
         let known = members.withLock { $0 }
         var mayBeDone = false
-        var causes: [String] = known.urls.isEmpty ? ["none is known yet"] : []
+        var causes: [String] = known.urls.isEmpty ? ["no endpoints are known yet"] : []
         for turn in known.urls.indices {
             let index = (known.preferred + turn) % known.urls.count
             do {
@@ -261,10 +261,10 @@ package enum EtcdError: Error, Equatable, Sendable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .unreachable(let cause): "no etcd member can be reached: \(cause)"
-        case .noAnswer(let cause): "etcd did not answer: \(cause)"
-        case .refused: "etcd refused: \(cause)"
-        case .malformed(let what): "this is no answer of etcd's: \(what)"
+        case .unreachable(let cause): "etcd is unreachable: \(cause)"
+        case .noAnswer(let cause): "etcd did not respond: \(cause)"
+        case .refused: "etcd rejected the request: \(cause)"
+        case .malformed(let what): "invalid response from etcd: \(what)"
         }
     }
 }

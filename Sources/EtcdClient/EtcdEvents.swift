@@ -28,7 +28,7 @@ package struct EtcdEvents: AsyncSequence, Sendable {
         /// The next events; an empty batch says that the watch stands.
         package mutating func next() async throws -> [EtcdKeyValue]? {
             guard let line = try await nextLine() else {
-                throw EtcdError.noAnswer(cause: "the watch ended")
+                throw EtcdError.noAnswer(cause: "the watch stream was closed")
             }
             let message: WatchAnswer = try decoded(line)
             if let error = message.error { throw error.asError }
@@ -38,7 +38,8 @@ package struct EtcdEvents: AsyncSequence, Sendable {
                     code: 11,
                     message: "the watch was cancelled: "
                         + (result.cancelReason
-                            ?? "it began below revision \(result.compactRevision ?? "?")"))
+                            ?? "history is compacted through revision \(result.compactRevision ?? "?")")
+                )
             }
             return try (result.events ?? []).map { try $0.kv.keyValue() }
         }

@@ -11,9 +11,9 @@ package final class ChildProcess: Sendable {
 
         package var description: String {
             switch self {
-            case .exited(127): "it could not be executed"
-            case .exited(let status): "it ended with status \(status)"
-            case .killed(let signal): "it was ended by signal \(signal)"
+            case .exited(127): "could not be executed"
+            case .exited(let status): "exited with status \(status)"
+            case .killed(let signal): "killed by signal \(signal)"
             }
         }
     }

@@ -8,36 +8,42 @@ import PosixIO
 struct RecoverCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "recover",
-        abstract: "Brings a cluster back that has lost more than half of its voters for good.",
+        abstract: "Recover a cluster that has permanently lost quorum.",
         discussion: """
-            Stop all peers first. On the peer with the newest state (ingestd state check prints the \
-            applied index of each): ingestd recover --force-new-cluster, then start it. On every other \
-            peer: ingestd recover --join HOST:PORT with the first one's peer port, then start it. Commands \
-            that only lost peers had are lost; shards stay where they are, and those that \
-            the recovered state knows nothing of are set aside.
+            Stop all peers, then recover on the voter with the highest applied index (see ingestd \
+            state check). Commands that only the lost peers had are lost. Shards unknown to the \
+            recovered state are moved to the folder 'unknown' in the data directory.
+
+            Example, on the peer with the newest state (10.0.0.1):
+              ingestd recover --data ./data --force-new-cluster
+              ingestd --data ./data
+
+            Then on every other surviving peer:
+              ingestd recover --data ./data --join 10.0.0.1:9096
+              ingestd --data ./data
             """)
 
     @OptionGroup var settings: SettingOptions
 
-    @Flag(help: "Go on from this peer's etcd, alone.")
+    @Flag(help: "Make this peer the only voter, keeping its etcd data.")
     var forceNewCluster = false
 
     @Flag(
         help: """
-            With --force-new-cluster: go on from what this peer has applied, with an empty etcd. For a \
-            peer that had no vote, or whose etcd does not start. What only its etcd had is lost.
+            With --force-new-cluster: start an empty etcd from this peer's applied state. Use it if \
+            the peer was not a voter or its etcd does not start. Unapplied commands are lost.
             """)
     var fromState = false
 
-    @Option(help: "HOST:PORT of the peer port of the recovered peer: follow it.")
+    @Option(help: "Join the recovered peer at HOST:PORT (its peer port).")
     var join: String?
 
     func validate() throws {
         guard forceNewCluster != (join != nil) else {
-            throw ValidationError("give one of --force-new-cluster and --join HOST:PORT")
+            throw ValidationError("specify either --force-new-cluster or --join HOST:PORT")
         }
         guard forceNewCluster || !fromState else {
-            throw ValidationError("--from-state is for --force-new-cluster alone")
+            throw ValidationError("--from-state requires --force-new-cluster")
         }
     }
 
@@ -49,7 +55,8 @@ struct RecoverCommand: AsyncParsableCommand {
         let configuration = try await settings.load()
         guard let membership = configuration.cluster, case .managed(var file) = membership.etcd
         else {
-            throw ValidationError("\(data.directory) is of no cluster that runs its own etcd")
+            throw ValidationError(
+                "\(data.directory) does not belong to a cluster with managed etcd")
         }
         let identity = try PeerIdentity.load(from: data.directory)
         let workers = try WorkerPool(name: "recover", threadCount: 1)
@@ -68,23 +75,21 @@ struct RecoverCommand: AsyncParsableCommand {
             // The state comes anew, from the log or from a peer; shards are found again by it.
             let former = try RebuildCommand.setStateAside(in: data.directory)
             try FileSystem.removeTree(data.directory + "/snapshots")
-            if let former { print("the former state is in \(former)") }
-            print("follows the peer at \(join); start: ingestd --data \(data.directory)")
+            if let former { print("the previous state was moved to \(former)") }
+            print("this peer will join \(join); start it with: ingestd --data \(data.directory)")
         } else {
             let store = try StateStore(path: data.stateFile)
             let applied = try store.loadState().appliedIndex
             if fromState {
                 print(
-                    "log indexes up to \(applied) are used up in the new etcd; this may take a while"
+                    "advancing the new etcd past log index \(applied); this may take a while"
                 )
             }
             try store.setHistory(
                 try await etcd.recoverAlone(
                     after: applied, startsEmpty: fromState, log: cluster.makeLog()))
             try store.close()
-            print(
-                "this peer goes on alone from log index \(applied); start: ingestd --data "
-                    + data.directory)
+            print("recovered at log index \(applied); start with: ingestd --data \(data.directory)")
         }
     }
 }

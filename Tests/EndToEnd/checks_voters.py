@@ -237,7 +237,7 @@ def a_voter_removed_while_another_is_dead_votes_on_while_it_is_needed(bench):
         stays, dead, leaving = cluster.peers
         dead.kill()
         Client(bench, stays.api).run('peers', 'rm', leaving.id, '--accept-loss')
-        expect_in_time(lambda: None if 'votes on' in leaving.log_text else 'it does not say that it votes on')
+        expect_in_time(lambda: None if 'remains a voter' in leaving.log_text else 'it does not say that it votes on')
         answer = leaving.api.request('GET', '/readyz')
         expect(answer.status == 503 and b'removed' in answer.body, 'the one that leaves answers %s', answer)
         cluster.add({'small': b'one is dead, one is leaving'})
@@ -414,7 +414,7 @@ def a_cluster_without_quorum_is_recovered_on_one_peer(bench):
         cluster.expect_voters(3)
         cluster.expect_agreement()
         # The last one to get a vote must know of it, though nothing was added since.
-        given = sorted(line for peer in cluster.peers for line in peer.log_text.splitlines() if 'step=give' in line)
+        given = sorted(line for peer in cluster.peers for line in peer.log_text.splitlines() if 'step=promote' in line)
         survivor, = (peer for peer in cluster.peers if peer.id in given[-1])
         follower, lost = (peer for peer in cluster.peers if peer is not survivor)
         for peer in cluster.peers:

@@ -173,7 +173,8 @@ package final class EtcdLog: ClusterLog {
                     timeout: limits.answerTimeout)
                 let known = result.ranges.first??.keyValues.first
                 guard result.isDone || known != nil else {
-                    throw EtcdError.unreachable(cause: "the log that answers is another one")
+                    throw EtcdError.unreachable(
+                        cause: "the etcd member holds a different log history")
                 }
                 let index = LogIndex(rawValue: known?.createRevision ?? result.revision)
                 note(index)
@@ -335,8 +336,11 @@ package struct LogBeginsLater: Error, CustomStringConvertible {
     let applied: LogIndex
 
     package var description: String {
-        "the log here begins behind index \(first), and the state of this peer ends at \(applied): commands between them "
-            + "would be skipped; recover on the peer whose state is the newest (ingestd state check), with --from-state"
+        """
+        the log is trimmed through index \(first), but this peer has only applied index \
+        \(applied), so recovery would skip commands; recover with --from-state on the peer with \
+        the highest applied index (see ingestd state check)
+        """
     }
 }
 

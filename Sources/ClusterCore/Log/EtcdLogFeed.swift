@@ -148,7 +148,7 @@ final class EtcdLogFeed: Sendable {
                     guard newest > self.state.withLock({ $0.read }) else { continue }
                     try await Task.sleep(for: self.limits.watchSilence)
                     guard newest <= self.state.withLock({ $0.read }) else {
-                        throw EtcdError.noAnswer(cause: "the watch is silent")
+                        throw EtcdError.noAnswer(cause: "the watch stopped delivering events")
                     }
                 }
             }

@@ -31,15 +31,13 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
             "request \(requestID) was not appended: \(refusal)"
         case .unknownOutcome(let requestID, let cause):
             """
-            the outcome of request \(requestID) is unknown (\(cause)); repeat it under the same \
+            the outcome of request \(requestID) is unknown (\(cause)); retry with the same \
             request ID
             """
         case .closed(let cause):
-            "the log is closed: \(cause); restart the daemon once the cause is gone"
+            "the log is closed: \(cause); fix the cause and restart the daemon"
         case .unavailable(let cause):
-            """
-            the log does not answer (\(cause)); a plain read of the local state is possible
-            """
+            "the cluster log is unavailable (\(cause)); check that etcd has quorum"
         case .trimmed(let index):
             """
             the log no longer holds the commands after index \(index); fetch a snapshot of the \
@@ -47,15 +45,15 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
             """
         case .setBack(let end, let applied):
             """
-            the log ends at index \(end), and this peer has applied commands up to \(applied): etcd was \
-            set back, by a disk or a copy of its data; recover the cluster from this peer's state with \
-            ingestd recover --force-new-cluster, or from a peer that has applied more
+            the log ends at index \(end), but this peer has applied index \(applied): etcd's \
+            data was rolled back or restored from an older copy. Run ingestd recover \
+            --force-new-cluster on the peer with the highest applied index
             """
         case .foreignHistory(let found, let expected):
             """
-            the log is history \(found.name), the state on this disk belongs to \(expected.name); \
-            connect the log this peer belongs to, or, when the cluster was recovered on another peer, \
-            follow it: ingestd recover --join HOST:PORT
+            the log has history \(found.name), but the local state belongs to \(expected.name); \
+            connect this peer to its original etcd or, if the cluster was recovered on another \
+            peer, run ingestd recover --join HOST:PORT
             """
         }
     }
@@ -70,12 +68,11 @@ package enum LogRefusal: Equatable, Sendable, CustomStringConvertible {
         switch self {
         case .commandTooLarge(let byteCount, let limit):
             """
-            it has \(byteCount) bytes, the limit is \(limit); split the work into several commands
+            the command has \(byteCount) bytes and the limit is \(limit); split it into several \
+            commands
             """
         case .noQuorum(let cause):
-            """
-            too few machines of the cluster answer (\(cause)); bring one back and repeat the request
-            """
+            "the cluster has no quorum (\(cause)); start the stopped voters and retry"
         }
     }
 }

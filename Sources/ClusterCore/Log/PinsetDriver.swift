@@ -133,7 +133,7 @@ package actor PinsetDriver {
         try store.replace(with: snapshot)
         state = snapshot
         logger.notice(
-            "took the state of another peer",
+            "installed a state snapshot from another peer",
             metadata: ["index": "\(snapshot.appliedIndex)"])
         pending.settle(applied: snapshot.appliedIndex) { snapshot.settledAnswer(to: $0) }
         for inbox in inboxes { inbox.wakeForEverything() }
@@ -149,7 +149,7 @@ package actor PinsetDriver {
         do {
             try store.close()
         } catch {
-            logger.warning("the state file did not close", metadata: ["error": "\(error)"])
+            logger.warning("cannot close the state file", metadata: ["error": "\(error)"])
         }
     }
 }

@@ -64,14 +64,14 @@ package enum StateAuditError: Error, CustomStringConvertible {
         switch self {
         case .overfull(let peer, let index, let level, let capacity):
             """
-            the command at log index \(index) raised what peer \(peer) has used and reserved to \
-            \(level) bytes, above its capacity of \(capacity)
+            the command at log index \(index) raised the used and reserved space of peer \(peer) \
+            to \(level) bytes, above its capacity of \(capacity)
             """
-        case .unsound(let finding): "the state contradicts itself: \(finding)"
+        case .unsound(let finding): "the state is inconsistent: \(finding)"
         case .differs(let saved, let replayed):
             """
-            the saved state (log index \(saved)) is not the one its archive leads to (log index \
-            \(replayed)); take the state of another peer
+            the saved state (log index \(saved)) differs from the replay of its archive (log \
+            index \(replayed)); replace it with another peer's state (ingestd state cleanup)
             """
         }
     }

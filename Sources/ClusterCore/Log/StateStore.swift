@@ -125,7 +125,7 @@ extension StateStore {
         guard newest == nil || newest == state.appliedIndex else {
             throw .damaged(
                 path: path,
-                finding: "its archive does not end at log index \(state.appliedIndex) as the state")
+                finding: "the archive does not end at the applied log index \(state.appliedIndex)")
         }
         return state
     }
@@ -254,7 +254,7 @@ extension StateRow {
     fileprivate init(_ row: Row, path: String) throws {
         let number = row[0] as Int64
         guard let table = UInt8(exactly: number).flatMap(StateTable.init) else {
-            throw StateStoreError.damaged(path: path, finding: "row kind \(number) is not known")
+            throw StateStoreError.damaged(path: path, finding: "unknown row kind \(number)")
         }
         self.init(table: table, key: row.bytes(1), value: row.bytes(2))
     }

@@ -6,23 +6,24 @@ package enum StateStoreError: Error, Equatable, Sendable, CustomStringConvertibl
     case sqlite(path: String, cause: String)
 
     private static let remedy =
-        "ingestd rebuild on a machine that is alone, ingestd state cleanup on a peer of a cluster"
+        "run ingestd rebuild (standalone) or ingestd state cleanup (cluster peer)"
 
     package var description: String {
         switch self {
         case .newerFormat(let path, let found, let known):
             """
-            the state in \(path) has format version \(found), this program knows versions up to \
-            \(known); start the newer program that wrote it, or restore an older state
+            the state in \(path) has format version \(found), but this ingestd supports versions \
+            up to \(known); upgrade ingestd or restore an older state
             """
         case .notAStateFile(let path):
             """
-            \(path) is no state but a file of another program, or its beginning is damaged; name another data \
-            directory, or have the state made again: \(Self.remedy)
+            \(path) is not an ingestd state file, or its header is corrupt; choose another data \
+            directory, or \(Self.remedy) to recreate the state
             """
         case .damaged(let path, let finding):
             """
-            the state in \(path) is damaged (\(finding)); have it made again, which keeps the file: \(Self.remedy)
+            the state in \(path) is corrupt (\(finding)); \(Self.remedy) to recreate it. Both \
+            keep the corrupt file
             """
         case .sqlite(let path, let cause):
             """

@@ -66,25 +66,29 @@ package enum JoinError: Error, Equatable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .foreignCluster(let found, let expected):
-            "that peer belongs to cluster \(found), the secret here is that of cluster \(expected)"
+            """
+            that peer belongs to cluster \(found), but the local secret is for cluster \
+            \(expected)
+            """
         case .notManaged:
             """
-            that cluster uses an etcd which its peers do not run: name it with cluster.etcd, and the \
-            secret with cluster.secret-file
+            that cluster uses an external etcd; set cluster.etcd and cluster.secret-file instead \
+            of using --join
             """
         case .tooNew(let own, let cluster):
             """
-            this program writes format \(own) and the cluster knows formats up to \(cluster); upgrade \
-            its peers first
+            this ingestd writes state format \(own), but the cluster supports formats up to \
+            \(cluster); upgrade the cluster's peers first
             """
         case .tooOld(let own, let cluster):
             """
-            the cluster writes format \(cluster) and this program knows formats up to \(own); upgrade it
+            the cluster writes state format \(cluster), but this ingestd supports formats up to \
+            \(own); upgrade this peer
             """
         case .clock(let seconds, let isAhead):
             """
-            the clock of this machine is \(seconds) s \(isAhead ? "ahead of" : "behind") the cluster's; \
-            set it right (timedatectl set-ntp true) and try again
+            this machine's clock is \(seconds) s \(isAhead ? "ahead of" : "behind") the \
+            cluster's; synchronize it (timedatectl set-ntp true) and retry
             """
         }
     }

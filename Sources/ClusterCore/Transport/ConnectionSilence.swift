@@ -36,7 +36,8 @@ package enum ConnectionSilence {
                         || info.tcpi_probes >= questionLimit
                 else { return }
                 channel.pipeline.fireErrorCaught(
-                    IOError(errnoCode: ETIMEDOUT, reason: "nothing is acknowledged any more"))
+                    IOError(
+                        errnoCode: ETIMEDOUT, reason: "the remote host stopped acknowledging data"))
                 channel.close(promise: nil)
             }
         }

@@ -19,28 +19,28 @@ package enum PeerCertificateError: Error, Equatable, Sendable, CustomStringConve
         switch self {
         case .malformed(let finding):
             """
-            the other side's certificate cannot be read (\(finding)); \
-            check that the address is that of a peer's cluster port
+            cannot parse the remote certificate (\(finding)); check that the address is a peer's \
+            cluster port
             """
         case .noProof:
             """
-            the other side's certificate names no peer; \
-            check that the address is that of a peer's cluster port
+            the remote certificate contains no peer ID; check that the address is a peer's \
+            cluster port
             """
         case .malformedProof(let finding):
             """
-            the peer's key in the other side's certificate is damaged (\(finding)); \
-            restart that peer, which makes a new certificate
+            the peer key in the remote certificate is malformed (\(finding)); restart that peer \
+            to generate a new certificate
             """
         case .unsupportedKey:
             """
-            the peer in the other side's certificate has no Ed25519 key; \
-            make an identity for it with ingestd init
+            the peer key in the remote certificate is not an Ed25519 key; create an identity for \
+            that peer with ingestd init
             """
         case .wrongSignature(let peer):
             """
-            the other side's certificate names peer \(peer) without that peer's signature, \
-            so another program passes as it; find who has the cluster's secret and replace it
+            the remote certificate claims to be peer \(peer) but lacks that peer's signature; \
+            the cluster secret may be compromised and should be replaced
             """
         }
     }

@@ -29,16 +29,16 @@ package enum PeerError: Error, CustomStringConvertible {
     package var description: String {
         switch self {
         case .noAddress(let peer):
-            "peer \(peer) says no address; set cluster.advertise there and restart it"
-        case .unreachable(let peer, let cause): "peer \(peer) does not answer: \(cause)"
+            "peer \(peer) advertises no address; set its cluster.advertise and restart it"
+        case .unreachable(let peer, let cause): "peer \(peer) is unreachable: \(cause)"
         case .refused(let peer, let status, let message):
-            "peer \(peer) refused (\(status)): \(message)"
+            "peer \(peer) rejected the request (\(status)): \(message)"
         case .notJoined(let address, let cause):
             """
-            the peer at \(address) does not tell of its cluster: \(cause); check the address of its \
-            peer port, that both have the same secret, and that their clocks are right
+            cannot get cluster information from \(address): \(cause); check that this is a peer \
+            port, that both peers have the same secret and that their clocks are correct
             """
-        case .badReceipt(let peer, let reason): "the receipt of peer \(peer) is void: \(reason)"
+        case .badReceipt(let peer, let reason): "invalid receipt from peer \(peer): \(reason)"
         }
     }
 }

@@ -42,7 +42,7 @@ package final class RemoteBlocks: Sendable {
             return try await load(cid, limit: limit, from: other, applied)
         } catch let error as PeerError {
             peer.log.info(
-                "a peer could not be asked for a block", metadata: ["error": "\(error)"])
+                "cannot request a block from a peer", metadata: ["error": "\(error)"])
             throw BlockUnavailable(block: cid, silent: [member])
         }
     }
@@ -56,12 +56,12 @@ package final class RemoteBlocks: Sendable {
             guard let bytes = answer else { return nil }
             if try await isIntact(bytes, cid) { return bytes }
             peer.log.error(
-                "a peer sent a damaged block",
+                "a peer sent a corrupt block",
                 metadata: ["peer": "\(other.peer)", "block": "\(cid)"])
         } catch PeerError.refused(_, 500, let message) {
             // It has the block, and cannot read it as it should be.
             peer.log.error(
-                "a peer has a damaged block",
+                "a peer has a corrupt block",
                 metadata: ["peer": "\(other.peer)", "block": "\(cid)", "error": "\(message)"])
         }
         throw BlockDamaged(block: cid, peers: [other.peer])
@@ -92,7 +92,7 @@ package final class RemoteBlocks: Sendable {
                 damaged.append(other.peer)
             } catch let error as PeerError {
                 peer.log.info(
-                    "a peer could not be asked for a block", metadata: ["error": "\(error)"])
+                    "cannot request a block from a peer", metadata: ["error": "\(error)"])
                 silent.append(other.peer)
             }
         }
@@ -119,7 +119,7 @@ package struct BlockUnavailable: Error, CustomStringConvertible {
     let silent: [PeerID]
 
     package var description: String {
-        "block \(block) is whole on no peer that answers; these may have it and do not answer: "
+        "no reachable peer has an intact replica of block \(block); unreachable peers: "
             + silent.map(\.description).joined(separator: ", ")
     }
 }
@@ -130,7 +130,7 @@ package struct BlockDamaged: Error, CustomStringConvertible {
     let peers: [PeerID]
 
     package var description: String {
-        "block \(block) is damaged on every peer that has it: "
+        "block \(block) is corrupt on every peer that has it: "
             + peers.map(\.description).joined(separator: ", ")
     }
 }

@@ -180,7 +180,7 @@ package struct ShardDelivery: Sendable {
         } catch {
             if Task.isCancelled { return nil }
             peer.log.warning(
-                "a shard did not reach a peer",
+                "cannot deliver a shard to a peer",
                 metadata: ["shard": "\(shard.description.cid)", "error": "\(error)"])
             return nil
         }
@@ -263,9 +263,9 @@ package enum ShardDeliveryError: Error, CustomStringConvertible {
     package var description: String {
         switch self {
         case .noReservation(let number):
-            "shard \(number) has no reservation any more; the upload was ended by another peer"
+            "shard \(number) no longer has a reservation; another peer aborted the upload"
         case .noRest(let number, let rounds):
-            "shard \(number) found no peers that took it in \(rounds) rounds; send the upload again"
+            "shard \(number) could not be delivered in \(rounds) rounds; retry the upload"
         }
     }
 }

@@ -14,14 +14,16 @@ package enum ShardIntakeError: Error, CustomStringConvertible {
     package var description: String {
         switch self {
         case .notPromised(let upload, let number):
-            "no space is reserved here for shard \(number) of upload \(upload): it has ended, or the "
-                + "shard is sealed or goes elsewhere"
+            """
+            this peer has no reservation for shard \(number) of upload \(upload): the upload is \
+            closed, or the shard is sealed or allocated elsewhere
+            """
         case .outdated(let version, let current):
-            "the shard was allocated again (version \(current), not \(version))"
+            "the shard was reallocated (current version \(current), requested \(version))"
         case .busy(let upload, let number):
-            "shard \(number) of upload \(upload) is arriving already; try again"
+            "shard \(number) of upload \(upload) is already being received; retry later"
         case .behind(let index):
-            "this peer has not applied the log up to \(index) in time; try again"
+            "this peer timed out applying the log up to index \(index); retry later"
         }
     }
 }

@@ -50,7 +50,7 @@ package struct SignedReceipt: Codable, Sendable {
             peer: peer, storageID: storageID, generation: generation, fileByteCount: fileBytes)
         let message = Self.message(receipt, shard: shard, upload: upload, number: number)
         guard peer.signed(message, for: .receipt, signature: Array(signature)) else {
-            throw PeerError.badReceipt(peer, "its signature is not over this shard")
+            throw PeerError.badReceipt(peer, "its signature does not match this shard")
         }
         return receipt
     }

@@ -25,14 +25,16 @@ struct Ballast: Sendable {
                 if isThere, free < Self.scarceByteCount {
                     try FileSystem.removeFile(path)
                     log.error(
-                        "the disk is full: etcd's reserve was given away; free some space",
+                        """
+                        the disk is full; released the space reserved for etcd. Free some space
+                        """,
                         metadata: ["free": "\(free)"])
                 } else if !isThere, free > Self.ampleByteCount {
                     try FileDescriptor(path, for: .create, permissions: 0o600)
                         .preallocate(0..<Self.byteCount)
                 }
             } catch {
-                log.warning("no reserve for etcd", metadata: ["error": "\(error)"])
+                log.warning("cannot reserve disk space for etcd", metadata: ["error": "\(error)"])
             }
             try await Task.sleep(for: Self.interval)
         }

@@ -46,8 +46,9 @@ package enum ClusterFileError: Error, CustomStringConvertible {
         switch self {
         case .malformed(let path, let finding):
             """
-            \(path) is damaged (\(finding)); put {"joins":"HOST:PORT","endpoints":[],"has_member":true} \
-            there, with the address of another peer
+            \(path) is corrupt (\(finding)); replace its content with \
+            {"joins":"HOST:PORT","endpoints":[],"has_member":true}, using the address of another \
+            peer
             """
         }
     }

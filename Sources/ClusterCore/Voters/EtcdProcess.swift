@@ -281,28 +281,31 @@ package enum EtcdProcessError: Error, CustomStringConvertible {
         switch self {
         case .notInstalled:
             """
-            a cluster needs etcd, and there is none on this machine; install it with: \
-            apt-get install etcd-server (and keep its own service stopped: systemctl disable --now etcd), \
-            or name an etcd that runs already with cluster.etcd
+            a cluster requires etcd, which was not found in PATH; install it (apt-get install \
+            etcd-server) and disable its service (systemctl disable --now etcd), or set \
+            cluster.etcd to use an external etcd
             """
         case .noClient:
             "there is no etcdctl on this machine, which makes another etcd of this one; install it with: "
                 + "apt-get install etcd-client"
         case .othersAgree(let member):
-            "the cluster lives: the etcd at \(member) has a leader; start this peer, which joins the others, or stop "
-                + "them first if they are to follow this one"
+            """
+            the cluster still has quorum: the etcd member at \(member) has a leader. Start this \
+            peer to rejoin it, or stop all other peers before recovering from this one
+            """
         case .noData(let directory):
             """
-            there is no etcd in \(directory) to go on from: this peer had no vote. Recover on one that had; \
-            where none is left, go on from what this peer has applied with --from-state
+            no etcd data in \(directory): this peer was not a voter. Recover on a voter or, if \
+            none is left, add --from-state to recover from this peer's applied state
             """
         case .didNotStart(let words, let startedEmpty):
             "etcd did not start: \(words)"
                 + (startedEmpty
                     ? ""
                     : """
-                    . Mend what it says; where its data cannot be used, recover on another peer that had a \
-                    vote, or where none is left, go on from what this peer has applied with --from-state
+                    . Fix this error and retry. If the etcd data is unusable, recover on another \
+                    voter or, if none is left, add --from-state to recover from this peer's \
+                    applied state
                     """)
         }
     }

@@ -45,9 +45,9 @@ extension ManagedEtcd {
                 log.log(
                     level: lookCount == 0 ? .notice : .warning,
                     """
-                    this peer was removed from the cluster, but votes on until the others can agree \
-                    without it; start those that are down, or remove them too. Started again, it \
-                    would join again
+                    this peer was removed from the cluster but remains a voter until the others \
+                    have quorum without it; start or remove the peers that are down. Restarting \
+                    this peer makes it rejoin
                     """)
             }
             lookCount += 1
@@ -64,7 +64,7 @@ extension ManagedEtcd {
             // An election or a learner that has to catch up takes a moment; what takes longer is told.
             let level: Logger.Level =
                 failureCount.isMultiple(of: Self.toldFailureCount) ? .warning : .debug
-            log.log(level: level, "nothing decided on voters", metadata: ["error": "\(error)"])
+            log.log(level: level, "cannot update etcd membership", metadata: ["error": "\(error)"])
         }
         while true {
             do {
@@ -83,7 +83,7 @@ extension ManagedEtcd {
                     case .addLearner, .handOver: break
                     }
                     try await Self.take(step, through: client, at: settings.clientURL)
-                    log.notice("changed who votes", metadata: ["step": "\(step)"])
+                    log.notice("changed etcd membership", metadata: ["step": "\(step)"])
                     if !isKnown { continue }
                 }
                 failureCount = 0
@@ -103,7 +103,7 @@ extension ManagedEtcd {
             do {
                 if try await leadingMember() != nil { try await careForSpace() }
             } catch let error as EtcdError {
-                log.debug("etcd's space was not looked at", metadata: ["error": "\(error)"])
+                log.debug("cannot check etcd's disk usage", metadata: ["error": "\(error)"])
             }
             try await Task.sleep(for: Self.steeringInterval)
         }
@@ -198,7 +198,7 @@ extension ManagedEtcd {
         do {
             return try await client.status(of: url).leader != 0
         } catch {
-            log.debug("a member does not answer", metadata: ["error": "\(error)"])
+            log.debug("etcd member is unreachable", metadata: ["error": "\(error)"])
             return false
         }
     }
@@ -214,7 +214,8 @@ extension ManagedEtcd {
         case .promote(let member):
             // etcd goes by what a learner has taken, also when it has gone since.
             guard let url = member.clientURLs.first else {
-                throw EtcdError.unreachable(cause: "\(member.name) has not come up yet")
+                throw EtcdError.unreachable(
+                    cause: "learner \(member.peerURLs.joined()) has not started yet")
             }
             _ = try await client.status(of: url)
             try await client.promote(member.id)
@@ -229,7 +230,7 @@ extension ManagedEtcd {
         let full = Set(try await client.membersWithoutSpace())
         if !full.isEmpty {
             let revision = try await client.status(of: settings.clientURL).revision
-            log.error("etcd has used up its quota; it is compacted and made anew")
+            log.error("etcd quota exceeded; compacting and defragmenting")
             do {
                 try await client.compact(through: revision)
             } catch EtcdError.refused {
@@ -247,7 +248,7 @@ extension ManagedEtcd {
                 try await client.defragment(url)
             } catch let error as EtcdError {
                 // The others need it no less.
-                log.debug("a member does not answer", metadata: ["error": "\(error)"])
+                log.debug("etcd member is unreachable", metadata: ["error": "\(error)"])
             }
         }
         for member in full { try await client.clearAlarm(of: member) }

@@ -136,7 +136,7 @@ package final class ManagedEtcd: Sendable {
                 let members = try await client.listMembers()
                 guard members.count == 1,
                     try await client.status(of: settings.clientURL).leader != 0
-                else { throw EtcdError.unreachable(cause: "it has no leader yet") }
+                else { throw EtcdError.unreachable(cause: "no leader has been elected yet") }
                 break
             } catch is EtcdError {
                 guard await backoff.wait() else { throw CancellationError() }
@@ -163,7 +163,7 @@ package final class ManagedEtcd: Sendable {
             } catch {
                 guard !Task.isCancelled else { return }
                 // A disk that is full now may have room again.
-                log.error("etcd cannot be run", metadata: ["error": "\(error)"])
+                log.error("cannot run etcd", metadata: ["error": "\(error)"])
             }
             guard await backoff.wait() else { return }
         }
@@ -182,7 +182,7 @@ package final class ManagedEtcd: Sendable {
             case false?: return
             case true?:
                 silentCount = 0
-                log.debug("others see this peer alive; its etcd waits until they do not")
+                log.debug("another process holds this peer's lease; delaying the start of etcd")
             case nil: silentCount += 1
             }
             guard silentCount < silentLimit else { return }
@@ -204,7 +204,7 @@ package final class ManagedEtcd: Sendable {
                     !known.contains { $0.made(found.value) }
                 }
             } catch {
-                log.debug("a member does not answer", metadata: ["error": "\(error)"])
+                log.debug("etcd member is unreachable", metadata: ["error": "\(error)"])
             }
         }
         return nil
@@ -214,7 +214,7 @@ package final class ManagedEtcd: Sendable {
         if try settings.hasData {
             try await runMember(.again)
             if !Task.isCancelled, await isGone() {
-                log.notice("this peer votes no longer; its etcd's data is removed")
+                log.notice("this peer is no longer a voter; removing its etcd data")
                 try settings.removeData()
             }
         } else if isFirst {
@@ -247,7 +247,7 @@ package final class ManagedEtcd: Sendable {
         // Of all that ends it, this alone is no failure and no signal.
         isRemoved.withLock { $0 = end == .exited(0) }
         log.warning(
-            "etcd has ended; it is started again",
+            "etcd exited",
             metadata: ["how": "\(end)", "words": "\(settings.lastWords)"])
     }
 
@@ -261,7 +261,7 @@ package final class ManagedEtcd: Sendable {
             else { return }
             guard own.name.isEmpty else {
                 // A member that has voted must not come back with nothing: it could vote twice.
-                log.warning("this peer's etcd has lost its data, and joins anew")
+                log.warning("this peer's etcd data is missing; rejoining as a new member")
                 try await client.remove(own.id)
                 return
             }
@@ -272,7 +272,7 @@ package final class ManagedEtcd: Sendable {
             }
             try await runMember(.joining(members: named))
         } catch let error as EtcdError {
-            log.debug("no list of etcd's members", metadata: ["error": "\(error)"])
+            log.debug("cannot list etcd members", metadata: ["error": "\(error)"])
         }
     }
 
@@ -288,7 +288,7 @@ package final class ManagedEtcd: Sendable {
             do {
                 return try await members(by: other, through: client, keys)
             } catch {
-                log.debug("a member does not answer", metadata: ["error": "\(error)"])
+                log.debug("etcd member is unreachable", metadata: ["error": "\(error)"])
             }
         }
         return nil
@@ -332,7 +332,7 @@ package final class ManagedEtcd: Sendable {
                 try await client.remove(own.id)
                 return true
             } catch {
-                log.debug("a member does not answer", metadata: ["error": "\(error)"])
+                log.debug("etcd member is unreachable", metadata: ["error": "\(error)"])
             }
         }
         return false
@@ -414,7 +414,7 @@ package final class ManagedEtcd: Sendable {
         } catch {
             // It is asked for anew at the next start.
             log.warning(
-                "what is known of the cluster is not saved", metadata: ["error": "\(error)"])
+                "cannot save cluster.json", metadata: ["error": "\(error)"])
         }
     }
 }

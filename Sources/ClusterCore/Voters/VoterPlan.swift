@@ -28,11 +28,11 @@ package enum VoterStep: Equatable, Sendable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .addLearner(let candidate): "add \(candidate.peer) without a vote"
-        case .promote(let member): "give \(member.name) a vote"
+        case .addLearner(let candidate): "add \(candidate.peer) as a learner"
+        case .promote(let member): "promote \(member.name) to voter"
         case .remove(let member):
             "remove \(member.name.isEmpty ? member.peerURLs.joined() : member.name)"
-        case .handOver(let member): "have \(member.name) lead"
+        case .handOver(let member): "transfer leadership to \(member.name)"
         }
     }
 }

@@ -16,13 +16,17 @@ enum BlockReadError: Error, CustomStringConvertible {
     var description: String {
         switch self {
         case .notFound(let cid):
-            "block \(cid) is in no shard of a committed root that a live peer has"
+            "block \(cid) was not found in any committed root on a reachable peer"
         case .tooLarge(let cid, let byteCount):
-            "block \(cid) has \(byteCount) bytes, more than the \(ReadingLimits.maximumBlockByteCount) "
-                + "that are served as one block"
+            """
+            block \(cid) has \(byteCount) bytes; the largest block that can be served has \
+            \(ReadingLimits.maximumBlockByteCount)
+            """
         case .corrupt(let cid, let shard):
-            "block \(cid) in shard \(shard) does not match its CID: the file on disk is damaged; "
-                + "`ingest-cli verify` lists what else is"
+            """
+            block \(cid) in shard \(shard) does not match its CID: the shard file is corrupt; \
+            run `ingest-cli verify` to list all corrupt blocks
+            """
         }
     }
 }
