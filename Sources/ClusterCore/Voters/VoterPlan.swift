@@ -40,8 +40,18 @@ package enum VoterStep: Equatable, Sendable, CustomStringConvertible {
 /// Decides who votes. RFC 0008 has the states and the reasons.
 package enum VoterPlan {
     /// One, three or five voters: two tolerate no more failures than one, and are more that may fail.
-    static func wantedCount(candidates: Int) -> Int {
+    package static func wantedCount(candidates: Int) -> Int {
         candidates >= 5 ? 5 : candidates >= 3 ? 3 : 1
+    }
+
+    /// The target number of voters. Three replace five if only three can survive the loss of any
+    /// host, as with peers distributed 3, 1 and 1.
+    ///
+    /// - Parameter hosts: The host of each candidate.
+    package static func wantedCount(hosts: [String]) -> Int {
+        let groups = Dictionary(grouping: hosts, by: { $0 })
+        let safeSeats = groups.values.reduce(0) { $0 + min($1.count, 2) }
+        return wantedCount(candidates: groups.count >= 3 ? safeSeats : hosts.count)
     }
 
     /// The next change, or `nil` when all is as it should be or has to wait for somebody.
