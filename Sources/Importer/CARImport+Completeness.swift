@@ -11,38 +11,44 @@ extension CARImport {
     /// Walks from the roots over the recorded links, breadth first, and fails at a missing block.
     ///
     /// The queue is a scratch file too: it may hold every block.
-    mutating func checkReachable() throws(CARImportError) {
+    ///
+    /// - Returns: The number of blocks reached.
+    mutating func checkReachable() throws(CARImportError) -> Int {
+        var reachedCount = 0
         var missing = Missing()
         do {
             let queue = try scratch.makeFile()
-            try visit(roots, linkedFrom: nil, &missing, queue)
+            reachedCount += try visit(roots, linkedFrom: nil, &missing, queue)
             var position: UInt64 = 0
             while position < queue.byteCount {
                 var offset: UInt64 = 0
                 try withUnsafeMutableBytes(of: &offset) { try queue.read(at: position, into: $0) }
                 position += 8
                 let list = try linkLists.read(at: offset)
-                try visit(list.links, linkedFrom: list.cid, &missing, queue)
+                reachedCount += try visit(list.links, linkedFrom: list.cid, &missing, queue)
             }
         } catch let error as CARImportError {
             throw error
         } catch {
             throw .scratch(error)
         }
-        guard let (cid, parent) = missing.first else { return }
+        guard let (cid, parent) = missing.first else { return reachedCount }
         guard let parent else { throw .missingRoot(cid) }
         throw .missingBlock(cid, linkedFrom: parent, others: missing.count - 1)
     }
 
+    /// - Returns: The number of blocks reached for the first time.
     private mutating func visit(
         _ links: [CID], linkedFrom parent: CID?, _ missing: inout Missing,
         _ queue: any ScratchFile
-    ) throws {
+    ) throws -> Int {
+        var reachedCount = 0
         for cid in try Self.resolvingIdentities(links) {
             let key = keys.key(of: cid.asV1)
             var state = try lookup(key) ?? .awaited
             if state.isReached { continue }
             state.isReached = true
+            reachedCount += 1
             try store(key, state)
             if !state.isPresent {
                 missing.count += 1
@@ -51,5 +57,6 @@ extension CARImport {
                 _ = try withUnsafeBytes(of: list) { try queue.append($0) }
             }
         }
+        return reachedCount
     }
 }

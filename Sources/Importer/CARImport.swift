@@ -13,8 +13,8 @@ import Spill
 /// dag-pb and dag-cbor blocks must decode. Codecs whose links are unknown here are refused.
 ///
 /// Memory is flat: the tables spill to scratch space, with 32 bytes of key a block or link and the
-/// links of all blocks, which are read again only if something is missing. Copies share both: use
-/// one.
+/// links of all blocks, which are read again only if something is missing or a block precedes its
+/// parent. Copies share both: use one.
 package struct CARImport {
     /// What a root turned out to be.
     package struct Root: Equatable, Sendable {
@@ -75,6 +75,12 @@ package struct CARImport {
 
     /// Blocks added so far, without duplicates and identity CIDs.
     package private(set) var blockCount = 0
+
+    /// A block arrived before any link to it, so only a walk can show whether a root reaches it.
+    private var hasUnawaitedBlocks = false
+
+    /// Whether the CAR has blocks that none of its roots reaches. Valid after `finish`.
+    package private(set) var hasUnreachableBlocks = false
 
     /// - Parameters:
     ///   - roots: As the CAR header names them.
@@ -142,7 +148,7 @@ package struct CARImport {
     ) throws(CARImportError) {
         let list = facts.links.isEmpty ? nil : try append(facts.links, of: cid)
         try store(key, .present(list: list))
-        if isAwaited { awaitedCount -= 1 }
+        if isAwaited { awaitedCount -= 1 } else { hasUnawaitedBlocks = true }
         blockCount += 1
         for (index, root) in zip(rootIndices[key] ?? [], facts.roots) { described[index] = root }
         try expect(facts.links)
@@ -152,7 +158,9 @@ package struct CARImport {
     ///
     /// - Throws: `missingRoot` or `missingBlock` when something below a root was not added.
     package mutating func finish() throws(CARImportError) -> [Root] {
-        if awaitedCount > 0 { try checkReachable() }
+        if awaitedCount > 0 || hasUnawaitedBlocks {
+            hasUnreachableBlocks = try checkReachable() < blockCount
+        }
         return described.map { root in
             guard let root else { preconditionFailure("a root that is present was described") }
             return root
