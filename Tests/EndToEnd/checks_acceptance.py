@@ -1,24 +1,23 @@
-"""The acceptance scripts, each on a daemon of its own. They are kept beside the repository."""
+"""Runs the scripts in Tests/Acceptance, each against its own daemon."""
 import os
+import pathlib
 import re
 import subprocess
 import sys
 
-from daemon import CheckSkipped, expect
+from daemon import expect
+from fixtures import EXTERNAL_FIXTURES
 
+SCRIPTS = pathlib.Path(__file__).resolve().parents[1] / 'Acceptance'
 SUMMARY = re.compile(r'(\d+) passed, (\d+) failed, (\d+) skipped')
 
 
 def script_output(bench, name, arguments):
     """What a script prints; another exit status than 0 fails the check."""
-    script = bench.options.acceptance / name
-    if not script.exists():
-        # Nobody reads there why something was skipped.
-        expect(not os.environ.get('CI'), 'there is no %s, and CI is set; name its directory in INGEST_ACCEPTANCE', script)
-        raise CheckSkipped('there are no acceptance scripts in %s' % bench.options.acceptance)
+    script = SCRIPTS / name
     finished = subprocess.run(
-        [sys.executable, str(script)] + arguments, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT, text=True, cwd=bench.directory, env={'PYTHONDONTWRITEBYTECODE': '1'})
+        [sys.executable, '-B', str(script)] + arguments, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT, text=True, cwd=bench.directory, env={**os.environ, 'TMPDIR': str(bench.directory)})
     expect(finished.returncode == 0, '%s ended with status %d:\n%s', name, finished.returncode, finished.stdout[-6000:])
     return finished.stdout
 
@@ -38,10 +37,10 @@ def import_vectors_give_kubos_roots(bench):
     arguments = [] if bench.options.limit_bytes is None else ['--limit-bytes', str(bench.options.limit_bytes)]
     with bench.daemon() as daemon:
         skipped = run_script(bench, 'import_vectors.py', ['--api', daemon.api.url, '--dialect', 'cluster', '--unpin'] + arguments)
-        if bench.options.limit_bytes is None:
+        if bench.options.limit_bytes is None and EXTERNAL_FIXTURES.is_dir():
             expect(skipped == 0, '%d vectors were skipped', skipped)
         else:
-            bench.note += ', %d left out for their length' % skipped
+            bench.note += ', %d skipped (input too large or external)' % skipped
         daemon.expect_empty()
 
 
@@ -62,4 +61,12 @@ def bad_inputs_are_answered_and_leave_nothing(bench):
         daemon.expect_empty()
 
 
-CHECKS = [import_vectors_give_kubos_roots, shards_are_those_of_ipfs_cluster, bad_inputs_are_answered_and_leave_nothing]
+def ordinary_inputs_work(bench):
+    for name, program in ('ingestd', bench.options.daemon), ('ingest-cli', bench.options.cli):
+        (bench.directory / name).symlink_to(program)
+    run_script(bench, 'field_cases.py', ['--bin', str(bench.directory)], least=19)
+
+
+CHECKS = [
+    import_vectors_give_kubos_roots, shards_are_those_of_ipfs_cluster, bad_inputs_are_answered_and_leave_nothing,
+    ordinary_inputs_work]
