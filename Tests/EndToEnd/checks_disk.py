@@ -533,7 +533,7 @@ def a_fault_of_the_disk_of_a_peer_that_gets_copies_loses_none_that_it_signed_for
 
 def a_release_build_has_no_seam(bench):
     """Nor any of the mistakes that peers make on purpose when a cluster is simulated."""
-    simulation = bench.options.daemon.with_name('ClusterSimulation')
+    simulation = bench.options.debug_daemon.with_name('ClusterSimulation')
     if not simulation.exists():
         raise CheckSkipped('there is no program %s' % simulation)
     source = pathlib.Path(__file__).parents[1] / 'ClusterSimulation' / 'Mistake.swift'

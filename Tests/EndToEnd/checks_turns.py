@@ -1,15 +1,11 @@
-"""What takes ten minutes of patience, with a debug build that has less."""
-import copy
-
+"""Another holder takes over a stalled repair."""
 from cluster import MIB, dataset
 from daemon import eventually, expect
 from machines import Machines, run_ip
 
 
 def a_holder_that_reaches_nobody_keeps_no_other_from_repairing(bench):
-    bench.options = copy.copy(bench.options)
-    bench.options.daemon = bench.options.debug_daemon
-    with Machines(bench, environment={'INGESTD_LIMIT_TURN': '4'}) as cluster:
+    with Machines(bench, environment={'INGESTD_TIMERS_REPAIR_TAKEOVER': '4s'}) as cluster:
         # In the order in which it is their turn.
         order = [member['id'] for member in cluster.peers[0].api.get_lines('/peers')]
         first, second, third = sorted(cluster.machines, key=lambda machine: order.index(machine.peer.id))

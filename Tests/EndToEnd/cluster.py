@@ -109,7 +109,17 @@ class Peer(Daemon):
 
     def spawn(self, listen='127.0.0.1:0'):
         self.peer_address, self.is_meant_to_run = None, True
+        self._log_start = len(self.log)
         super().spawn(listen)
+
+    def wait_until_listening(self, ready=True):
+        """A peer that starts without quorum listens before it accepts writes; `ready` waits for that too."""
+        def has_logged(text):
+            return any(text in line for line in self.log[self._log_start:])
+        super().wait_until_listening()
+        if ready and has_logged('serving reads from the local state'):
+            eventually(lambda: has_logged('quorum restored'), 'the peer has no quorum')
+        return self
 
     def stop(self):
         self.is_meant_to_run = False

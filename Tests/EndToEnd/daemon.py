@@ -80,6 +80,8 @@ class Daemon:
     """One data directory and the process on it, which may be ended and started again."""
     # Words before the program on the command line: another program that starts it.
     prefix = ()
+    # Environment variables for the `timers` settings. The scheduler sets them for each check.
+    timers = {}
 
     def __init__(self, program, directory, arguments=(), environment=None, headers=(), tls=None):
         self.program, self.directory = str(program), pathlib.Path(directory)
@@ -107,7 +109,7 @@ class Daemon:
         self.api, self._reported = None, threading.Event()
         self.process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
-            env={**environment, **self.environment})
+            env={**environment, **self.timers, **self.environment})
         self._reader = threading.Thread(target=self._read_log, args=(self.process, self._reported), daemon=True)
         self._reader.start()
 

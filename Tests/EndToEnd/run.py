@@ -49,7 +49,7 @@ def read_options():
     add('--bin', type=path, default=BUILD / 'release', help='directory with ingestd and ingest-cli')
     add('--daemon', type=path, help='default: ingestd in --bin')
     add('--cli', type=path, help='default: ingest-cli in --bin')
-    add('--debug-daemon', type=path, default=BUILD / 'checked' / 'ingestd', help='ingestd with disk fault injection')
+    add('--debug-daemon', type=path, default=BUILD / 'debug' / 'ingestd', help='ingestd with disk fault injection')
     add('--tree', type=path, help='add and download this directory instead of a generated one')
     add('--directory', type=path, help='parent of the temporary directories; use a disk, not tmpfs')
     add('--pictures', type=path, default=BUILD / 'pictures', help='directory for screenshots of the web UI')

@@ -11,12 +11,17 @@ import time
 import traceback
 
 from bench import Bench
-from daemon import CheckFailed, CheckSkipped
+from daemon import CheckFailed, CheckSkipped, Daemon
 from wire import WireError
 
 PASSED, FAILED, SKIPPED = 'passed', 'FAILED', 'skipped'
 # Time that an interrupted check has to unmount disks and report before it is killed.
 CLEANUP_SECONDS = 20
+# Checks of the full tier keep the production timers.
+FAST_TIMERS = {
+    'INGESTD_TIMERS_LIVENESS': '1s', 'INGESTD_TIMERS_REPAIR': '1s', 'INGESTD_TIMERS_REPAIR_RETRY': '5s',
+    'INGESTD_TIMERS_HOUSEKEEPING': '1s', 'INGESTD_TIMERS_CAPACITY': '2s', 'INGESTD_TIMERS_HISTORY': '2s',
+}
 
 
 @dataclasses.dataclass
@@ -108,6 +113,7 @@ def _work(check, bench, reports):
     for number in signal.SIGINT, signal.SIGTERM:
         signal.signal(number, signal.default_int_handler)
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    Daemon.timers = {} if check.tier == 'full' else FAST_TIMERS
     outcome, detail = _perform(check, bench)
     reports.send((outcome, detail, sum(os.times()[:4])))
 
