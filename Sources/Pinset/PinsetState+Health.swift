@@ -1,0 +1,86 @@
+import Multiformats
+import ShardPlanner
+
+/// The condition of a shard, a root or the cluster, ordered from best to worst.
+package enum Health: String, CaseIterable, Comparable, Sendable {
+    case healthy
+    /// Usable, but with less redundancy or capacity than required.
+    case degraded
+    case unavailable
+
+    package static func < (left: Health, right: Health) -> Bool {
+        left != right && (left == .healthy || right == .unavailable)
+    }
+}
+
+/// The condition of a set of shards. A shard falls into at most one of the problem counts.
+package struct ShardCensus: Equatable, Sendable {
+    package var total = 0
+    /// No peer has an intact replica.
+    package var lost = 0
+    /// Every intact replica is on an offline peer.
+    package var offline = 0
+    /// Readable, but below the minimum replication factor.
+    package var underReplicated = 0
+    package var overReplicated = 0
+
+    package init() {}
+
+    /// - Parameter replicas: The acceptable number of readable replicas per shard.
+    package init(_ shards: [ShardRecord], replicas: ClosedRange<Int>, offline peers: Set<PeerID>) {
+        total = shards.count
+        for shard in shards {
+            switch shard.copies.count(where: { $0.isGood && !peers.contains($0.peer) }) {
+            case 0 where shard.copies.contains(where: \.isGood): offline += 1
+            case 0: lost += 1
+            case ..<replicas.lowerBound: underReplicated += 1
+            case replicas: break
+            default: overReplicated += 1
+            }
+        }
+    }
+
+    package var unreadable: Int { lost + offline }
+
+    package var health: Health {
+        unreadable > 0 ? .unavailable : underReplicated > 0 ? .degraded : .healthy
+    }
+
+    package mutating func add(_ other: ShardCensus) {
+        total += other.total
+        lost += other.lost
+        offline += other.offline
+        underReplicated += other.underReplicated
+        overReplicated += other.overReplicated
+    }
+}
+
+extension PinsetState {
+    /// Members that the cluster has recorded as down.
+    package var downPeers: Set<PeerID> { Set(peers.values.filter { !$0.isUp }.map(\.peer)) }
+
+    /// The health of a root's worst shard, or `nil` if the root is not pinned.
+    ///
+    /// - Parameter offline: Peers whose replicas cannot be read. The default, `downPeers`, lags a
+    ///   failure by seconds and does not change without quorum.
+    package func health(ofRoot cid: CID, offline: Set<PeerID>? = nil) -> Health? {
+        root(cid).map { census(of: $0, offline: offline ?? downPeers).health }
+    }
+
+    /// Classifies a root's shards by that root's replication factors.
+    package func census(of root: RootRecord, offline: Set<PeerID>) -> ShardCensus {
+        ShardCensus(
+            shards(ofRoot: root.root) ?? [], replicas: replicaRange(of: root), offline: offline)
+    }
+
+    /// A root's replication factors, with "everywhere" resolved to the peers that may hold it.
+    package func replicaRange(of root: RootRecord) -> ClosedRange<Int> {
+        let policy = root.options.policy
+        guard policy.isEverywhere else { return policy.replicationMin...policy.replicationMax }
+        let allowed = policy.userAllocations
+        let count = peers.values.count {
+            !$0.isDraining && (allowed.isEmpty || allowed.contains($0.peer))
+        }
+        return max(1, count)...Int.max
+    }
+}
