@@ -24,6 +24,13 @@ package struct GlobalPinInfo: Equatable, Sendable, Codable {
     package var metadata: [String: String]
     /// By peer ID.
     package var peerMap: [String: PeerState]
+    /// `healthy`, `degraded` or `unavailable`. Like the following fields, it is absent for an
+    /// unpinned CID and in responses of older daemons.
+    package var health: String?
+    /// Bytes of file content below a root.
+    package var size: UInt64?
+    package var replicationFactorMin: Int?
+    package var replicationFactorMax: Int?
 
     package struct PeerState: Equatable, Sendable, Codable {
         package var peername: String
@@ -55,7 +62,9 @@ package struct GlobalPinInfo: Equatable, Sendable, Codable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case cid, name, allocations, origins, created, metadata
+        case cid, name, allocations, origins, created, metadata, health, size
+        case replicationFactorMin = "replication_factor_min"
+        case replicationFactorMax = "replication_factor_max"
         case peerMap = "peer_map"
     }
 
