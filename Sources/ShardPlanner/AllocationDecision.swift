@@ -45,20 +45,20 @@ package enum Verdict: Equatable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .chosen(let copy, let fill):
-            "chosen for copy \(copy), \(Self.percent(fill)) full with it"
-        case .kept: "kept: it has the shard or room reserved for it"
+            "chosen for replica \(copy), \(Self.percent(fill)) full with this shard"
+        case .kept: "kept: already has the shard or a reservation"
         case .noRoom(let needed, let free):
             "no space: needs \(ByteCountText.text(needed, besides: free)), has "
                 + "\(ByteCountText.text(free, besides: needed)) after reservations"
         case .draining: "draining"
         case .down(let milliseconds): "down for \(milliseconds / 1000) s"
-        case .notAllowed: "not among the allocations asked for"
-        case .excluded: "failed to take this shard before"
+        case .notAllowed: "not in the requested allocations"
+        case .excluded: "excluded after a failed transfer"
         case .zoneUsed(let zone): zone.map { "zone \($0) already used" } ?? "zone already used"
         case .hostUsed(let host): host.map { "host \($0) already used" } ?? "host already used"
         case .fuller(let fill, let last):
-            "fuller: \(Self.percent(fill)) with it, the last one chosen \(Self.percent(last))"
-        case .tieLost: "as full as the last one chosen, lost the tie"
+            "fuller: \(Self.percent(fill)) with this shard, against \(Self.percent(last)) on the last chosen peer"
+        case .tieLost: "as full as the last chosen peer; lost the tie-break"
         }
     }
 
@@ -79,11 +79,12 @@ package struct VerdictCounts: Equatable, Sendable, CustomStringConvertible {
 
     package init() {}
 
-    /// The reasons that occur, such as "2 without room, 1 draining"; "none" when there are none.
+    /// The reasons that occur, such as "2 without enough space, 1 draining"; "none" when there are none.
     package var description: String {
         let parts = [
-            (noRoom, "without room"), (draining, "draining"), (down, "down"),
-            (notAllowed, "not allowed"), (excluded, "failed before"), (notNeeded, "not needed"),
+            (noRoom, "without enough space"), (draining, "draining"), (down, "down"),
+            (notAllowed, "not allowed"), (excluded, "excluded after a failure"),
+            (notNeeded, "not needed"),
         ]
         let text = parts.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }.joined(separator: ", ")
         return text.isEmpty ? "none" : text

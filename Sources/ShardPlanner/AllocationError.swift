@@ -8,8 +8,8 @@ package enum AllocationError: Error, Equatable, Sendable, CustomStringConvertibl
         switch self {
         case .tooFewPeersWithRoom(let shortfall): shortfall.description
         case .tooLittleRoom(let needed, let copies, let free):
-            "\(copies) \(copies == 1 ? "copy" : "copies") of \(needed) bytes do not fit the "
-                + "\(free) bytes that all peers together have free for them; add a peer or "
+            "\(copies) \(copies == 1 ? "replica" : "replicas") of \(needed) bytes would exceed the "
+                + "\(free) bytes free on all eligible peers; add a peer or "
                 + "capacity, or lower the replication factor"
         }
     }
@@ -39,8 +39,8 @@ package struct AllocationShortfall: Equatable, Sendable, CustomStringConvertible
 
     package var description: String {
         "shard of \(shardByteCount) \(shardByteCount == 1 ? "byte" : "bytes") needs \(required) "
-            + "\(required == 1 ? "peer" : "peers") with room, found \(found) (others: \(counts); "
-            + "most free space on one, without what is reserved or kept free: "
+            + "\(required == 1 ? "peer" : "peers") with enough free space, found \(found) (others: \(counts); "
+            + "largest free space after reservations and headroom: "
             + "\(largestFreeByteCount) bytes); add a peer or capacity, or lower the replication factor"
     }
 }

@@ -7,8 +7,8 @@ package enum AllocationPolicyError: Error, Equatable, Sendable, CustomStringConv
     package var description: String {
         switch self {
         case .replicationFactors(let min, let max):
-            "replication factors \(min) to \(max) make no sense; give a minimum of at least 1 and "
-                + "a maximum not below it, or -1 for both to have a copy on every peer"
+            "replication factors \(min) to \(max) are invalid; use a minimum of at least 1 and "
+                + "a maximum not below it, or -1 for both to store a replica on every peer"
         }
     }
 }

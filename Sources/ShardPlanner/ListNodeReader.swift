@@ -21,7 +21,7 @@ struct ListNodeReader {
             try key(number)
             links.append(try link())
         }
-        guard offset == bytes.count else { throw malformed("bytes behind the end") }
+        guard offset == bytes.count else { throw malformed("trailing bytes") }
         return links
     }
 
@@ -33,7 +33,7 @@ struct ListNodeReader {
             bytes[offset..<(offset + count)].elementsEqual(expected)
         else {
             offset = start
-            throw malformed("no key \"\(number)\"")
+            throw malformed("missing key \"\(number)\"")
         }
         offset += count
     }
@@ -42,7 +42,7 @@ struct ListNodeReader {
         guard try head(.tag) == 42 else { throw malformed("a tag other than 42") }
         let count = try head(.bytes)
         guard count >= 1, bytes.count - offset >= count, bytes[offset] == 0 else {
-            throw malformed("no link")
+            throw malformed("expected a link")
         }
         do {
             let cid = try CID(bytes: Array(bytes[(offset + 1)..<(offset + count)]))
@@ -56,7 +56,7 @@ struct ListNodeReader {
     /// The argument of a head of the kind expected, in its shortest form.
     private mutating func head(_ major: CBOR.MajorType) throws(ListNodeError) -> Int {
         guard offset < bytes.count, bytes[offset] >> 5 == major.rawValue else {
-            throw malformed("no \(major)")
+            throw malformed("expected \(major)")
         }
         let info = bytes[offset] & 31
         guard info >= 24 else {
@@ -65,10 +65,10 @@ struct ListNodeReader {
         }
         let width = 1 << Int(info - 24)
         // Lengths and counts of a valid node fit 32 bits.
-        guard width <= 4, bytes.count - offset > width else { throw malformed("no length") }
+        guard width <= 4, bytes.count - offset > width else { throw malformed("invalid length") }
         let value = bytes[(offset + 1)...(offset + width)].reduce(0) { $0 << 8 | Int($1) }
         let smallest = width == 1 ? 24 : 1 << (width * 4)
-        guard value >= smallest else { throw malformed("a length that is not the shortest") }
+        guard value >= smallest else { throw malformed("non-minimal length encoding") }
         offset += 1 + width
         return value
     }

@@ -154,11 +154,11 @@ package enum RootReceiptError: Error, Equatable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .notAReceipt: "this is no receipt, or it was changed"
-        case .unsigned: "not every peer has signed it"
-        case .withoutHolder(let number): "no peer has shard \(number)"
-        case .otherShards: "these are not the shards of its cluster DAG"
-        case .badSignature(let peer): "peer \(peer) has not signed this"
+        case .notAReceipt: "the receipt is malformed or has been modified"
+        case .unsigned: "the receipt is not signed by every listed peer"
+        case .withoutHolder(let number): "the receipt lists no peer for shard \(number)"
+        case .otherShards: "the receipt's shards do not match its cluster DAG"
+        case .badSignature(let peer): "the signature of peer \(peer) is invalid"
         }
     }
 }

@@ -6,8 +6,8 @@ package enum PackingError: Error, Equatable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .blockTooLarge(let block, let limit):
-            "a block of \(block) bytes does not fit an empty shard, whose blocks must stay below "
-                + "\(limit) bytes in sum; raise the shard size above \(block) or make smaller chunks"
+            "a block of \(block) bytes does not fit an empty shard, whose blocks must total less than "
+                + "\(limit) bytes; raise the shard size above \(block) or use smaller chunks"
         }
     }
 }

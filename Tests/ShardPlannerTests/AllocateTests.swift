@@ -85,15 +85,16 @@ struct AllocateTests {
         let sentences = decision.verdicts.map(\.verdict.description)
         #expect(
             sentences == [
-                "chosen for copy 1, 10.0 % full with it",
+                "chosen for replica 1, 10.0 % full with this shard",
                 "no space: needs 100 MiB, has 64 MiB after reservations",
                 "draining", "down for 41 s", "zone a already used",
-                "failed to take this shard before",
-                "chosen for copy 2, 40.0 % full with it",
+                "excluded after a failed transfer",
+                "chosen for replica 2, 40.0 % full with this shard",
             ])
         #expect(
             decision.counts.description
-                == "1 without room, 1 draining, 1 down, 1 failed before, 1 not needed")
+                == "1 without enough space, 1 draining, 1 down, 1 excluded after a failure, 1 not needed"
+        )
     }
 
     @Test func tooFewPeersIsAnErrorWithCountsAndTheLargestFreeSpace() throws {
@@ -113,9 +114,9 @@ struct AllocateTests {
         #expect(shortfall.largestFreeByteCount == 70)
         #expect(
             error.description
-                == "shard of 60 bytes needs 2 peers with room, found 1 (others: 1 without room, "
-                + "1 draining, 1 down; most free space on one, without what is reserved or kept "
-                + "free: 70 bytes); add a peer or capacity, or lower the replication factor")
+                == "shard of 60 bytes needs 2 peers with enough free space, found 1 (others: 1 without enough space, "
+                + "1 draining, 1 down; largest free space after reservations and "
+                + "headroom: 70 bytes); add a peer or capacity, or lower the replication factor")
     }
 
     @Test func theMinimumIsEnoughWhenTheMaximumDoesNotFit() throws {
