@@ -24,7 +24,7 @@ struct AddAnswerReader {
         }
         pending.append(contentsOf: rest)
         guard pending.count <= Self.lineByteCountLimit else {
-            throw .notUnderstood(address: address, what: "a line has over 1 MiB")
+            throw .notUnderstood(address: address, what: "a line exceeds 1 MiB")
         }
     }
 
@@ -32,7 +32,7 @@ struct AddAnswerReader {
     mutating func finish() throws(ClientError) -> AddedOutput {
         try endLine()
         guard !last.isEmpty else {
-            throw .connectionLost(address: address, reason: "the answer has no root")
+            throw .connectionLost(address: address, reason: "the response contains no root")
         }
         do {
             return try JSONBody.decode(AddedOutput.self, from: last)

@@ -18,7 +18,7 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     /// What happened, without what to do.
     package var cause: String {
         switch self {
-        case .unreachable(let address, let reason): "no connection to \(address): \(reason)"
+        case .unreachable(let address, let reason): "cannot connect to \(address): \(reason)"
         case .connectionLost(let address, let reason):
             "the connection to \(address) was lost: \(reason)"
         case .refused(let document): document.message
@@ -63,27 +63,27 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .badAddress(let address, let reason):
-            "'\(address)' is not the address of a service: \(reason); "
-                + "give one such as http://127.0.0.1:9094"
+            "invalid service address '\(address)': \(reason); expected a URL such as http://127.0.0.1:9094"
         case .badCertificates(let path, let reason):
-            "\(path) cannot be used: \(reason); give a file with certificates in PEM"
+            "cannot load CA file \(path): \(reason); expected certificates in PEM format"
         case .unreachable(let address, let reason):
-            "no connection to \(address): \(reason); start ingestd there, or give its address with "
+            "cannot connect to \(address): \(reason); start ingestd there, or set the address with "
                 + "--api or INGEST_API"
         case .insecure(let address, let reason):
-            "no secure connection to \(address): \(reason); give the certificates to trust with "
-                + "--ca-file"
+            "TLS connection to \(address) failed: \(reason); set the trusted certificates with "
+                + "--ca-file or INGEST_CA_FILE"
         case .connectionLost(let address, let reason):
             "the connection to \(address) was lost: \(reason); try again"
         case .refused(let document)
         where document.type == ErrorCode.internalError.type && document.requestID != nil:
-            "\(document.message); the log of the service has more of request \(document.requestID ?? "")"
+            "\(document.message); search the service log for request \(document.requestID ?? "")"
         case .refused(let document) where document.type == ErrorCode.unauthorized.type:
-            "\(document.message); give the file that holds it with --token-file"
+            "\(document.message); set the token file with --token-file or INGEST_TOKEN_FILE"
         case .refused(let document):
             document.remedy.map { "\(document.message); \($0)" } ?? document.message
         case .notUnderstood(let address, let what):
-            "the answer from \(address) is not ingestd's: \(what); check --api"
+            "unexpected response from \(address): \(what); check that --api is the URL of ingestd, "
+                + "including any path prefix"
         }
     }
 }

@@ -42,7 +42,7 @@ extension ServiceClient {
         let response = try await execute(request)
         guard let id = response.headers.first(name: "Upload-ID") else {
             throw ClientError.notUnderstood(
-                address: address, what: "it opened an upload without an ID")
+                address: address, what: "the Upload-ID header is missing")
         }
         return id
     }
@@ -69,7 +69,7 @@ extension ServiceClient {
         if found.state == .committed, let root = found.root { return .complete(root: root) }
         if found.state == .aborted, let reason = found.error { throw ClientError.refused(reason) }
         throw ClientError.connectionLost(
-            address: address, reason: "the upload's offset was answered with \(response.status)")
+            address: address, reason: "the upload offset request returned \(response.status)")
     }
 
     /// Sends what an upload lacks, or the beginning of it.

@@ -272,9 +272,9 @@ package final class ServiceClient: Sendable {
         guard let document = try? JSONBody.decode(ErrorDocument.self, from: bytes) else {
             if Self.passingStatuses.contains(response.status) {
                 return .connectionLost(
-                    address: address, reason: "what stands before it says \(response.status)")
+                    address: address, reason: "a proxy returned \(response.status)")
             }
-            return .notUnderstood(address: address, what: "it has status \(response.status)")
+            return .notUnderstood(address: address, what: "HTTP status \(response.status)")
         }
         return .refused(document)
     }
@@ -288,7 +288,7 @@ package final class ServiceClient: Sendable {
     private static func shortReason(_ error: NIOSSLError) -> String {
         let text = "\(error)"
         return text.contains("CERTIFICATE_VERIFY_FAILED")
-            ? "its certificate is not trusted here" : text
+            ? "the server certificate is not trusted" : text
     }
 
     /// What the transport throws, in our words; other errors as they are.
@@ -300,28 +300,28 @@ package final class ServiceClient: Sendable {
             switch error {
             case .cancelled: return CancellationError()
             case .connectTimeout:
-                return ClientError.unreachable(address: address, reason: "no answer for 10 s")
+                return ClientError.unreachable(address: address, reason: "timed out after 10 s")
             case .readTimeout, .writeTimeout:
                 let seconds = configuration.idleTimeout.components.seconds
                 return ClientError.connectionLost(
-                    address: address, reason: "nothing came for \(seconds) s")
+                    address: address, reason: "no data was transferred for \(seconds) s")
             case .remoteConnectionClosed, .bodyLengthMismatch:
                 return ClientError.connectionLost(
-                    address: address, reason: "the other side closed it")
+                    address: address, reason: "closed by the server")
             default:
                 return ClientError.connectionLost(
                     address: address, reason: error.shortDescription)
             }
         case NIOSSLError.handshakeFailed(.sslError([.eofDuringHandshake])):
             return ClientError.connectionLost(
-                address: address, reason: "the other side closed it before it was secure")
+                address: address, reason: "closed by the server during the TLS handshake")
         case let error as NIOSSLError where "\(error)".contains("WRONG_VERSION_NUMBER"):
-            return ClientError.badAddress(address, reason: "what answers there speaks no TLS")
+            return ClientError.badAddress(address, reason: "this port does not use TLS")
         case let error as HTTPParserError where error != .invalidEOFState:
-            return ClientError.notUnderstood(address: address, what: "it is no HTTP (\(error))")
+            return ClientError.notUnderstood(address: address, what: "invalid HTTP (\(error))")
         case let error as NIOSSLExtraError where error == .failedToValidateHostname:
             return ClientError.insecure(
-                address: address, reason: "its certificate is not for this name")
+                address: address, reason: "the server certificate does not match the host name")
         case let error as NIOSSLError:
             return ClientError.insecure(address: address, reason: Self.shortReason(error))
         default:
@@ -329,7 +329,7 @@ package final class ServiceClient: Sendable {
             let isRefused = text.lowercased().contains("connection refused")
             if isRefused || String(describing: type(of: error)).contains("Connection") {
                 return ClientError.unreachable(
-                    address: address, reason: isRefused ? "nobody listens there" : text)
+                    address: address, reason: isRefused ? "connection refused" : text)
             }
             return ClientError.connectionLost(address: address, reason: text)
         }

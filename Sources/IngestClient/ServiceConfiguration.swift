@@ -14,13 +14,13 @@ package struct ServiceConfiguration: Sendable {
         let separator = address.range(of: "://")
         let scheme = separator.map { address[..<$0.lowerBound].lowercased() }
         guard let separator, let scheme, scheme == "http" || scheme == "https" else {
-            throw .badAddress(address, reason: "it does not begin with http:// or https://")
+            throw .badAddress(address, reason: "the scheme must be http:// or https://")
         }
         var rest = address[separator.upperBound...]
         while rest.last == "/" { rest.removeLast() }
         let isPlain = rest.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F }
         guard !rest.isEmpty, isPlain, !rest.contains("?"), !rest.contains("#") else {
-            throw .badAddress(address, reason: "a host and perhaps a port and a path must follow")
+            throw .badAddress(address, reason: "the format is SCHEME://HOST[:PORT][/PREFIX]")
         }
         let authority = rest.prefix { $0 != "/" }
         // Behind the brackets of an IPv6 address.
@@ -28,7 +28,7 @@ package struct ServiceConfiguration: Sendable {
         if let colon = authority[host...].firstIndex(of: ":"),
             UInt16(authority[authority.index(after: colon)...]) == nil
         {
-            throw .badAddress(address, reason: "a port is a number up to 65535")
+            throw .badAddress(address, reason: "the port must be a number up to 65535")
         }
         baseURL = "\(scheme)://\(rest)"
     }

@@ -2,16 +2,19 @@ import ArgumentParser
 
 struct CompletionCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "completion", abstract: "Prints a completion script for a shell.",
+        commandName: "completion", abstract: "Print a shell completion script.",
         discussion: """
-            Bash: ingest-cli completion bash > ~/.local/share/bash-completion/completions/ingest-cli
+            The Debian package installs these scripts.
+
+            Examples:
+              source <(ingest-cli completion bash)
             """)
 
     enum Shell: String, ExpressibleByArgument, CaseIterable {
         case bash, zsh, fish
     }
 
-    @Argument(help: "bash, zsh or fish.")
+    @Argument(help: "The shell to generate the script for.")
     var shell: Shell
 
     func run() async throws {

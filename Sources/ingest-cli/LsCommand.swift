@@ -6,7 +6,14 @@ import Multiformats
 
 struct LsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "ls", abstract: "Lists a directory: CID, size of the DAG below it, name.")
+        commandName: "ls", abstract: "List a directory of a dataset.",
+        discussion: """
+            Each line shows an entry's CID, the size of its DAG in bytes, and its name.
+
+            Examples:
+              ingest-cli ls photos
+              ingest-cli ls photos/2025
+            """)
 
     @Argument(help: ArgumentHelp("What to list.", valueName: "CID[/path]"))
     var content: String

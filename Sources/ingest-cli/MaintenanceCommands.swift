@@ -9,10 +9,17 @@ struct ReadOnlyCommand: AsyncParsableCommand {
 
     static let configuration = CommandConfiguration(
         commandName: "read-only",
-        abstract: "Keeps everybody from adding and removing, for all peers.",
-        discussion: "Uploads under way go on to their end, and so do reading and repair.")
+        abstract: "Show or set read-only mode for the cluster.",
+        discussion: """
+            In read-only mode, all peers reject new uploads and pin removals. Reads, repair and \
+            uploads in progress continue.
 
-    @Argument(help: "on or off; without it, how it is.")
+            Examples:
+              ingest-cli read-only on
+            """)
+
+    @Argument(
+        help: ArgumentHelp("The new mode. Omit it to show the current mode.", valueName: "mode"))
     var wish: Wish?
 
     @OptionGroup(title: "Service options") var service: ServiceOptions
@@ -28,23 +35,28 @@ struct ReadOnlyCommand: AsyncParsableCommand {
         let isOn = modes["read-only"] == true
         try service.report(
             ["read_only": isOn ? "on" : "off"],
-            as: isOn ? "the cluster is read-only" : "the cluster takes uploads")
+            as: isOn ? "the cluster is read-only" : "the cluster accepts uploads")
     }
 }
 
 struct RebalanceCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rebalance",
-        abstract: "Shows which copies would move until peers are equally full, and lets them.",
+        abstract: "Plan, start or pause replica moves that even out disk usage.",
         discussion: """
-            Peers that differ by less than 5 points of their capacity count as equally full. Moves are paced by \
-            cluster.repair-rate, and go on until --pause or until nothing is left to move.
+            Peers are balanced when their usage differs by less than 5 percentage points. Moves \
+            are limited by cluster.repair-rate and continue until the peers are balanced or you \
+            pause them.
+
+            Examples:
+              ingest-cli rebalance --moves
+              ingest-cli rebalance --apply
             """)
 
-    @Flag(help: "Let the peers make the moves.")
+    @Flag(help: "Start rebalancing.")
     var apply = false
 
-    @Flag(help: "Let them make no more.")
+    @Flag(help: "Pause rebalancing.")
     var pause = false
 
     @Flag(help: "List each move.")
@@ -53,7 +65,7 @@ struct RebalanceCommand: AsyncParsableCommand {
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func validate() throws {
-        if apply, pause { throw ValidationError("--apply and --pause are opposites") }
+        if apply, pause { throw ValidationError("--apply and --pause cannot be combined") }
     }
 
     func run() async throws {
@@ -90,9 +102,12 @@ struct RebalanceCommand: AsyncParsableCommand {
                 "the first \(plan.moves.count) moves, of \(Self.text(total))"
             default: "\(plan.moves.count) moves of \(Self.text(total))"
             }
-        let state = plan.isOn ? "under way; --pause stops it" : "not under way; --apply begins it"
+        let state =
+            plan.isOn
+            ? "rebalancing is on (stop it with --pause)"
+            : "rebalancing is off (start it with --apply)"
         try Console.shared.printLine(
-            "\(what), at least \(Self.text(plan.leastBytes)) any way; \(state)")
+            "\(what), lower bound \(Self.text(plan.leastBytes)); \(state)")
     }
 
     private static func text(_ byteCount: UInt64) -> String {

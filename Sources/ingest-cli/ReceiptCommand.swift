@@ -7,7 +7,12 @@ import ShardPlanner
 struct ReceiptCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "receipt",
-        abstract: "Gets a proof that a root is stored, and checks one without the service.",
+        abstract: "Get and verify signed storage receipts.",
+        discussion: """
+            Examples:
+              ingest-cli receipt get photos > photos.receipt
+              ingest-cli receipt verify photos.receipt
+            """,
         subcommands: [Get.self, Verify.self])
 
     @discardableResult
@@ -17,14 +22,14 @@ struct ReceiptCommand: AsyncParsableCommand {
             try receipt.check()
             return receipt
         } catch {
-            throw CommandOutcome(.verificationFailed, "the receipt is void: \(error)")
+            throw CommandOutcome(.verificationFailed, "invalid receipt: \(error)")
         }
     }
 
     struct Get: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "get",
-            abstract: "Prints what the peers sign for: the root, its shards, and who has each.")
+            abstract: "Print a signed receipt that lists a root's shards and their peers.")
 
         @Argument(help: "The root.")
         var root: String
@@ -42,16 +47,16 @@ struct ReceiptCommand: AsyncParsableCommand {
     struct Verify: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "verify",
-            abstract: "Checks a receipt offline; exit code 4 when it proves nothing.",
+            abstract: "Verify a receipt offline. Exits with code 4 if it is invalid.",
             discussion: """
-                Anybody can make peers of their own: give the IDs of those that you know with --peer, and \
-                signatures of others count for nothing.
+                A signature proves storage only if you trust the peer. With --peer, only the \
+                signatures of the listed peers count.
                 """)
 
         @Argument(help: "File with the receipt.")
         var file: String
 
-        @Option(name: .customLong("peer"), help: "A peer that you know; may be given again.")
+        @Option(name: .customLong("peer"), help: "ID of a trusted peer. Repeatable.")
         var known: [String] = []
 
         func run() async throws {
@@ -67,11 +72,11 @@ struct ReceiptCommand: AsyncParsableCommand {
                 ?? counted.count
             guard least > 0 else {
                 throw CommandOutcome(
-                    .verificationFailed, "not every shard is signed for by a peer that you know")
+                    .verificationFailed, "at least one shard has no signature from a trusted peer")
             }
             try Console.shared.printLine(
                 "\(receipt.root): \(receipt.shards.count) shards, each on \(least) or more of "
-                    + "\(counted.count) peers, which have signed")
+                    + "\(counted.count) signing peers")
         }
     }
 }

@@ -6,16 +6,20 @@ import ShardPlanner
 struct ScrubCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "scrub",
-        abstract: "Shows whether the peer that is asked has found its shards as they should be.",
+        abstract: "Show or start the integrity check of one peer's shards.",
         discussion: """
-            Every peer reads all of its shards again and again (storage.scrub-rate and storage.scrub-period there), \
-            and the others make good what is damaged. The exit code is 4 when the last reading has found damage.
+            Each peer periodically reads and verifies its shards (see storage.scrub-rate and \
+            storage.scrub-period). Corrupt replicas are repaired from other peers. This command \
+            applies to the peer at --api and exits with code 4 if its last scrub found corruption.
+
+            Examples:
+              ingest-cli scrub --start --wait
             """)
 
-    @Flag(help: "Begin to read them now.")
+    @Flag(help: "Start a scrub now.")
     var start = false
 
-    @Flag(help: "Wait until all are read.")
+    @Flag(help: "Wait for the scrub to complete.")
     var wait = false
 
     @OptionGroup(title: "Service options") var service: ServiceOptions
@@ -36,19 +40,20 @@ struct ScrubCommand: AsyncParsableCommand {
         guard status.damaged == 0 else {
             throw CommandOutcome(
                 .verificationFailed,
-                "\(status.damaged) copies were damaged; ingest-cli shards tells which still are")
+                "corrupt replicas found: \(status.damaged); run ingest-cli shards to check their repair"
+            )
         }
     }
 
     private static func text(_ status: ScrubStatus) -> String {
         let peer = peerText(status.peer, status.peername)
-        guard let began = status.began else { return "\(peer) has not read its shards yet" }
+        guard let began = status.began else { return "\(peer): no scrub has run yet" }
         let found =
-            "\(status.whole) copies whole, \(status.damaged) damaged, "
+            "\(status.whole) replicas intact, \(status.damaged) corrupt, "
             + ByteCountText.text(Int(clamping: status.bytes))
         guard let ended = status.ended else {
-            return "\(peer) reads its shards since \(began): \(found) so far"
+            return "\(peer): scrub in progress since \(began): \(found) so far"
         }
-        return "\(peer) has read its shards from \(began) to \(ended): \(found)"
+        return "\(peer): scrub ran from \(began) to \(ended): \(found)"
     }
 }

@@ -11,7 +11,10 @@ enum OutputEncoding: String, ExpressibleByArgument, CaseIterable {
 
 /// Options of every command.
 struct ServiceOptions: ParsableArguments {
-    @Option(help: "Address of the service. Default: INGEST_API, or http://127.0.0.1:9094.")
+    @Option(
+        help:
+            "Service URL, with an optional path prefix. Default: INGEST_API, or http://127.0.0.1:9094."
+    )
     var api: String?
 
     @Option(help: "File with the bearer token. Default: INGEST_TOKEN_FILE.")
@@ -20,10 +23,10 @@ struct ServiceOptions: ParsableArguments {
     @Option(help: "File with the certificates to trust, in PEM.")
     var caFile: String?
 
-    @Option(help: "How long to wait while nothing comes from the service, such as 90s or 10m.")
+    @Option(help: "Idle timeout for requests, e.g. 90s or 10m.")
     var timeout = "5m"
 
-    @Option(help: "Form of the output: text or json.")
+    @Option(help: "Output format.")
     var enc = OutputEncoding.text
 
     var isJSON: Bool { enc == .json }

@@ -5,13 +5,19 @@ import ShardPlanner
 struct TokensCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "tokens",
-        abstract: "Lists the tokens that are good on all peers, makes them and takes them back.",
-        discussion: "Those of a peer's own file, api.token-file, are not among them.",
+        abstract: "List, create and revoke cluster-wide access tokens.",
+        discussion: """
+            These commands do not cover the tokens in a peer's api.token-file.
+
+            Examples:
+              ingest-cli tokens add read,ingest --name lab --expire-in 90d > lab.token
+              ingest-cli tokens rm lab
+            """,
         subcommands: [List.self, Add.self, Remove.self], defaultSubcommand: List.self)
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "ls", abstract: "Lists them, without what they are.")
+            commandName: "ls", abstract: "List tokens. Secret values are not shown.")
 
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
@@ -36,18 +42,19 @@ struct TokensCommand: AsyncParsableCommand {
 
     struct Add: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "add", abstract: "Makes a token and prints it, this once.")
+            commandName: "add",
+            abstract: "Create a token and print its secret, which is shown only once.")
 
-        @Argument(help: "What it is for: read, ingest, metrics or admin, with commas between.")
+        @Argument(help: "Comma-separated scopes: read, ingest, metrics or admin.")
         var scopes: String
 
-        @Option(help: "Says whose it is.")
+        @Option(help: "Name that identifies the token's user or purpose.")
         var name = ""
 
-        @Option(help: "When it ends, such as 720h; without it, when it is taken back.")
+        @Option(help: "Token lifetime, e.g. 30d. Default: valid until revoked.")
         var expireIn: String?
 
-        @Option(help: "Most that may be stored with it, such as 500GiB.")
+        @Option(help: "Storage quota for the token, e.g. 500GiB.")
         var quota: String?
 
         @OptionGroup(title: "Service options") var service: ServiceOptions
@@ -70,9 +77,10 @@ struct TokensCommand: AsyncParsableCommand {
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "rm", abstract: "Takes a token back: all peers refuse it.")
+            commandName: "rm", abstract: "Revoke a token on all peers.")
 
-        @Argument(help: "The token's ID, as ls shows it.")
+        @Argument(
+            help: ArgumentHelp("Token ID or name, as shown by tokens ls.", valueName: "token"))
         var id: String
 
         @OptionGroup(title: "Service options") var service: ServiceOptions
@@ -80,7 +88,7 @@ struct TokensCommand: AsyncParsableCommand {
         func run() async throws {
             try await service.withClient { client in
                 try await client.removeToken(id)
-                try service.report(["id": id], as: "took back \(id)")
+                try service.report(["id": id], as: "revoked \(id)")
             }
         }
     }

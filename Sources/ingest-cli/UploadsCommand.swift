@@ -5,12 +5,17 @@ import IngestClient
 struct UploadsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "uploads",
-        abstract: "Lists the uploads that are open, and aborts them.",
+        abstract: "List and abort open uploads.",
+        discussion: """
+            Examples:
+              ingest-cli uploads ls
+              ingest-cli uploads abort UPLOAD_ID
+            """,
         subcommands: [List.self, Abort.self], defaultSubcommand: List.self)
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "ls", abstract: "Lists open uploads of all peers.")
+            commandName: "ls", abstract: "List the open uploads of all peers.")
 
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
@@ -44,9 +49,9 @@ struct UploadsCommand: AsyncParsableCommand {
 
     struct Abort: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "abort", abstract: "Ends an upload and gives its space back.")
+            commandName: "abort", abstract: "Abort an upload and release its reserved space.")
 
-        @Argument(help: "The upload.")
+        @Argument(help: "Upload ID, as shown by uploads ls.")
         var upload: String
 
         @OptionGroup(title: "Service options") var service: ServiceOptions

@@ -10,16 +10,16 @@ enum VerificationError: Error, CustomStringConvertible {
     var description: String {
         switch self {
         case .wrongBytes(let cid):
-            "block \(cid) came with bytes that do not match its CID; run ingest-cli verify to see "
-                + "what else is damaged"
+            "the data received for block \(cid) does not match its CID; run ingest-cli verify to "
+                + "check for other corrupt blocks"
         case .differentRoot(let ours, let service):
-            "the service made root \(service) of what was sent, but it is \(ours): the data was "
-                + "changed on the way; remove it (ingest-cli pin rm \(service)) and add again"
+            "the service stored root \(service), but the local root is \(ours): the data was "
+                + "corrupted in transit; run ingest-cli pin rm \(service) and upload again"
         case .incomplete(let root, let reason):
-            "\(root) is not all there: \(reason); run ingest-cli verify \(root)"
+            "\(root) is incomplete: \(reason); run ingest-cli verify \(root)"
         case .badEntryName(let directory, let name):
             "directory \(directory) has an entry named “\(String(decoding: name, as: UTF8.self))”, "
-                + "which would leave the target directory; nothing of it was written"
+                + "which would escape the destination; the directory was not saved"
         }
     }
 }

@@ -9,26 +9,28 @@ import ShardPlanner
 struct VerifyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "verify",
-        abstract: "Reads every block of a root back and checks it.",
+        abstract: "Read back a dataset and verify every block.",
         discussion: """
-            All blocks below the root are fetched, each is checked against its CID, and all links \
-            must lead to one of them. If that fails, the blocks of every shard are asked for one by \
-            one, to name those that are damaged or missing; the exit code is then 4.
+            Downloads all blocks under the root, checks each against its CID and checks that every \
+            link resolves. On failure, it lists the corrupt and missing blocks and exits with code 4.
 
-            Any peer that has a block may send it. With --from, the copies of one peer are read, also \
-            where others have better ones.
+            By default any intact replica satisfies the check. Use --from to check one peer.
+
+            Examples:
+              ingest-cli verify photos
+              ingest-cli verify --all --sample 100
             """)
 
     @Argument(help: "The root.")
     var root: String?
 
-    @Flag(help: "All roots that are pinned.")
+    @Flag(help: "Verify all pinned roots.")
     var all = false
 
-    @Option(help: "Read so many blocks of each root, chosen at random, instead of all.")
+    @Option(help: "Verify only this many randomly chosen blocks per root.")
     var sample: Int?
 
-    @Option(help: "Read only the shards that this peer has, as it has them.")
+    @Option(help: "Verify only the replicas on this peer (name or ID).")
     var from: String?
 
     @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
@@ -46,8 +48,8 @@ struct VerifyCommand: AsyncParsableCommand {
     }
 
     func validate() throws {
-        guard all != (root != nil) else { throw ValidationError("give a root, or --all") }
-        if let sample, sample < 1 { throw ValidationError("--sample takes a number from 1 on") }
+        guard all != (root != nil) else { throw ValidationError("specify either a root or --all") }
+        if let sample, sample < 1 { throw ValidationError("--sample must be at least 1") }
     }
 
     func run() async throws {
@@ -68,7 +70,8 @@ struct VerifyCommand: AsyncParsableCommand {
                 } catch is NoCopies {
                     continue
                 } catch ClientError.refused(let document) where document.code == 404 {
-                    Console.shared.printError("ingest-cli: \(pin.cid) was removed meanwhile")
+                    Console.shared.printError(
+                        "ingest-cli: \(pin.cid) was removed during verification")
                     continue
                 }
                 count += 1
@@ -79,7 +82,7 @@ struct VerifyCommand: AsyncParsableCommand {
         if count == 0, let from { throw NoCopies(peer: from, holders: []) }
         guard failed.isEmpty else {
             throw CommandOutcome(
-                .verificationFailed, "\(failed.count) of \(count) roots are not whole")
+                .verificationFailed, "\(failed.count) of \(count) roots failed verification")
         }
         if !service.isJSON { try Console.shared.printLine("\(count) roots, all complete") }
     }
@@ -102,7 +105,8 @@ struct VerifyCommand: AsyncParsableCommand {
                     return try await readAll(path.root, client, meter)
                 } catch  where Self.isAboutContent(error) {
                     Console.shared.printError(
-                        "ingest-cli: not all came back whole; asking for each block of its shards")
+                        "ingest-cli: the download failed verification; checking each block individually"
+                    )
                     let report = try await readEach(path.root, table, blocks)
                     if report.ok { return try await readAgain(path.root, client, meter) }
                     // A root that was removed meanwhile is refused here: it has lost nothing.
@@ -116,7 +120,7 @@ struct VerifyCommand: AsyncParsableCommand {
             let remedy =
                 from == nil
                 ? "add the content again from its source"
-                : "where another copy is whole, the cluster makes a new one of it"
+                : "the cluster repairs this replica if an intact one exists"
             throw CommandOutcome(
                 .verificationFailed,
                 "\(report.root): \(report.damaged.count) damaged and \(report.missing.count) missing "
@@ -234,7 +238,7 @@ struct VerifyCommand: AsyncParsableCommand {
             return try await readAll(root, client, meter)
         } catch  where Self.isAboutContent(error) {
             throw VerificationError.incomplete(
-                root: root, reason: "every block of its shards is there, but \(error)")
+                root: root, reason: "all blocks of its shards are intact, but \(error)")
         }
     }
 
@@ -281,7 +285,7 @@ struct VerifyCommand: AsyncParsableCommand {
         if service.isJSON { return try Console.shared.printLine(JSONBody.encode(report)) }
         for cid in report.damaged { try Console.shared.printLine("damaged \(cid)") }
         for cid in report.missing { try Console.shared.printLine("missing \(cid)") }
-        let whole = sample == nil && from == nil ? "complete" : "sound as far as it was read"
+        let whole = sample == nil && from == nil ? "complete" : "intact (partial check)"
         let outcome = report.ok ? whole : "NOT complete"
         try Console.shared.printLine(
             "\(report.root) \(outcome): \(report.blocks) blocks, \(report.bytes) bytes verified")
@@ -296,7 +300,8 @@ private struct NoCopies: Error, CustomStringConvertible {
 
     var description: String {
         let others =
-            holders.isEmpty ? "" : "; these have some: \(holders.sorted().joined(separator: ", "))"
-        return "peer '\(peer)' has no shard of it\(others)"
+            holders.isEmpty
+            ? "" : "; peers with replicas: \(holders.sorted().joined(separator: ", "))"
+        return "peer '\(peer)' holds no replicas to verify\(others)"
     }
 }

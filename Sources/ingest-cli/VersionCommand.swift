@@ -4,7 +4,7 @@ import IngestClient
 
 struct VersionCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "version", abstract: "Shows the versions of this program and of the service.")
+        commandName: "version", abstract: "Show the client and service versions.")
 
     @OptionGroup(title: "Service options") var service: ServiceOptions
 

@@ -246,7 +246,7 @@ def the_first_requests_of_an_add_are_tried_again(bench):
                     proxy.at(proxy.sent + 1, proxy.cut)
                 out, error = client.run('add', '-Q', source, address=proxy.address)
                 expect(out.split() == [wanted], 'the root is %s, not %s', out, wanted)
-                expect('going on in' in error, 'nothing was tried again: %s', error)
+                expect('retrying in' in error, 'nothing was tried again: %s', error)
                 # A second upload would stay open.
                 expect(not daemon.api.get_lines('/uploads'), 'an upload stays open')
                 daemon.expect_agreement()
@@ -256,9 +256,9 @@ def the_first_requests_of_an_add_are_tried_again(bench):
         with socket.create_server(('127.0.0.1', 0)) as place:
             nobody = 'http://127.0.0.1:%d' % place.getsockname()[1]
         _, error = client.run('add', '-Q', source, status=LOCAL, address=nobody)
-        expect('start ingestd there' in error and 'going on' not in error, 'without a service: %s', error)
+        expect('start ingestd there' in error and 'retrying' not in error, 'without a service: %s', error)
         _, error = client.run('add', '-Q', '--retry-for', '1s', source, status=LOCAL, address=nobody)
-        expect('start ingestd there' in error and 'going on' in error, 'a service that is waited for: %s', error)
+        expect('start ingestd there' in error and 'retrying' in error, 'a service that is waited for: %s', error)
 
 
 def an_add_goes_on_with_another_token(bench):
@@ -307,7 +307,7 @@ def standard_input_survives_the_network_and_the_daemon(bench):
         def expect_root(command, wanted):
             out, error = command.end()
             expect(out.split() == [wanted], 'the root is %s, not %s', out, wanted)
-            expect('going on in' in error, 'nothing failed: %s', error)
+            expect('retrying in' in error, 'nothing failed: %s', error)
             expect(not daemon.api.get_lines('/uploads'), 'an upload stays open')
             daemon.expect_agreement()
 
@@ -361,12 +361,12 @@ def an_interrupted_add_says_how_to_go_on(bench):
         upload = daemon.api.get_lines('/uploads')[0]
         expect('offset' in upload and upload['length'] > SOURCE_BYTES, 'what is told of an open upload: %s', upload)
         _, error = client.run('add', '-Q', source, status=1, address=proxy.address)
-        expect('is adding the same' in error, 'two at the same source: %s', error)
+        expect('is already uploading' in error, 'two at the same source: %s', error)
         command.process.send_signal(signal.SIGINT)
         _, error = command.end(INTERRUPTED)
-        expect(upload['id'] in error and 'run the same command to go on' in error, 'it does not say how to go on: %s', error)
+        expect(upload['id'] in error and 'run the same command to resume' in error, 'it does not say how to go on: %s', error)
         out, error = client.run('add', '-Q', source, address=proxy.address)
-        expect('going on with upload ' + upload['id'] in error and out.split() == [wanted], 'it goes on with %s: %s', out, error)
+        expect('resuming upload ' + upload['id'] in error and out.split() == [wanted], 'it goes on with %s: %s', out, error)
         expect(proxy.sent < SOURCE_BYTES + 4 * MIB, '%d bytes were sent', proxy.sent)
         # With other options it is another upload.
         client.run('add', '-Q', '--resume', 'never', source, address=proxy.address)
@@ -409,7 +409,7 @@ def a_source_that_changes_is_named(bench):
         (source / 'deep' / '17').write_bytes(b'something else')
         wanted = client.add('--only-hash', source)
         out, error = client.run('add', '-Q', source, address=proxy.address)
-        expect('source/deep/17 changed' in error and 'given up' in error, 'what changed is not named: %s', error)
+        expect('source/deep/17 changed' in error and 'starting over' in error, 'what changed is not named: %s', error)
         expect(out.split() == [wanted], 'the root is %s, not %s', out, wanted)
         # Under one.
         (source / 'deep' / '17').write_bytes(b'another')
@@ -450,7 +450,7 @@ def uploads_at_once_share_the_rate_and_their_roots_keep_the_order(bench):
             daemon.unpin(root)
         out, error = client.run('add', '-Q', '--jobs', '2', paths[0], missing, *paths[1:], status=LOCAL)
         expect(out.split() == wanted[:1], 'beside one that fails comes %s', out)
-        expect('missing' in error and '4 more were not begun' in error, 'it is told: %s', error)
+        expect('missing' in error and 'uploads not started: 4' in error, 'it is told: %s', error)
         expect(list(daemon.pins()) == wanted[:1], 'pinned are %s', list(daemon.pins()))
         daemon.expect_agreement()
     bench.note = '34 MiB at 10 MB a second took %.1f s' % seconds
@@ -491,7 +491,7 @@ def a_limit_to_the_rate_is_kept(bench):
         proxy.at(5 * MIB + 1, proxy.cut)
         out, error = client.run('add', '-Q', '--limit-upload', '3MB', source, address=proxy.address)
         seconds = time.monotonic() - start
-        expect(out.split() == [client.add('--only-hash', source)] and 'going on in' in error, 'the root is %s: %s', out, error)
+        expect(out.split() == [client.add('--only-hash', source)] and 'retrying in' in error, 'the root is %s: %s', out, error)
     expect(seconds > 0.9 * size / 3e6, '17 MiB took %.1f s', seconds)
     bench.note = '17 MiB at 3 MB a second took %.1f s' % seconds
 
@@ -513,7 +513,7 @@ def what_got_through_counts_before_patience_ends(bench):
         status = command.process.wait(60)
         text = log.read_text()
         expect(status == 0 and wanted in text.split(), 'it ended with %d: %s', status, text)
-        expect(text.count('going on in') >= 2, 'it has not failed twice: %s', text)
+        expect(text.count('retrying in') >= 2, 'it has not failed twice: %s', text)
 
 
 def a_service_that_reads_no_more_is_noticed(bench):
@@ -530,7 +530,7 @@ def a_service_that_reads_no_more_is_noticed(bench):
         daemon.process.send_signal(signal.SIGSTOP)
         try:
             start = time.monotonic()
-            eventually(lambda: 'going on in' in log.read_text(), 'it is not noticed')
+            eventually(lambda: 'retrying in' in log.read_text(), 'it is not noticed')
             seconds = time.monotonic() - start
         finally:
             daemon.process.send_signal(signal.SIGCONT)

@@ -57,7 +57,7 @@ struct FormReaderTests {
         }
         let reader = try FormReader(input, writer, manifest)
         let error = #expect(throws: SourceChanged.self) { while try reader.next() != nil {} }
-        let name = ["c": "top/c changed", "new": "top/bb changed"][what] ?? "entries at its end"
+        let name = ["c": "top/c changed", "new": "top/bb changed"][what] ?? "its last entries"
         #expect(error?.what.hasPrefix(name) == true)
         let now = try #require(try input.makeManifest(writer))
         #expect(try input.firstChange(since: manifest, now: now)?.what == error?.what)

@@ -11,16 +11,25 @@ import ShardPlanner
 struct AddCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "add",
-        abstract: "Adds files and directories.",
+        abstract: "Upload files and directories.",
         discussion: """
-            Directories need no -r; it is taken for the sake of habit. Each path becomes an upload \
-            with a root of its own, unless -w puts all of them into one directory. Symlinks are \
-            added as symlinks; a path that is one is followed when it ends with a slash or with \
-            --dereference-args. Entries whose names begin with a dot are left out unless --hidden \
-            is given. Sockets, FIFOs and devices are left out and named, and the exit code is 3.
+            Each path is a separate upload with its own root, unless -w wraps all paths in one \
+            directory. If any file is unreadable, all such files are listed and nothing is sent.
 
-            The root is computed here as well, from the bytes that are sent; if the service comes \
-            to another one, the exit code is 4.
+            Symlinks are stored as symlinks, unless an argument ends with a slash or a \
+            --dereference option applies. Entries whose names start with a dot are skipped unless \
+            --hidden is set. Sockets, FIFOs and devices inside a directory are skipped with a \
+            warning and exit code 3.
+
+            The client also computes the root and fails if the service's root differs. Rerun an \
+            interrupted command to resume it (not possible for standard input and pipes). Adding a \
+            pinned root again keeps the pin options that you omit, except that the pin becomes \
+            permanent without --expire-in.
+
+            Examples:
+              ingest-cli add --name photos --rmin 2 --rmax 2 ./photos
+              tar -c logs | ingest-cli add -Q --expire-in 30d -
+              ingest-cli add --format car dataset.car
             """)
 
     enum Resume: String, ExpressibleByArgument, CaseIterable {
@@ -31,67 +40,69 @@ struct AddCommand: AsyncParsableCommand {
         case unixfs, car
     }
 
-    @Argument(help: "Files and directories; - for standard input.", completion: .file())
+    @Argument(
+        help: "Files, directories or pipes to upload; - for standard input.", completion: .file())
     var paths: [String]
 
-    @Flag(name: .shortAndLong, help: "Taken and not needed: directories are always walked.")
+    @Flag(
+        name: .shortAndLong, help: "Accepted for compatibility. Directories are always recursive.")
     var recursive = false
 
-    @Flag(name: [.customShort("w"), .long], help: "Put everything into one more directory.")
+    @Flag(name: [.customShort("w"), .long], help: "Wrap all paths in one directory.")
     var wrapWithDirectory = false
 
     @Flag(name: .shortAndLong, help: "Print CIDs only.")
     var quiet = false
 
-    @Flag(name: [.customShort("Q"), .long], help: "Print the CID of the root only.")
+    @Flag(name: [.customShort("Q"), .long], help: "Print only the root CID.")
     var quieter = false
 
-    @Flag(name: [.customShort("H"), .long], help: "Add entries whose names begin with a dot.")
+    @Flag(name: [.customShort("H"), .long], help: "Include entries whose names start with a dot.")
     var hidden = false
 
     @Option(
         name: .long, parsing: .singleValue,
-        help: "Leave out what matches, by the rules of .gitignore; may be repeated.")
+        help: "Skip entries that match this .gitignore pattern. Repeatable.")
     var ignore: [String] = []
 
-    @Option(help: "File with such rules, one a line.", completion: .file())
+    @Option(help: "File of .gitignore patterns, one per line.", completion: .file())
     var ignoreRulesPath: String?
 
-    @Flag(help: "Follow symlinks that are given as paths.")
+    @Flag(help: "Follow symlinks that are given as arguments.")
     var dereferenceArgs = false
 
-    @Option(help: "Name for the file from standard input.")
+    @Option(help: "File name for data read from standard input or a pipe.")
     var stdinName: String?
 
-    @Option(help: "What the paths are: unixfs for files and directories, or car for one CAR file.")
+    @Option(help: "Input format: unixfs for files and directories, car for CAR files.")
     var format = Format.unixfs
 
     @Option(
         help: ArgumentHelp(
-            "auto goes on after failures, and with an upload of the same source, options and service "
-                + "that is open; never sends one request, once."))
+            "auto: retry after failures and resume an open upload with the same source, options "
+                + "and service. never: send a single request without retries."))
     var resume = Resume.auto
 
     @Option(
         help: ArgumentHelp(
-            "How long to try again while nothing gets through, such as 90s or 1h. Default: 10m, but not at "
-                + "all while a service cannot be reached that has never answered."))
+            "How long to retry without progress, e.g. 90s or 1h. Default: 10m, but fail "
+                + "immediately if the service is unreachable at the start."))
     var retryFor: String?
 
-    @Option(help: "Most bytes to send in a second, such as 500KiB or 20MB.")
+    @Option(help: "Maximum upload rate in bytes per second, e.g. 500KiB or 20MB.")
     var limitUpload: String?
 
     @Option(
         name: .shortAndLong,
         help: ArgumentHelp(
-            "Uploads at once, where there are several paths. Their lines may come mixed; with -Q, roots "
-                + "come in the order of the paths."))
+            "Number of paths to upload concurrently. Output may be interleaved; -Q prints the "
+                + "roots in argument order."))
     var jobs = 1
 
-    @Flag(help: "Print root, shards and the peers that would hold them; send nothing.")
+    @Flag(help: "Print the root, shards and planned peers without uploading.")
     var dryRun = false
 
-    @Flag(help: "Compute the CIDs; needs no service.")
+    @Flag(help: "Compute the CIDs locally, without a service.")
     var onlyHash = false
 
     @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
@@ -103,17 +114,18 @@ struct AddCommand: AsyncParsableCommand {
 
     func validate() throws {
         if paths.count > 1, paths.contains("-") {
-            throw ValidationError("- stands alone: standard input is an upload of its own")
+            throw ValidationError("- (standard input) cannot be combined with other paths")
         }
         if let stdinName, !PathSafety.isComponent(Array(stdinName.utf8)) {
-            throw ValidationError("--stdin-name is the name of one file, without a directory")
+            throw ValidationError("--stdin-name must be a file name without a directory")
         }
-        if jobs < 1 || jobs > 64 { throw ValidationError("--jobs is a number from 1 to 64") }
-        if onlyHash && dryRun { throw ValidationError("give one of --only-hash and --dry-run") }
+        if jobs < 1 || jobs > 64 { throw ValidationError("--jobs must be between 1 and 64") }
+        if onlyHash && dryRun {
+            throw ValidationError("--only-hash and --dry-run cannot be combined")
+        }
         if format == .car && (onlyHash || dryRun || wrapWithDirectory) {
             throw ValidationError(
-                "--format car goes with none of --only-hash, --dry-run and -w: "
-                    + "the blocks are taken as they are")
+                "--format car cannot be combined with --only-hash, --dry-run or -w")
         }
     }
 
@@ -269,13 +281,13 @@ struct AddCommand: AsyncParsableCommand {
         if hiddenCount > 0 {
             Console.shared.printError(
                 "ingest-cli: \(hiddenCount) hidden \(hiddenCount == 1 ? "entry was" : "entries were")"
-                    + " left out; --hidden adds them")
+                    + " skipped; use --hidden to include hidden entries")
         }
         let special = omissions.flatMap(\.specialPaths)
         for path in special {
             Console.shared.printError(
-                "ingest-cli: \(path) was left out: it is a socket, FIFO or device; "
-                    + "--ignore its name to add the rest without this warning")
+                "ingest-cli: skipped \(path): it is a socket, FIFO or device; "
+                    + "exclude it with --ignore to suppress this warning")
         }
         return !special.isEmpty
     }

@@ -106,7 +106,7 @@ struct AddInput {
             .map { UInt8(bitPattern: $0) }
         guard let name = bytes.split(separator: UInt8(ascii: "/")).last else {
             throw CommandOutcome(
-                .local, "the root of the file system has no name; add a directory in it")
+                .local, "cannot add the file system root; specify a directory below it")
         }
         return Tree(argument: argument, name: Array(name))
     }

@@ -55,7 +55,7 @@ struct DryRun {
             return peers
         } catch let error as ClientError {
             guard case .unreachable = error else { throw error }
-            Console.shared.printError("ingest-cli: planned without peers: \(error)")
+            Console.shared.printError("ingest-cli: the plan omits peer allocations: \(error)")
             return []
         }
     }

@@ -5,51 +5,51 @@ import ShardPlanner
 /// Options of an add that decide about CIDs. They carry the names of Kubo's `add` and are checked
 /// by the same code as a request's.
 struct ImportFlags: ParsableArguments {
-    @Option(help: "Set of defaults: unixfs-v1-2025, or unixfs-v0-2015 for the CIDs of older tools.")
+    @Option(help: "Import defaults: unixfs-v1-2025, or unixfs-v0-2015 to match older tools.")
     var profile = "unixfs-v1-2025"
 
     @Option(
         name: [.customShort("s"), .long],
-        help: "How files are cut: size-N, rabin-MIN-AVG-MAX or buzhash.")
+        help: "Chunking algorithm: size-N, rabin-MIN-AVG-MAX or buzhash.")
     var chunker: String?
 
-    @Option(help: "Shape of a file's DAG: balanced or trickle.")
+    @Option(help: "File DAG layout: balanced or trickle.")
     var layout: String?
 
-    @Flag(name: .shortAndLong, help: "The same as --layout trickle.")
+    @Flag(name: .shortAndLong, help: "Shorthand for --layout trickle.")
     var trickle = false
 
-    @Option(help: "Version of CIDs: 0 or 1.")
+    @Option(help: "CID version: 0 or 1.")
     var cidVersion: Int?
 
-    @Flag(inversion: .prefixedNo, help: "Store chunks without a UnixFS frame.")
+    @Flag(inversion: .prefixedNo, help: "Store chunks as raw blocks, without a UnixFS wrapper.")
     var rawLeaves: Bool?
 
-    @Option(help: "Hash function, such as sha2-256 or blake3.")
+    @Option(help: "Hash function, e.g. sha2-256 or blake3.")
     var hash: String?
 
-    @Flag(inversion: .prefixedNo, help: "Put small blocks into their CIDs.")
+    @Flag(inversion: .prefixedNo, help: "Inline small blocks in their CIDs.")
     var inline: Bool?
 
-    @Option(help: "Most bytes of a block that is put into its CID.")
+    @Option(help: "Maximum size of an inlined block, in bytes.")
     var inlineLimit: Int?
 
-    @Option(help: "Most links of a node of a file.")
+    @Option(help: "Maximum number of links per file node.")
     var maxFileLinks: Int?
 
-    @Option(help: "Most links of a directory before it becomes a HAMT; 0 for no limit.")
+    @Option(help: "Maximum number of links before a directory becomes a HAMT; 0 for no limit.")
     var maxDirectoryLinks: Int?
 
-    @Option(help: "Slots of a HAMT's node: a power of two from 8 to 1024.")
+    @Option(help: "HAMT fanout: a power of two from 8 to 1024.")
     var maxHamtFanout: Int?
 
-    @Option(help: "Bytes from which a directory becomes a HAMT.")
+    @Option(help: "Size at which a directory becomes a HAMT.")
     var hamtDirectorySizeThreshold: Int?
 
-    @Option(help: "How a directory's size is found: links, block or disabled.")
+    @Option(help: "Directory size estimation: links, block or disabled.")
     var hamtDirectorySizeEstimation: String?
 
-    @Flag(inversion: .prefixedNo, help: "Take in directories without entries.")
+    @Flag(inversion: .prefixedNo, help: "Include empty directories.")
     var emptyDirs: Bool?
 
     @Flag(help: "Store the permissions of files and directories.")
@@ -58,13 +58,13 @@ struct ImportFlags: ParsableArguments {
     @Flag(help: "Store modification times.")
     var preserveMtime = false
 
-    @Option(help: "Permissions to store for everything, in octal, such as 0644.")
+    @Option(help: "Permissions to store for every entry, in octal, e.g. 0644.")
     var mode: String?
 
-    @Option(help: "Modification time to store for everything, in seconds since 1970.")
+    @Option(help: "Modification time to store for every entry, in Unix seconds.")
     var mtime: Int64?
 
-    @Option(help: "Nanoseconds to go with --mtime.")
+    @Option(help: "Nanosecond part of --mtime.")
     var mtimeNsecs: Int64?
 
     /// The flags as a request's query has them.
@@ -100,31 +100,33 @@ struct ImportFlags: ParsableArguments {
 
 /// Options of an add that decide about the pin and its copies.
 struct PinFlags: ParsableArguments {
-    @Option(name: .shortAndLong, help: "Name of the pin.")
+    @Option(
+        name: .shortAndLong,
+        help: "Dataset name. Other commands accept it in place of the root CID.")
     var name: String?
 
-    @Option(help: "Bytes of blocks that a shard stays below, such as 500MiB. Default: 100MiB.")
+    @Option(help: "Size limit for the blocks of one shard, e.g. 500MiB. Default: 100MiB.")
     var shardSize: String?
 
     @Option(
         name: [.customLong("rmin"), .customLong("replication-min")],
         parsing: .unconditional,
-        help: "Copies without which the upload fails; -1 for one on every peer.")
+        help: "Minimum number of replicas for the upload to succeed; -1 for every peer.")
     var replicationMin: Int?
 
     @Option(
         name: [.customLong("rmax"), .customLong("replication-max")],
         parsing: .unconditional,
-        help: "Copies wanted; -1 for one on every peer.")
+        help: "Target number of replicas; -1 for every peer.")
     var replicationMax: Int?
 
-    @Option(help: "The only peers that may hold copies, as IDs between commas.")
+    @Option(help: "Restrict replicas to these peers (comma-separated peer IDs).")
     var allocations: String?
 
-    @Option(help: "Span after which the pin expires, such as 72h.")
+    @Option(help: "Pin lifetime, e.g. 72h or 7d. Default: permanent.")
     var expireIn: String?
 
-    @Option(help: ArgumentHelp("Metadata of the pin; may be repeated.", valueName: "key=value"))
+    @Option(help: ArgumentHelp("Pin metadata. Repeatable.", valueName: "key=value"))
     var metadata: [String] = []
 
     func queryItems() throws -> [QueryItem] {
@@ -147,7 +149,7 @@ struct PinFlags: ParsableArguments {
         let pairs = try metadata.map { text in
             guard let separator = text.firstIndex(of: "="), separator > text.startIndex else {
                 throw CommandOutcome(
-                    .local, "--metadata \(text) is not a pair; write it as key=value")
+                    .local, "invalid --metadata '\(text)'; expected key=value")
             }
             return QueryItem(
                 name: "meta-\(text[..<separator])",

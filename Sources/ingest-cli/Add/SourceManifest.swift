@@ -18,21 +18,21 @@ struct SourceChanged: Error, CustomStringConvertible {
     /// - Parameter path: `nil` when entries at the end are gone.
     init(at path: ImportPath?) {
         guard let path else {
-            what = "entries at its end are gone"
+            what = "its last entries were removed"
             return
         }
         let name = String(
             decoding: Array(path.components.joined(separator: [UInt8(ascii: "/")])), as: UTF8.self)
-        what = "\(name) changed, is new, or comes after something that is gone"
+        what = "\(name) changed or was created, or the preceding entry was removed"
     }
 
     /// - Parameter failure: Of what could be read before.
     init(by failure: CommandOutcome) {
-        what = failure.message ?? "it cannot be read any more"
+        what = failure.message ?? "it is no longer readable"
     }
 
     var description: String {
-        "what is added changed under the upload: \(what); add it again when nobody writes there"
+        "the source changed during the upload: \(what); retry when it is no longer being modified"
     }
 }
 

@@ -90,7 +90,7 @@ final class TreeWalk {
     private func start() throws -> WalkedEntry {
         guard let status = try FileSystem.loadStatus(argument, followingLinks: followsArgument)
         else {
-            throw CommandOutcome(.local, "\(argument): there is no such file; check the name")
+            throw CommandOutcome(.local, "\(argument): no such file or directory")
         }
         let importPath = try ImportPath(components: [name])
         switch status.kind {
@@ -110,7 +110,7 @@ final class TreeWalk {
         case .other:
             throw CommandOutcome(
                 .local,
-                "\(argument) is a socket, FIFO or device; to add what can be read from it "
+                "\(argument) is a socket, FIFO or device; to upload its contents, "
                     + "use: ingest-cli add - < \(argument)")
         }
     }
@@ -178,8 +178,8 @@ struct FileOfUnknownSize: Error, CustomStringConvertible {
     let path: String
 
     var description: String {
-        "\(path) is not empty, but says that it has 0 bytes, as files of the kernel do; to add what can "
-            + "be read from it use: ingest-cli add - < \(path)"
+        "\(path) has content but reports a size of 0, like files in /proc; to upload its "
+            + "contents, use: ingest-cli add - < \(path)"
     }
 }
 
@@ -188,7 +188,7 @@ struct FileChanged: Error, CustomStringConvertible {
     let path: String
 
     var description: String {
-        "\(path) changed while it was being read; add it again when nobody writes to it"
+        "\(path) changed while it was being read; retry when it is no longer being modified"
     }
 }
 

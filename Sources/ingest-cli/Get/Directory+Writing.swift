@@ -96,7 +96,7 @@ struct NameTaken: Error, CustomStringConvertible {
     let path: String
 
     var description: String {
-        "\(path) is already there; remove it, or give another place with -o"
+        "\(path) already exists; remove it or choose another destination with -o"
     }
 }
 

@@ -186,7 +186,8 @@ final class TreeRestorer {
                     walk: try Self.walk(cid, block),
                     mode: node.mode, mtime: node.mtime, shared: nil))
         case .metadata:
-            throw CommandOutcome(.local, "\(cid) is UnixFS metadata, which is nothing to write")
+            throw CommandOutcome(
+                .local, "\(cid) is a UnixFS metadata node and cannot be saved as a file")
         }
     }
 
@@ -195,7 +196,8 @@ final class TreeRestorer {
             return try block.withUnsafeBytes { try UnixFSNode(cid: cid, block: $0) }
         } catch {
             throw CommandOutcome(
-                .local, "\(cid) is not a file or directory: \(error); fetch its blocks instead")
+                .local, "\(cid) is not a file or directory: \(error); download it with --format car"
+            )
         }
     }
 
@@ -219,8 +221,8 @@ final class TreeRestorer {
             } catch let removal {
                 throw CommandOutcome(
                     CommandOutcome(error).code,
-                    "\(CommandOutcome(error).message ?? "interrupted"); what is incomplete could not be "
-                        + "removed (\(removal)): remove what begins with .ingest- in \(target.file.path)"
+                    "\(CommandOutcome(error).message ?? "interrupted"); partial files could not be "
+                        + "removed (\(removal)): delete the .ingest-* entries in \(target.file.path)"
                 )
             }
         }

@@ -45,7 +45,8 @@ final class ArchiveBody: SourceBody, @unchecked Sendable {
         guard let entry = try input.walks(openingFiles: true).first?.next(),
             case .file(let opened?) = entry.content
         else {
-            throw CommandOutcome(.local, "--format car takes one CAR file; give its name or -")
+            throw CommandOutcome(
+                .local, "--format car requires a CAR file, or - for standard input")
         }
         if let manifest {
             let fingerprint = try EntryFingerprint().compute(
@@ -145,7 +146,7 @@ final class ArchiveBody: SourceBody, @unchecked Sendable {
         try header?.finish()
         guard let root = roots.first else {
             throw CommandOutcome(
-                .local, "the archive names no root, and would be no pin; make one that names it")
+                .local, "the CAR header has no root to pin; export the CAR with a root")
         }
         return ImportedEntry(
             path: [], cid: root, cumulativeByteCount: 0, fileByteCount: 0, kind: .file)

@@ -67,11 +67,11 @@ struct ResumingTransfer {
     private func check(_ offset: UInt64, isBehind former: UInt64?) throws(ClientError) {
         guard offset <= body.byteCount ?? UInt64(Int.max) else {
             throw .notUnderstood(
-                address: client.address, what: "the upload is said to stand at byte \(offset)")
+                address: client.address, what: "upload offset \(offset) exceeds the upload length")
         }
         guard former.map({ $0 < offset }) ?? true else {
             throw .connectionLost(
-                address: client.address, reason: "what was taken behind byte \(offset) is not there"
+                address: client.address, reason: "the upload did not advance beyond byte \(offset)"
             )
         }
     }

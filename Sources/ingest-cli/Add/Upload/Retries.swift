@@ -44,7 +44,7 @@ struct Retries {
         let wait = backoff.wait(using: &random)
         let seconds = Double(wait.components.attoseconds) / 1e18 + Double(wait.components.seconds)
         Console.shared.printError(
-            "ingest-cli: \(error.cause); going on in \(Int(seconds.rounded(.up))) s")
+            "ingest-cli: \(error.cause); retrying in \(Int(seconds.rounded(.up))) s")
         try await Task.sleep(for: wait)
     }
 

@@ -38,8 +38,8 @@ final class SavedUploads {
         } catch .held(_, let process) {
             throw CommandOutcome(
                 .local,
-                "\(process.map { "process \($0)" } ?? "another process") is adding the same; wait for "
-                    + "it, or add once more beside it with --resume never")
+                "\(process.map { "process \($0)" } ?? "another process") is already uploading this source; "
+                    + "wait for it, or start a separate upload with --resume never")
         } catch .failed(let error) {
             throw error
         }

@@ -187,7 +187,7 @@ struct SourceUpload {
             guard error is CancellationError else { throw error }
             throw CommandOutcome(
                 .interrupted,
-                "interrupted; it is stored if all of it had arrived, which ingest-cli pin ls tells")
+                "interrupted; run ingest-cli pin ls to check whether the upload completed")
         }
     }
 
@@ -240,7 +240,7 @@ struct SourceUpload {
 
     private static func warnOfForgetting(_ error: IOError) {
         Console.shared.printError(
-            "ingest-cli: the upload cannot be gone on with by another process: \(error)")
+            "ingest-cli: cannot save the resume state, so a rerun would start over: \(error)")
     }
 
     private static func forget(_ memory: SavedUploads?) {
@@ -248,7 +248,7 @@ struct SourceUpload {
             try memory?.remove()
         } catch {
             // What matters has been said, or is about to be.
-            Console.shared.printError("ingest-cli: notes of this upload stay: \(error)")
+            Console.shared.printError("ingest-cli: cannot remove the resume state: \(error)")
         }
     }
 
@@ -261,7 +261,7 @@ struct SourceUpload {
             bodyByteCount: saved.bodyByteCount, fingerprints: saved.fingerprints)
         if let change = try input.firstChange(since: old, now: manifest) {
             Console.shared.printError(
-                "ingest-cli: upload \(saved.upload) of this source is given up, and another one begun: "
+                "ingest-cli: aborting upload \(saved.upload) and starting over because the source changed: "
                     + change.what)
             await abort(saved.upload)
             return nil
@@ -277,7 +277,7 @@ struct SourceUpload {
                 Console.shared.printError("ingest-cli: upload \(saved.upload) is complete")
             case .open(let offset):
                 Console.shared.printError(
-                    "ingest-cli: going on with upload \(saved.upload) from byte \(offset) of "
+                    "ingest-cli: resuming upload \(saved.upload) from byte \(offset) of "
                         + "\(saved.bodyByteCount)")
             }
             return saved
@@ -285,7 +285,7 @@ struct SourceUpload {
             where document.status == 404 || document.status == 410
         {
             Console.shared.printError(
-                "ingest-cli: another upload is begun, for the one before is gone: \(document.message)"
+                "ingest-cli: starting over because the previous upload no longer exists: \(document.message)"
             )
             return nil
         }
@@ -317,8 +317,8 @@ struct SourceUpload {
             error is CancellationError ? "interrupted" : outcome.message ?? "the output was closed"
         return CommandOutcome(
             outcome.code,
-            "\(reason); upload \(upload) keeps what has arrived; run the same command to go on, or "
-                + "ingest-cli uploads abort \(upload) to give it up")
+            "\(reason); upload \(upload) is still open; run the same command to resume, or "
+                + "ingest-cli uploads abort \(upload) to discard it")
     }
 
     /// Nobody can send its rest any more. A service that cannot be told gives it up by itself, later.

@@ -38,7 +38,7 @@ final class StreamBody: SourceBody, @unchecked Sendable {
         guard offset >= start, offset <= end else {
             throw ClientError.notUnderstood(
                 address: "the service",
-                what: "it wants byte \(offset) next, and was sent bytes \(start) to \(end)")
+                what: "upload offset \(offset) is outside the buffered range \(start) to \(end)")
         }
         while let first = pieces.first, start < offset {
             let count = min(UInt64(first.byteCount), offset - start)

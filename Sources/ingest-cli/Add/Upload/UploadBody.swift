@@ -130,7 +130,7 @@ final class UploadBody: SourceBody, @unchecked Sendable {
         if !isComplete { _ = try await next() }
         guard isComplete else {
             throw ClientError.notUnderstood(
-                address: "the service", what: "it named a root before it had everything")
+                address: "the service", what: "a root was returned before the upload was complete")
         }
         return try await pipeline.finish()
     }

@@ -30,7 +30,7 @@ struct UploadQueue {
                 if failures.isEmpty, let next = waiting.popFirst() { begin(next, in: &group) }
             }
             if !waiting.isEmpty {
-                Console.shared.printError("ingest-cli: \(waiting.count) more were not begun")
+                Console.shared.printError("ingest-cli: uploads not started: \(waiting.count)")
             }
         }
         try roots.close()
