@@ -1,0 +1,30 @@
+import IngestAPI
+
+/// Parses sizes and durations in flags, with errors that name the flag.
+enum FlagValue {
+    static func size(_ text: String, flag: String, allowsZero: Bool = true) throws -> Int {
+        guard let byteCount = ByteSize.parse(text), allowsZero || byteCount > 0 else {
+            throw CommandOutcome(
+                .local,
+                "invalid \(flag) '\(text)'; expected a positive size such as 500MiB or 1.5TB")
+        }
+        return byteCount
+    }
+
+    /// Bytes per second: a size with an optional `/s`.
+    static func rate(_ text: String, flag: String) throws -> Int {
+        let amount = text.hasSuffix("/s") ? String(text.dropLast(2)) : text
+        return try size(amount, flag: flag, allowsZero: false)
+    }
+
+    static func duration(_ text: String, flag: String, allowsZero: Bool = true) throws -> Duration {
+        guard let duration = GoDuration.parse(text), duration >= .zero,
+            allowsZero || duration > .zero
+        else {
+            throw CommandOutcome(
+                .local,
+                "invalid \(flag) '\(text)'; expected a positive duration such as 90s, 1h30m or 7d")
+        }
+        return duration
+    }
+}
