@@ -3,6 +3,9 @@ import Glibc
 /// An open directory whose entries are reached by name, as bytes: names need not be UTF-8, and a
 /// directory that is moved meanwhile stays the one that was opened.
 package final class Directory: Sendable {
+    /// The working directory. Its methods accept relative and absolute paths as names.
+    package static let current = Directory(FileDescriptor(owning: AT_FDCWD, path: "."))
+
     package let file: FileDescriptor
 
     package init(_ path: String) throws(IOError) {
@@ -36,10 +39,15 @@ package final class Directory: Sendable {
         return names.sorted { $0.lexicographicallyPrecedes($1) }
     }
 
-    /// Status of an entry itself, not of what a symbolic link points to; `nil` if there is none.
-    package func loadStatus(_ name: [UInt8]) throws(IOError) -> FileStatus? {
+    /// Status of an entry; `nil` if there is none.
+    ///
+    /// - Parameter followingLinks: Describe the target of a symbolic link instead of the link.
+    package func loadStatus(
+        _ name: [UInt8], followingLinks: Bool = false
+    ) throws(IOError) -> FileStatus? {
         var status = stat()
-        let result = withPath(name) { fstatat(file.number, $0, &status, AT_SYMLINK_NOFOLLOW) }
+        let flags = followingLinks ? 0 : AT_SYMLINK_NOFOLLOW
+        let result = withPath(name) { fstatat(file.number, $0, &status, flags) }
         guard result == 0 else {
             let error = IOError.current("examine", display(name))
             if error.isNotFound { return nil }
@@ -95,6 +103,7 @@ package final class Directory: Sendable {
     }
 
     private func display(_ name: [UInt8]) -> String {
-        "\(file.path)/\(String(decoding: name, as: UTF8.self))"
+        let text = String(decoding: name, as: UTF8.self)
+        return file.number == AT_FDCWD ? text : "\(file.path)/\(text)"
     }
 }
