@@ -9,7 +9,7 @@ struct ListenError: Error, CustomStringConvertible {
     let cause: String
 
     var description: String {
-        "cannot listen on \(address): \(cause); end the program that has this port, or choose another "
+        "cannot listen on \(address): \(cause); stop the process that uses this port, or choose another "
             + "address with \(setting.name) in the configuration, or \(setting.variable)"
     }
 }

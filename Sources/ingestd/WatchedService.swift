@@ -10,7 +10,7 @@ struct WatchedService: Service {
         try await service.run()
         if Task.isCancelled || Task.isShuttingDownGracefully { return }
         log.error(
-            "a part of the daemon has ended by itself; the daemon stops",
+            "an internal service exited unexpectedly; shutting down",
             metadata: ["part": "\(type(of: service))"])
     }
 }

@@ -19,7 +19,7 @@ struct MediaTypeTests {
     @Test(
         arguments: [
             (nil, "has no Content-Type"), ("application/json", "is application/json"),
-            (";;;=", "cannot be read"), ("multipart/form-data", "no boundary"),
+            (";;;=", "invalid Content-Type"), ("multipart/form-data", "no boundary"),
             ("multipart/form-data; boundary=\"\"", "has 0 bytes"),
             (
                 "multipart/form-data; boundary=" + String(repeating: "x", count: 300),
@@ -27,7 +27,7 @@ struct MediaTypeTests {
             ),
             ("multipart/form-data; boundary=\"a\tb\"", "byte 9"),
             ("multipart/form-data; boundary=\"a \"", "byte 32"),
-            ("multipart/form-data; boundary=a b", "cannot be read"),
+            ("multipart/form-data; boundary=a b", "invalid Content-Type"),
             ("multipart/form-data; boundary=\"abc", "not closed"),
             ("multipart/form-data; boundary", "no equals sign"),
             ("multipart/form-data; boundary=", "no value"),

@@ -157,7 +157,7 @@ struct UploadReaderTests {
     @Test(arguments: [
         ("file?mode=zz", "mode “zz”"), ("file?mode=0o644", "mode"), ("file?mode=-1", "mode"),
         ("file?mode=99", "mode"), ("file?mode=", "mode"), ("file?mode=77777777777777", "mode"),
-        ("file?mtime=never", "mtime “never”"), ("file?mtime=99999999999999999999999", "64 bits"),
+        ("file?mtime=never", "mtime “never”"), ("file?mtime=99999999999999999999999", "64-bit"),
         ("file?mtime-nsecs=-7", "mtime-nsecs"), ("file?mtime-nsecs=1000000000", "mtime-nsecs"),
         ("file?mode=%zz", "percent-encoded"),
     ])

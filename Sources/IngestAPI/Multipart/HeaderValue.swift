@@ -15,11 +15,11 @@ package enum HeaderValueError: Error, Equatable, CustomStringConvertible {
         switch self {
         case .emptyValue: "the value is empty"
         case .notAMediaType: "the value is not a media type such as text/plain"
-        case .nameExpected(let at): "a parameter name was expected at byte \(at)"
+        case .nameExpected(let at): "expected a parameter name at byte \(at)"
         case .equalsSignMissing(let name): "parameter \(name) has no equals sign"
         case .valueMissing(let name): "parameter \(name) has no value"
-        case .unterminatedQuote(let name): "the quote of parameter \(name) is not closed"
-        case .separatorMissing(let at): "a semicolon was expected at byte \(at)"
+        case .unterminatedQuote(let name): "the quoted value of parameter \(name) is not closed"
+        case .separatorMissing(let at): "expected a semicolon at byte \(at)"
         case .parameterTwice(let name): "parameter \(name) is given twice"
         case .tooManyParameters(let limit): "more than \(limit) parameters"
         case .extendedValue(let name):

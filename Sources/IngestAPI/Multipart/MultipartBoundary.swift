@@ -11,17 +11,17 @@ package enum ContentTypeError: Error, Equatable, CustomStringConvertible {
         switch self {
         case .missing:
             "the request has no Content-Type; send multipart/form-data with a boundary "
-                + "(curl -F file=@path does)"
+                + "(e.g. curl -F file=@path)"
         case .malformed(let error):
-            "Content-Type cannot be read: \(error)"
+            "invalid Content-Type: \(error)"
         case .notMultipart(let essence):
-            "Content-Type is \(essence); send multipart/form-data (curl -F file=@path does)"
+            "Content-Type is \(essence); send multipart/form-data (e.g. curl -F file=@path)"
         case .boundaryMissing:
             "Content-Type multipart/form-data has no boundary parameter"
         case .boundaryLength(let count):
             "the boundary has \(count) bytes; it must have 1 to \(MultipartBoundary.maximumByteCount)"
         case .boundaryByte(let byte):
-            "the boundary has byte \(byte); only printable ASCII not ending with a space is allowed"
+            "the boundary contains byte \(byte); it must be printable ASCII and must not end with a space"
         }
     }
 }

@@ -44,43 +44,43 @@ package enum MultipartProblem: Error, Equatable, CustomStringConvertible {
             "no boundary line in \(skipped) bytes; the boundary in Content-Type must be the one "
                 + "used in the body"
         case .bodyCutInBoundary:
-            "the body ends inside a boundary line; it was cut, send it again"
+            "the body is truncated inside a boundary line; retry the upload"
         case .bodyCutInHead:
-            "the body ends inside the header of a part; it was cut, send it again"
+            "the body is truncated inside a part header; retry the upload"
         case .finalBoundaryMissing:
-            "the body ends without the final boundary; it was cut, send it again"
+            "the body is truncated before the final boundary; retry the upload"
         case .textAfterBoundary:
-            "a boundary line goes on after the boundary; only spaces, tabs and CRLF may follow"
+            "unexpected text after a boundary; only spaces, tabs and CRLF may follow"
         case .paddingTooLong(let limit):
             "more than \(limit) spaces and tabs after a boundary"
         case .epilogueTooLong(let limit):
             "more than \(limit) bytes after the final boundary"
         case .bareLineFeed:
-            "a line ends with LF alone; lines of a multipart body end with CRLF"
+            "a line ends with a bare LF; multipart bodies require CRLF"
         case .headMissing:
             "the part has no header; it needs at least Content-Disposition"
         case .headTooLong(let limit):
-            "the header of the part is longer than \(limit) bytes"
+            "the part header exceeds \(limit) bytes"
         case .tooManyHeaderFields(let limit):
             "the part has more than \(limit) header fields"
         case .tooManyParts(let limit):
             "the body has more than \(limit) parts; split it into several uploads"
         case .controlByteInHead(let byte):
-            "byte \(byte) in the header of the part; control characters are not allowed there"
+            "the part header contains a control character (byte \(byte)); percent-encode it"
         case .foldedHeaderField:
-            "a header field goes on in a second line; write it in one"
+            "folded headers are not supported; put each header on a single line"
         case .headerFieldWithoutColon:
             "a header line of the part has no colon"
         case .headerFieldName:
-            "a header field of the part has a name that is empty or has characters no name may have"
+            "a part header name is empty or contains invalid characters"
         case .headerFieldTwice(let name):
-            "the part has two \(name) fields"
+            "the part has more than one \(name) header"
         case .dispositionMissing:
-            "the part has no Content-Disposition field, so it has no name"
+            "the part has no Content-Disposition header"
         case .headerValue(let field, let error):
-            "\(field) of the part: \(error)"
+            "invalid \(field) header: \(error)"
         case .transferEncoding(let name):
-            "Content-Transfer-Encoding \(name) is not supported; send the bytes as they are"
+            "Content-Transfer-Encoding \(name) is not supported; send the content unencoded"
         }
     }
 }

@@ -97,14 +97,14 @@ package enum UploadEntryError: Error, CustomStringConvertible {
     package var description: String {
         switch self {
         case .plainField(let name):
-            "form field “\(name)” has no file name, so it is no file; options go into the query "
-                + "of the URL, files into parts with a filename or in a field named file"
+            "form field “\(name)” has no file name; pass options in the URL query, "
+                + "and send files with a filename parameter or in a field named file"
         case .fieldQuery(let pair):
             "“\(pair)” in the field name is not percent-encoded correctly"
         case .mode(let value):
             "mode “\(value)” is not an octal number of at most 32 bits, such as 0644"
         case .mtime(let value):
-            "mtime “\(value)” is not a number of seconds since 1970 that fits 64 bits"
+            "mtime “\(value)” is not a 64-bit Unix timestamp in seconds"
         case .mtimeNanoseconds(let value):
             "mtime-nsecs “\(value)” is not a number from 0 to 999999999"
         case .path(let error):

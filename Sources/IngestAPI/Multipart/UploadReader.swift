@@ -141,7 +141,7 @@ package enum UploadError: Error, CustomStringConvertible {
         case .directoryWithBody(let part, let path):
             "part \(part): directory “\(path)” has a body; a directory part must be empty"
         case .symlinkTargetTooLong(let part, let limit):
-            "part \(part): the target of the symlink is longer than \(limit) bytes"
+            "part \(part): the symlink target is longer than \(limit) bytes"
         case .noEntries:
             "the form has no parts; send at least one file"
         }

@@ -117,26 +117,27 @@ package struct AddParameters: Equatable, Sendable {
     private func ignoreClientOptions(_ reader: inout ParameterReader) throws(ParameterError) {
         for name in Self.clientFlags { _ = try reader.flag(name) }
         if let encoding = try reader.text("encoding"), encoding != "json" {
-            throw .unsupported(name: "encoding", value: encoding, advice: "answers are JSON")
+            throw .unsupported(
+                name: "encoding", value: encoding, advice: "responses are always JSON")
         }
         for name in Self.clientOptions { while try reader.text(name) != nil {} }
     }
 
     private func refuseUnsupported(_ reader: inout ParameterReader) throws(ParameterError) {
         for (name, advice) in [
-            ("no-pin", "what is stored is pinned; remove the pin afterwards"),
-            ("nocopy", "the service keeps its own copy of every block"),
-            ("only-hash", "use ingest-cli add --only-hash, which needs no service"),
+            ("no-pin", "stored content is always pinned; remove the pin afterwards"),
+            ("nocopy", "the service always stores the blocks itself"),
+            ("only-hash", "use ingest-cli add --only-hash, which runs offline"),
         ] where try reader.flag(name) == true {
             throw .unsupported(name: name, value: "true", advice: advice)
         }
         if try reader.flag("pin") == false {
             throw .unsupported(
                 name: "pin", value: "false",
-                advice: "what is stored is pinned; remove the pin afterwards")
+                advice: "stored content is always pinned; remove the pin afterwards")
         }
         for (name, advice) in [
-            ("to-files", "there is no mutable file system here"),
+            ("to-files", "ingestd has no mutable file system (MFS)"),
             ("cid-base", "CIDs are written in base58 (version 0) or base32 (version 1)"),
         ] {
             if let value = try reader.text(name) {
@@ -154,7 +155,7 @@ package struct AddParameters: Equatable, Sendable {
             reader = copy
         case "direct":
             throw .unsupported(
-                name: "mode", value: "direct", advice: "pins are recursive; leave mode out")
+                name: "mode", value: "direct", advice: "pins are always recursive; omit mode")
         default:
             overrides.mode = try reader.permissions("mode")
         }
@@ -176,7 +177,7 @@ package struct AddParameters: Equatable, Sendable {
         guard overrides.layout ?? layout.rawValue == layout.rawValue else {
             throw .contradiction(
                 "trickle=\(isTrickle)", "layout=\(overrides.layout ?? "")",
-                advice: "give one of them")
+                advice: "specify only one of them")
         }
         overrides.layout = layout.rawValue
     }
@@ -185,6 +186,6 @@ package struct AddParameters: Equatable, Sendable {
         guard format == .car, overrides.wrap == true else { return }
         throw .contradiction(
             "format=car", "wrap-with-directory=true",
-            advice: "the blocks of a CAR are taken as they are; leave one of them out")
+            advice: "CAR blocks are imported unchanged, so omit one of the two")
     }
 }

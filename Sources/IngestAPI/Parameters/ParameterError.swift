@@ -18,15 +18,15 @@ package enum ParameterError: Error, Equatable, CustomStringConvertible {
         case .malformedQuery(let pair):
             "“\(pair)” in the query is not percent-encoded UTF-8 text"
         case .unknown(let name, let nearest?):
-            "parameter “\(name.utf8.shown)” is not known; did you mean \(nearest)?"
+            "unknown parameter “\(name.utf8.shown)”; did you mean \(nearest)?"
         case .unknown(let name, nil):
-            "parameter “\(name.utf8.shown)” is not known; the documentation of this path lists them"
+            "unknown parameter “\(name.utf8.shown)”; see /openapi.yaml for the supported parameters"
         case .repeated(let name):
             "parameter \(name.utf8.shown) is given more than once"
         case .invalid(let name, let value, let expected):
-            "\(name)=\(value.utf8.shown) is not possible; expected \(expected)"
+            "\(name)=\(value.utf8.shown) is invalid; expected \(expected)"
         case .contradiction(let one, let other, let advice):
-            "\(one) does not go with \(other); \(advice)"
+            "\(one) conflicts with \(other); \(advice)"
         case .unsupported(let name, let value, let advice):
             "\(name)=\(value.utf8.shown) is not supported; \(advice)"
         case .importOptions(let error):

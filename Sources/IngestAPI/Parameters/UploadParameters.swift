@@ -23,7 +23,7 @@ package struct UploadParameters: Equatable, Sendable {
             guard let format = Format(rawValue: text) else {
                 throw .unsupported(
                     name: "format", value: text,
-                    advice: "an upload that can be resumed is raw, multipart or car")
+                    advice: "resumable uploads support raw, multipart and car")
             }
             self.format = format
         }

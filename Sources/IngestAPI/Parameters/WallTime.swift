@@ -109,7 +109,7 @@ extension WallTime: Codable {
         let container = try decoder.singleValueContainer()
         guard let time = WallTime(try container.decode(String.self)) else {
             throw DecodingError.dataCorruptedError(
-                in: container, debugDescription: "not a time as in RFC 3339")
+                in: container, debugDescription: "not an RFC 3339 timestamp")
         }
         self = time
     }

@@ -18,7 +18,7 @@ package enum JSONBody {
         } catch let error as DecodingError {
             throw JSONBodyError(reason: JSONBodyError.reason(error))
         } catch {
-            throw JSONBodyError(reason: "it is not JSON")
+            throw JSONBodyError(reason: "the text is not JSON")
         }
     }
 }
@@ -29,7 +29,7 @@ package struct JSONBodyError: Error, Equatable, CodedError {
 
     package var errorCode: ErrorCode { .badJSON }
 
-    package var description: String { "the body cannot be read as JSON: \(reason)" }
+    package var description: String { "cannot decode the body: \(reason)" }
 
     fileprivate static func reason(_ error: DecodingError) -> String {
         switch error {
@@ -38,8 +38,8 @@ package struct JSONBodyError: Error, Equatable, CodedError {
         case .valueNotFound(_, let context): "\(place(context)) is null"
         case .dataCorrupted(let context):
             context.codingPath.isEmpty
-                ? "it is not JSON" : "\(place(context)): \(context.debugDescription)"
-        @unknown default: "it has another shape"
+                ? "the text is not JSON" : "\(place(context)): \(context.debugDescription)"
+        @unknown default: "unexpected structure"
         }
     }
 

@@ -102,7 +102,8 @@ struct AddRoute: Sendable {
         default:
             throw Problem(
                 .encodingUnsupported,
-                "Content-Encoding '\(encoding ?? "")' is not supported; send gzip or nothing")
+                "Content-Encoding '\(encoding ?? "")' is not supported; use gzip or send the body uncompressed"
+            )
         }
     }
 

@@ -342,7 +342,8 @@ final class MalformedRequestHandler: ChannelDuplexHandler, RemovableChannelHandl
             return context.fireErrorCaught(error)
         }
         let problem = Problem(
-            .badRequest, "the request is not valid HTTP/1.1 (\(error)); check what was sent")
+            .badRequest,
+            "the request is not valid HTTP/1.1 (\(error)); check the client and the URL scheme")
         let body = ByteBuffer(bytes: problem.body(dialect: .cluster, instance: nil, requestID: nil))
         let head = HTTPResponse(
             status: problem.status,

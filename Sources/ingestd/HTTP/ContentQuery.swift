@@ -69,7 +69,7 @@ struct ContentQuery: Sendable {
         case let other where other.hasPrefix("version=") || other.hasPrefix("order="):
             throw Problem(
                 .notAcceptable,
-                "archives come with version=1 and order=dfs, not '\(other.prefix(40))'")
+                "unsupported CAR parameter '\(other.prefix(40))'; use version=1 and order=dfs")
         default: break
         }
     }
@@ -84,13 +84,13 @@ struct ContentQuery: Sendable {
             default:
                 throw Problem(
                     .badParameter,
-                    "format '\(value.prefix(40))' is not known; allowed are raw and car")
+                    "unknown format '\(value.prefix(40))'; use raw or car")
             }
         case "dag-scope":
             guard ["block", "entity", "all"].contains(value) else {
                 throw Problem(
                     .badParameter,
-                    "dag-scope '\(value.prefix(40))' is not known; allowed are block, entity and all"
+                    "unknown dag-scope '\(value.prefix(40))'; use block, entity or all"
                 )
             }
             scopeName = value
@@ -157,7 +157,7 @@ struct RangeSelection {
         case .unsatisfiable:
             throw Problem(
                 .rangeNotSatisfiable,
-                "range '\(field?.prefix(60) ?? "")' is outside the \(byteCount) bytes there are",
+                "range '\(field?.prefix(60) ?? "")' is not satisfiable; the content has \(byteCount) bytes",
                 rangeByteCount: byteCount)
         }
     }

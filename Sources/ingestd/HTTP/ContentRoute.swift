@@ -164,7 +164,8 @@ struct ContentRoute: Sendable {
             do {
                 return try UnixFSNode(cid: cid, block: bytes)
             } catch {
-                throw Problem(.badRequest, "\(cid) is not UnixFS (\(error)); ask for format=raw")
+                throw Problem(
+                    .badRequest, "\(cid) is not UnixFS (\(error)); request it with format=raw")
             }
         }
         if node.isFile { return .file }

@@ -128,15 +128,15 @@ enum GzipError: Error, Equatable, CustomStringConvertible {
     var description: String {
         switch self {
         case .notGzip:
-            "the body is not gzip, though Content-Encoding says so"
+            "Content-Encoding is gzip, but the body is not gzip data"
         case .cut(let count):
-            "the gzip body ends after \(count) bytes, before its end; it was cut, send it again"
+            "the gzip body is truncated after \(count) bytes; retry the upload"
         case .wrongChecksum(let count):
-            "the checksum in the gzip body is wrong at byte \(count); it was damaged on the way"
+            "gzip checksum mismatch at byte \(count); the body is corrupt"
         case .textAfterEnd(let count):
-            "the gzip body goes on after its end at byte \(count) with something that is not gzip"
+            "unexpected data after the end of the gzip stream at byte \(count)"
         case .damaged(let reason, let count):
-            "the gzip body is damaged at byte \(count): \(reason)"
+            "the gzip body is corrupt at byte \(count): \(reason)"
         }
     }
 }

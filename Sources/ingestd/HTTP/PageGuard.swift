@@ -19,7 +19,7 @@ struct PageGuard: Sendable {
             guard name == "localhost" || name.hasSuffix(".localhost") || names.contains(name) else {
                 throw Problem(
                     .forbidden,
-                    "this service is not called '\(name.prefix(100))'; ask for its address, or add the name to api.names"
+                    "host name '\(name.prefix(100))' is not allowed; connect by IP address, or add the name to api.names"
                 )
             }
         }
@@ -35,7 +35,7 @@ struct PageGuard: Sendable {
         guard isOwn else {
             throw Problem(
                 .forbidden,
-                "a page of another site (\(origin?.prefix(100) ?? "unknown")) may not change anything here"
+                "cross-origin write requests are not allowed (origin: \(origin?.prefix(100) ?? "unknown"))"
             )
         }
     }

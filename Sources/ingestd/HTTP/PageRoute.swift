@@ -36,7 +36,7 @@ struct PageRoute: Sendable {
     func respond(to request: Request, name: String) throws -> Response {
         guard let file = Self.files[name] else {
             throw Problem(
-                .pathUnknown, "the page has no file '\(name.prefix(80))'; it begins at /ui/")
+                .pathUnknown, "web UI file '\(name.prefix(80))' not found; open /ui/")
         }
         return respond(to: request, with: file)
     }

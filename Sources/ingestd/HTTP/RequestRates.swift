@@ -36,7 +36,7 @@ final class RequestRates: Sendable {
         guard isAllowed else {
             throw Problem(
                 .tooManyRequests,
-                "more than \(Int(rate)) requests a second came from here; wait a moment",
+                "rate limit of \(Int(rate)) requests per second exceeded; retry later",
                 retryAfterSeconds: 1)
         }
     }

@@ -18,12 +18,12 @@ struct RequestTarget: Sendable {
             switch self {
             case .noLeadingSlash: "the request target does not begin with '/'"
             case .tooLong(let count):
-                "the request target has \(count) bytes; at most \(RequestTarget.byteCountLimit) are read"
+                "the request target has \(count) bytes; the limit is \(RequestTarget.byteCountLimit)"
             case .percentEncoding:
                 "a '%' in the path is not followed by two hexadecimal digits; write a literal '%' as %25"
             case .nul: "the path contains a NUL byte"
             case .dotComponent:
-                "the path contains a '.' or '..' component, which is not resolved here"
+                "the path contains a '.' or '..' component; normalize it first"
             }
         }
     }

@@ -18,7 +18,7 @@ extension StateRoutes {
         guard asksForTokens else {
             throw Problem(
                 .conflict,
-                "this service asks nobody for a token; first name a file with one of your own in api.token-file"
+                "authentication is disabled; set api.token-file to a file with an admin token first"
             )
         }
         try await checkVersions()
@@ -27,13 +27,13 @@ extension StateRoutes {
                 let known = AccessScope.allCases.map(\.rawValue).joined(separator: ", ")
                 throw Problem(
                     .badParameter,
-                    "'\(name.prefix(40))' is nothing a token is for; take of \(known)")
+                    "unknown scope '\(name.prefix(40))'; valid scopes are \(known)")
             }
             return scope
         }
         guard !scopes.isEmpty else {
             throw Problem(
-                .badParameter, "say with 'scopes' what the token is for, such as read,ingest")
+                .badParameter, "parameter 'scopes' is required, e.g. scopes=read,ingest")
         }
         let text = Hexadecimal.text(
             (0..<Self.tokenByteCount).map { _ in UInt8.random(in: .min ... .max) })
@@ -59,7 +59,7 @@ extension StateRoutes {
             guard .now - begin < .seconds(5) else {
                 throw Problem(
                     .conflict,
-                    "peer \(other.peer) has an earlier version, which knows no such tokens; upgrade all peers first"
+                    "peer \(other.peer) runs an earlier version without cluster-wide tokens; upgrade all peers first"
                 )
             }
             try await Task.sleep(for: .milliseconds(200))

@@ -44,7 +44,7 @@ enum UploadDialect {
         case let version?:
             throw Problem(
                 .protocolVersion,
-                "tus \(version.prefix(20)) is not spoken here; use \(Self.tusVersion)")
+                "tus version \(version.prefix(20)) is not supported; use \(Self.tusVersion)")
         }
     }
 
@@ -164,11 +164,11 @@ enum UploadDialect {
         guard self == .tus, let text = request.headers[.uploadMetadata] else { return nil }
         guard let values = UploadFields.metadata(text) else {
             throw Problem(
-                .badRequest, "Upload-Metadata must have keys, each once, with a value in base64")
+                .badRequest, "Upload-Metadata must contain unique keys with base64 values")
         }
         guard let name = values["filename"] ?? values["name"] else { return nil }
         guard let text = String(validating: name, as: UTF8.self) else {
-            throw Problem(.badRequest, "the file's name in Upload-Metadata is not UTF-8")
+            throw Problem(.badRequest, "the file name in Upload-Metadata is not valid UTF-8")
         }
         return text
     }
@@ -181,7 +181,7 @@ enum UploadDialect {
             (isDeferred == nil) == (request.headers[.uploadLength] != nil)
         else {
             throw Problem(
-                .badRequest, "say Upload-Length, or Upload-Defer-Length: 1, and not both")
+                .badRequest, "send exactly one of Upload-Length and Upload-Defer-Length: 1")
         }
     }
 }

@@ -103,7 +103,7 @@ struct UploadsRoute: Sendable {
         } catch {
             // It has ended already, or ends with its lease.
             maker.log.info(
-                "an upload whose first request failed was not aborted",
+                "cannot abort an upload after its first request failed",
                 metadata: ["upload": "\(id)", "error": "\(error)"])
         }
     }
@@ -114,7 +114,7 @@ struct UploadsRoute: Sendable {
         if case .aborted(let reason, _) = record.phase {
             throw Problem(
                 .uploadGone,
-                "upload \(id), which this Idempotency-Key has opened, was aborted: \(reason); "
+                "upload \(id), created with this Idempotency-Key, was aborted: \(reason); "
                     + "use another key")
         }
         return true
@@ -138,14 +138,15 @@ struct UploadsRoute: Sendable {
     ) async throws -> Response {
         try await here(request, text, context) { id, dialect in
             guard Self.type(of: request) == dialect.patchType else {
-                throw Problem(.mediaTypeUnsupported, "send the bytes as \(dialect.patchType)")
+                throw Problem(.mediaTypeUnsupported, "Content-Type must be \(dialect.patchType)")
             }
             try Self.refuseCoding(request)
             guard let offset = request.headers[.uploadOffset].flatMap(UploadFields.byteCount)
             else {
                 throw Problem(
                     .badRequest,
-                    "Upload-Offset must say at which byte the body goes on; HEAD tells it")
+                    "Upload-Offset is missing or invalid; send a HEAD request to get the current offset"
+                )
             }
             return try await using(id) {
                 try await append(
@@ -247,7 +248,8 @@ struct UploadsRoute: Sendable {
         let dialect = try UploadDialect(request)
         guard let id = UploadID(text) else {
             throw Problem(
-                .uploadNotFound, "there is no upload '\(text.prefix(64))', or it ended long ago")
+                .uploadNotFound,
+                "upload '\(text.prefix(64))' not found; use the ID from the Upload-ID header")
         }
         if let there = try await elsewhere(id, request, context) { return there }
         return try await answer(id, dialect)
@@ -396,7 +398,7 @@ struct UploadsRoute: Sendable {
     private static func lease(_ request: Request) throws -> Int64? {
         guard let text = request.headers[.uploadLease] else { return nil }
         guard let seconds = UploadFields.byteCount(text), seconds > 0 else {
-            throw Problem(.badRequest, "Upload-Lease must be a number of seconds from 1 on")
+            throw Problem(.badRequest, "Upload-Lease must be a positive number of seconds")
         }
         return Int64(seconds)
     }
@@ -412,7 +414,7 @@ struct UploadsRoute: Sendable {
         let (total, overflows) = offset.addingReportingOverflow(rest)
         guard !overflows, length == nil || length == total else {
             throw Problem(
-                .lengthMismatch, "Upload-Length and Content-Length do not tell the same length")
+                .lengthMismatch, "Upload-Length does not equal the offset plus Content-Length")
         }
         return total
     }
@@ -422,7 +424,8 @@ struct UploadsRoute: Sendable {
         else { return }
         throw Problem(
             .encodingUnsupported,
-            "offsets count the bytes as they are; send them without Content-Encoding '\(coding)'")
+            "resumable uploads do not support Content-Encoding '\(coding)'; send the body unencoded"
+        )
     }
 }
 

@@ -49,7 +49,7 @@ final class SpanExporter: Sendable {
             let failure = await Task { await send(by: http) }.value
             if let failure, !hasFailed {
                 log.warning(
-                    "the collector of traces takes none; they are lost until it does",
+                    "trace export failed; dropping spans until the collector recovers",
                     metadata: ["endpoint": "\(endpoint)", "error": "\(failure)"])
             }
             hasFailed = failure != nil
@@ -71,8 +71,10 @@ final class SpanExporter: Sendable {
             request.headers.add(name: "Content-Type", value: "application/json")
             request.body = .bytes(try JSONBody.encode(SpanDocument(records, source: source)))
             let status = try await http.execute(request, timeout: .seconds(10)).status
-            guard (200..<300).contains(status.code) else { return "it answers \(status)" }
-            return lostCount > 0 ? "\(lostCount) came faster than they are sent" : nil
+            guard (200..<300).contains(status.code) else {
+                return "the collector returned \(status)"
+            }
+            return lostCount > 0 ? "the export queue overflowed by \(lostCount) spans" : nil
         } catch {
             return "\(error)"
         }
