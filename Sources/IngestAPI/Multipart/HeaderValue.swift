@@ -10,6 +10,8 @@ package enum HeaderValueError: Error, Equatable, CustomStringConvertible {
     case parameterTwice(String)
     case tooManyParameters(limit: Int)
     case extendedValue(parameter: String)
+    case invalidBoundary
+    case nestedTooDeeply
 
     package var description: String {
         switch self {
@@ -24,6 +26,10 @@ package enum HeaderValueError: Error, Equatable, CustomStringConvertible {
         case .tooManyParameters(let limit): "more than \(limit) parameters"
         case .extendedValue(let name):
             "parameter \(name) must look like UTF-8''percent-encoded-text (RFC 8187)"
+        case .invalidBoundary:
+            "a nested multipart body needs a boundary of 1 to 70 printable ASCII characters"
+        case .nestedTooDeeply:
+            "multipart bodies can be nested only one level deep; send the files as separate parts"
         }
     }
 }

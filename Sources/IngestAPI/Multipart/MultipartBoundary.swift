@@ -29,7 +29,7 @@ package enum ContentTypeError: Error, Equatable, CustomStringConvertible {
 /// The text that separates the parts of a form, as RFC 2046 section 5.1.1 bounds it.
 ///
 /// Any printable ASCII is taken, which is more than the RFC's `bchars`.
-package struct MultipartBoundary: Equatable, Sendable {
+package struct MultipartBoundary: Equatable, Sendable, Codable {
     package static let maximumByteCount = 70
 
     /// The boundary without the leading hyphens.

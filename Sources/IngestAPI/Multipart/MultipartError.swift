@@ -5,9 +5,14 @@ package struct MultipartError: Error, Equatable, CustomStringConvertible {
     package let bodyOffset: UInt64
     /// Parts begun before the problem, the one it is in included.
     package let partNumber: Int
+    /// The part number within a nested body, if the problem is in one; 0 before its first part.
+    package var nestedPartNumber: Int?
 
     package var description: String {
-        let place = partNumber == 0 ? "" : ", part \(partNumber)"
+        var place = partNumber == 0 ? "" : ", part \(partNumber)"
+        if let nestedPartNumber {
+            place += nestedPartNumber == 0 ? ", nested body" : ", nested part \(nestedPartNumber)"
+        }
         return "multipart body, byte \(bodyOffset)\(place): \(problem)"
     }
 }

@@ -13,13 +13,18 @@ package struct PartHeader: Equatable, Sendable, Codable {
     package let filename: [UInt8]?
     /// The name came as `filename*` (RFC 8187), so it is decoded already.
     package let isFilenameDecoded: Bool
+    /// Set if the body is itself multipart, as with `curl -F file=@a,b` (RFC 7578 section 4.3).
+    ///
+    /// The `kind` of such a part is `directory`. A release that ignores this field in a journal
+    /// therefore rejects the rest of the part instead of storing MIME framing as file content.
+    let nestedBoundary: MultipartBoundary?
 
     /// Reads the fields of a part, which stand between its boundary line and the empty line.
     init(
         parsing head: UnsafeRawBufferPointer, _ limits: MultipartLimits
     ) throws(MultipartProblem) {
         var disposition: Disposition?
-        var kind: EntryKind?
+        var type: PartType?
         var fields = HeaderFields(head)
         var count = 0
         while let (name, value) = try fields.next() {
@@ -31,14 +36,17 @@ package struct PartHeader: Equatable, Sendable, Codable {
                 guard disposition == nil else { throw .headerFieldTwice("Content-Disposition") }
                 disposition = try readDisposition(value)
             } else if name.equalsIgnoringCase("content-type") {
-                guard kind == nil else { throw .headerFieldTwice("Content-Type") }
-                kind = try readKind(value)
+                guard type == nil else { throw .headerFieldTwice("Content-Type") }
+                type = try readType(value)
             } else if name.equalsIgnoringCase("content-transfer-encoding") {
                 try requireIdentity(value)
             }
         }
         guard let disposition else { throw .dispositionMissing }
-        self.kind = kind ?? .file
+        // A named part is a file even if its type is multipart, e.g. a saved e-mail.
+        let isNamed = disposition.filename?.isEmpty == false
+        nestedBoundary = isNamed ? nil : try type?.nestedBoundary()
+        kind = nestedBoundary == nil ? type?.kind ?? .file : .directory
         fieldName = disposition.fieldName
         filename = disposition.filename
         isFilenameDecoded = disposition.isFilenameDecoded
@@ -51,6 +59,7 @@ package struct PartHeader: Equatable, Sendable, Codable {
         self.fieldName = fieldName
         self.filename = filename
         self.isFilenameDecoded = isFilenameDecoded
+        nestedBoundary = nil
     }
 }
 
@@ -148,15 +157,35 @@ private func readDisposition(
     }
 }
 
-private func readKind(_ value: UnsafeRawBufferPointer) throws(MultipartProblem) -> EntryKind {
+private struct PartType {
+    var kind = EntryKind.file
+    var isMultipart = false
+    var boundary: [UInt8] = []
+
+    func nestedBoundary() throws(MultipartProblem) -> MultipartBoundary? {
+        guard isMultipart else { return nil }
+        do {
+            return try MultipartBoundary(boundary)
+        } catch {
+            throw .headerValue(field: "Content-Type", .invalidBoundary)
+        }
+    }
+}
+
+private func readType(_ value: UnsafeRawBufferPointer) throws(MultipartProblem) -> PartType {
     do throws(HeaderValueError) {
         var reader = HeaderValueReader(value)
         let essence = try reader.value()
         guard MediaType.isEssence(essence) else { throw HeaderValueError.notAMediaType }
-        while try reader.nextParameter() != nil {}
-        if essence.equals("application/x-directory") { return .directory }
-        if essence.equals("application/symlink") { return .symlink }
-        return .file
+        var type = PartType()
+        while let (name, value) = try reader.nextParameter() {
+            if name.equals("boundary") { type.boundary = value }
+        }
+        if essence.equals("application/x-directory") { type.kind = .directory }
+        if essence.equals("application/symlink") { type.kind = .symlink }
+        type.isMultipart =
+            essence.equals("multipart/mixed") || essence.equals("multipart/form-data")
+        return type
     } catch {
         throw .headerValue(field: "Content-Type", error)
     }

@@ -2,8 +2,9 @@ import Importer
 
 /// Reads the entries of an upload from a multipart body: the parser with Kubo's meaning of parts.
 ///
-/// Memory is bounded by the parser's, one header and one symlink target.
-package struct UploadReader: Sendable {
+/// The parts of a nested multipart body are treated as parts of the form.
+/// Memory is bounded by two parsers, one header and one symlink target.
+package struct UploadReader {
     package enum Event {
         case beginFile(UploadEntry)
         /// At least one byte of the open file; valid as long as the input is, at least until the
@@ -20,11 +21,21 @@ package struct UploadReader: Sendable {
         /// The open part when it is a directory or symlink; these are complete only at their end.
         fileprivate var pending: PartHeader?
         fileprivate var symlinkTarget: [UInt8] = []
+        /// Set inside a nested body, where `pending` holds the enclosing part.
+        fileprivate var nested: NestedMultipartParser.State?
+        fileprivate var nestedPending: PartHeader?
+
+        /// The open directory or symlink at the current nesting level.
+        fileprivate var pendingEntry: PartHeader? {
+            get { nested == nil ? pending : nestedPending }
+            set { if nested == nil { pending = newValue } else { nestedPending = newValue } }
+        }
 
         package init() {}
     }
 
     private var parser: MultipartParser
+    private var nested: NestedMultipartParser?
     private var rest: State
 
     package init(
@@ -32,17 +43,21 @@ package struct UploadReader: Sendable {
         resuming state: State = State()
     ) {
         parser = MultipartParser(boundary: boundary, limits: limits, resuming: state.parser)
+        nested = state.nested.map { NestedMultipartParser(resuming: $0, limits: limits) }
         rest = state
     }
 
-    /// A point from which reading can be resumed; whole between any two calls of `next`.
+    /// A point from which reading can be resumed. Read it only after `next` has returned nil.
     package var state: State {
         var state = rest
         state.parser = parser.state
+        state.nested = nested?.state
         return state
     }
 
     /// The next event of `input`, which is moved past the bytes taken; nil when it is used up.
+    ///
+    /// The bytes of `input` must stay valid until this returns nil.
     ///
     /// - Throws: After an error the reader is of no use.
     package mutating func next(
@@ -53,7 +68,7 @@ package struct UploadReader: Sendable {
             case .partBegin(let header):
                 if let event = try begin(header) { return event }
             case .data(let bytes):
-                guard let pending = rest.pending else { return .data(bytes) }
+                guard let pending = rest.pendingEntry else { return .data(bytes) }
                 try take(bytes, for: pending)
             case .partEnd:
                 return try end()
@@ -78,16 +93,42 @@ package struct UploadReader: Sendable {
         _ input: inout UnsafeRawBufferPointer
     ) throws(UploadError) -> MultipartParser.Event? {
         do {
-            return try parser.next(&input)
+            return try flattenedNext(&input)
         } catch {
             throw .multipart(error)
+        }
+    }
+
+    /// The parser's next event, with each multipart part replaced by the parts inside it.
+    private mutating func flattenedNext(
+        _ input: inout UnsafeRawBufferPointer
+    ) throws(MultipartError) -> MultipartParser.Event? {
+        while true {
+            if let event = try nested?.next() { return event }
+            guard let event = try parser.next(&input) else { return nil }
+            switch event {
+            case .partBegin(let header):
+                guard let boundary = header.nestedBoundary else { return event }
+                let start = NestedMultipartParser.State(
+                    boundary: boundary, fieldName: header.fieldName,
+                    outerOffset: parser.state.bodyOffset, outerPartNumber: parser.state.partCount)
+                nested = NestedMultipartParser(resuming: start, limits: parser.limits)
+                (rest.nested, rest.pending) = (start, header)
+            case .data(let bytes) where nested != nil:
+                nested?.input = bytes
+            case .partEnd where nested != nil:
+                try nested?.finish()
+                (nested, rest.nested, rest.pending) = (nil, nil, nil)
+            case .data, .partEnd:
+                return event
+            }
         }
     }
 
     private mutating func begin(_ header: PartHeader) throws(UploadError) -> Event? {
         let entry = try entry(header)
         if header.kind == .file { return .beginFile(entry) }
-        rest.pending = header
+        rest.pendingEntry = header
         return nil
     }
 
@@ -107,9 +148,9 @@ package struct UploadReader: Sendable {
     }
 
     private mutating func end() throws(UploadError) -> Event {
-        guard let header = rest.pending else { return .endFile }
+        guard let header = rest.pendingEntry else { return .endFile }
         let target = rest.symlinkTarget
-        rest.pending = nil
+        rest.pendingEntry = nil
         rest.symlinkTarget = []
         let entry = try entry(header)
         return header.kind == .directory ? .directory(entry) : .symlink(entry, target: target)
