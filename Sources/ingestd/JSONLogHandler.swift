@@ -7,7 +7,8 @@ extension Logger {
     static func daemon(_ level: Level, isJSON: Bool) -> Logger {
         var log = Logger(label: "ingestd") {
             isJSON
-                ? JSONLogHandler() as any LogHandler : StreamLogHandler.standardError(label: $0)
+                ? SanitizingLogHandler(JSONLogHandler(), escapesText: false)
+                : SanitizingLogHandler(StreamLogHandler.standardError(label: $0), escapesText: true)
         }
         log.logLevel = level
         return log
@@ -45,6 +46,7 @@ struct JSONLogHandler: LogHandler {
             line.append(UInt8(ascii: ":"))
             JSONText.appendString(value.utf8, to: &line)
         }
-        return line + Array("}\n".utf8)
+        // JSON allows raw C1 controls, but terminals interpret them.
+        return TerminalText.escaped(line) + Array("}\n".utf8)
     }
 }

@@ -46,7 +46,7 @@ package enum QueryString {
     ) throws(ParameterError) -> String {
         guard let bytes = PercentCoding.decode(half, plusIsSpace: true), !bytes.contains(0),
             let text = String(validating: bytes, as: UTF8.self)
-        else { throw .malformedQuery(pair.shown) }
+        else { throw .malformedQuery(Redaction.redact(pair.shown)) }
         return text
     }
 }

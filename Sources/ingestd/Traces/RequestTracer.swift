@@ -1,3 +1,4 @@
+import IngestAPI
 import Synchronization
 import Tracing
 
@@ -99,7 +100,7 @@ final class RequestSpan: Span {
     ) {
         var attributes = attributes
         attributes["exception.type"] = "\(type(of: error))"
-        attributes["exception.message"] = "\(error)"
+        attributes["exception.message"] = Redaction.redact("\(error)")
         addEvent(SpanEvent(name: "exception", at: instant(), attributes: attributes))
     }
 
@@ -113,6 +114,11 @@ final class RequestSpan: Span {
         }
         guard var ended else { return }
         ended.end = instant().nanosecondsSinceEpoch
+        // The HTTP client records the URL of a forwarded request, including its query.
+        for key in ["url.full", "url.query"] {
+            guard case .string(let url)? = ended.attributes.get(key) else { continue }
+            ended.attributes[key] = Redaction.redact(url)
+        }
         exporter?.add(ended)
     }
 }

@@ -12,7 +12,7 @@ struct TracedResponder<Inner: HTTPResponder>: HTTPResponder where Inner.Context 
         guard let tracer else { return try await inner.respond(to: request, context: context) }
         var parent = ServiceContext.topLevel
         tracer.extract(request.headers, into: &parent, using: FieldExtractor())
-        let path = (request.head.path ?? "").prefix { $0 != "?" }.prefix(200)
+        let path = RequestTarget.redacted(request.head.path ?? "").prefix { $0 != "?" }
         // The rest of a path names one thing among many.
         let place = path.split(separator: "/").first?.prefix(32) ?? ""
         let span = tracer.startSpan(
