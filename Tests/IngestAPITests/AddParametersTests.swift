@@ -23,6 +23,24 @@ private func refusal(_ query: String) -> String? {
 struct AddParametersTests {
     private static let peer = "12D3KooWEyoppNCUx8Yx66oV9fJnriXwCcXwDDUA2kj6vnc6iDEp"
 
+    @Test func acceptsKuboGlobalOptionsWithoutKeepingThem() throws {
+        let query = "api-auth=bearer%3Asecret&repo-dir=%2Fr&config-file=c&config=c&debug=true&api=x"
+        #expect(try parse(query) == AddParameters())
+    }
+
+    @Test func cidBaseImpliesVersion1Output() throws {
+        #expect(try parse("upgrade-cidv0-in-output=true").reportsCIDv1)
+        #expect(try parse("cid-base=base32").reportsCIDv1)
+        #expect(try !parse("cid-base=base32&upgrade-cidv0-in-output=false").reportsCIDv1)
+        #expect(refusal("cid-base=base36")?.contains("use base32") == true)
+    }
+
+    @Test func sizesAcceptUnits() throws {
+        #expect(
+            try parse("hamt-directory-size-threshold=256KiB&inline-limit=64B")
+                == parse("hamt-directory-size-threshold=262144&inline-limit=64"))
+    }
+
     @Test func nothingGivenIsKubosDefaultsInShardsOf100MiB() throws {
         let parameters = try parse("")
         #expect(parameters == AddParameters())

@@ -15,7 +15,13 @@ struct TokenParametersTests {
         #expect(found.expireAt == now.adding(.seconds(3600)))
     }
 
-    @Test(arguments: ["scope=read", "quota=-1", "quota=5GiB", "expire-in=x", "name=a&name=b"])
+    @Test func sizesAndDurationsAcceptUnits() throws {
+        let found = try parse("scopes=read&expire-in=7d&quota=1.5+TB")
+        #expect(found.quota == 1_500_000_000_000)
+        #expect(found.expireAt == now.adding(.seconds(7 * 86400)))
+    }
+
+    @Test(arguments: ["scope=read", "quota=-1", "quota=lots", "expire-in=x", "name=a&name=b"])
     func whatItDoesNotKnowIsRefused(query: String) {
         #expect(throws: ParameterError.self) { try parse(query) }
     }

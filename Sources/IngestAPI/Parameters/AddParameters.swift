@@ -26,6 +26,8 @@ package struct AddParameters: Equatable, Sendable {
     package var streamsOutput = true
     /// With `streamsOutput`: lines also tell how many bytes of a file have come.
     package var reportsProgress = false
+    /// Report version 0 CIDs as version 1. The stored blocks and the pin are unaffected.
+    package var reportsCIDv1 = false
 
     package init() {}
 
@@ -64,6 +66,7 @@ package struct AddParameters: Equatable, Sendable {
         prefersLocalPeer = try reader.flag("local") ?? false
         streamsOutput = try reader.flag("stream-channels") ?? true
         reportsProgress = try reader.flag("progress") ?? false
+        try readCIDFormat(&reader)
         try ignoreClientOptions(&reader)
         try reader.finish(known: Self.names)
         try refuseCARContradictions()
@@ -87,6 +90,7 @@ package struct AddParameters: Equatable, Sendable {
         add("local", prefersLocalPeer, default: false)
         add("stream-channels", streamsOutput, default: true)
         add("progress", reportsProgress, default: false)
+        add("upgrade-cidv0-in-output", reportsCIDv1, default: false)
         return items
     }
 
@@ -97,6 +101,7 @@ package struct AddParameters: Equatable, Sendable {
         [
             "format", "profile", "mode", "shard", "local", "stream-channels", "progress", "no-pin",
             "nocopy", "only-hash", "pin", "to-files", "trickle", "cid-base",
+            "upgrade-cidv0-in-output",
         ] + ImportOptions.Overrides.names + PinParameters.names + clientOptions
 
     /// Options that act in the client, which sends them all the same. Walking directories,
@@ -105,13 +110,15 @@ package struct AddParameters: Equatable, Sendable {
         "recursive", "hidden", "quiet", "quieter", "silent", "fscache", "dereference-args",
         "dereference-symlinks", "stdin-name", "ignore", "ignore-rules-path", "encoding", "offline",
         "timeout", "fast-provide-root", "fast-provide-dag", "fast-provide-wait", "arg",
+        // Kubo's global options. Only the Authorization header authenticates, never `api-auth`.
+        "api", "api-auth", "repo-dir", "config-file", "config", "debug", "help", "h",
     ]
 
     /// Switches among the client's options; their values are checked so that a slip is noticed.
     private static let clientFlags = [
         "recursive", "hidden", "quiet", "quieter", "silent", "fscache", "dereference-args",
         "dereference-symlinks", "offline", "fast-provide-root", "fast-provide-dag",
-        "fast-provide-wait",
+        "fast-provide-wait", "debug", "help", "h",
     ]
 
     private func ignoreClientOptions(_ reader: inout ParameterReader) throws(ParameterError) {
@@ -136,14 +143,21 @@ package struct AddParameters: Equatable, Sendable {
                 name: "pin", value: "false",
                 advice: "stored content is always pinned; remove the pin afterwards")
         }
-        for (name, advice) in [
-            ("to-files", "ingestd has no mutable file system (MFS)"),
-            ("cid-base", "CIDs are written in base58 (version 0) or base32 (version 1)"),
-        ] {
-            if let value = try reader.text(name) {
-                throw .unsupported(name: name, value: value, advice: advice)
-            }
+        if let path = try reader.text("to-files") {
+            throw .unsupported(
+                name: "to-files", value: path, advice: "ingestd has no mutable file system (MFS)")
         }
+    }
+
+    /// As in Kubo, `cid-base` implies `upgrade-cidv0-in-output` unless that is set explicitly.
+    private mutating func readCIDFormat(_ reader: inout ParameterReader) throws(ParameterError) {
+        let base = try reader.text("cid-base")
+        if let base, base != "base32", base != "b" {
+            throw .unsupported(
+                name: "cid-base", value: base,
+                advice: "use base32, and convert the result with ipfs cid format")
+        }
+        reportsCIDv1 = try reader.flag("upgrade-cidv0-in-output") ?? (base != nil)
     }
 
     private mutating func readMode(_ reader: inout ParameterReader) throws(ParameterError) {

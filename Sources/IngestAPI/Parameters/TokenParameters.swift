@@ -14,7 +14,7 @@ package struct TokenParameters: Equatable, Sendable {
         name = try PinParameters.name(&reader)
         scopes = try reader.list("scopes")
         expireAt = try Expiry(&reader, now: now)?.end(ofBeginning: now)
-        quota = try reader.number("quota", in: 0...Int.max)
+        quota = try reader.size("quota", in: 0...Int.max)
         try reader.finish(known: Self.names)
     }
 }
