@@ -66,15 +66,32 @@ extension StateRoutes {
         }
     }
 
-    func removeToken(_ id: String) async throws -> Response {
-        let token = try await peer.driver.read(.plain) { $0.token(id: id) }
-        guard let token, token.removedAt == nil else {
-            throw Problem(
-                .notFound,
-                "there is no token '\(id.prefix(40))' of the cluster; GET /tokens lists them")
-        }
+    func removeToken(_ idOrName: String) async throws -> Response {
+        let tokens = try await peer.driver.read(.plain) { $0.allTokens }
+        let token = try Self.token(idOrName, among: tokens)
         try await peer.perform(.removeToken(digest: token.digest))
         return Response(status: .noContent)
+    }
+
+    /// Finds a token by ID or, failing that, by a name that only one token has.
+    private static func token(_ idOrName: String, among tokens: [TokenRecord]) throws -> TokenRecord
+    {
+        if let token = tokens.first(where: { $0.id == idOrName }) { return token }
+        let named = tokens.filter { $0.name == idOrName }
+        guard let token = named.first else {
+            let shown = RequestTarget.mayBeSecret(idOrName) ? "given" : "'\(idOrName)'"
+            throw Problem(
+                .notFound,
+                "no cluster-wide token has the ID or name \(shown); list tokens with "
+                    + "ingest-cli tokens ls, or edit api.token-file to revoke a token in that file")
+        }
+        guard named.count == 1 else {
+            let ids = named.map(\.id).joined(separator: ", ")
+            throw Problem(
+                .conflict, "\(named.count) tokens are named '\(idOrName)'; revoke one by ID: \(ids)"
+            )
+        }
+        return token
     }
 
     private static func document(_ token: TokenRecord, text: String? = nil) -> TokenDocument {
