@@ -32,6 +32,8 @@ final class FormerVersionHandler: ChannelDuplexHandler, RemovableChannelHandler 
         if isFormer, !head.headers.contains(name: "Host") {
             head.headers.add(name: "Host", value: "localhost")
         }
+        // nginx proxies with HTTP/1.0 by default and adds no header. Routes cannot see the version.
+        if isFormer { head.headers.add(name: "Via", value: "1.0 ingestd") }
         context.fireChannelRead(wrapInboundOut(.head(head)))
     }
 
@@ -46,6 +48,11 @@ final class FormerVersionHandler: ChannelDuplexHandler, RemovableChannelHandler 
         }
         guard isFormer, case .head(var head) = part else {
             return context.write(data, promise: promise)
+        }
+        // HTTP/1.0 has no interim responses; the client would take one for the final response.
+        guard head.status.code >= 200 else {
+            promise?.succeed()
+            return
         }
         isAnswering = true
         head.version = .http1_0

@@ -34,6 +34,13 @@ struct PageRoute: Sendable {
 
     /// - Parameter name: What follows `/ui/`.
     func respond(to request: Request, name: String) throws -> Response {
+        let target = request.head.path ?? ""
+        let path = target.prefix { $0 != "?" }
+        if name.isEmpty, !path.hasSuffix("/") {
+            // The UI uses relative URLs to work under a path prefix, and they need the slash.
+            let query = target[path.endIndex...]
+            return Response(status: .permanentRedirect, headers: [.location: "ui/\(query)"])
+        }
         guard let file = Self.files[name] else {
             throw Problem(
                 .pathUnknown, "web UI file '\(name.prefix(80))' not found; open /ui/")

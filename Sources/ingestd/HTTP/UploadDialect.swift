@@ -69,9 +69,10 @@ enum UploadDialect {
     private static let interopVersion = "8"
 
     /// Whether the client knows what 104 says, as far as it tells: it means something only in one version of
-    /// the draft.
+    /// the draft. Never through a proxy: nginx treats 104 as the final response.
     func knowsResumptionSupported(_ request: Request) -> Bool {
         self == .draft && request.headers[.uploadDraftInteropVersion] == Self.interopVersion
+            && !ReverseProxy.isDetected(in: request.headers)
     }
 
     /// `104 Upload Resumption Supported`, while a body is being taken.
