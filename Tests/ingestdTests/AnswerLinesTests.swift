@@ -1,5 +1,6 @@
 import Importer
 import Multiformats
+import NIOCore
 import Spill
 import Testing
 
@@ -7,25 +8,6 @@ import Testing
 
 /// What of an answer waits in memory, and what elsewhere.
 struct AnswerLinesTests {
-    /// A file that is memory all the same.
-    private final class Memory: ScratchSpace {
-        final class File: ScratchFile {
-            private var bytes: [UInt8] = []
-            var byteCount: UInt64 { UInt64(bytes.count) }
-
-            func append(_ more: UnsafeRawBufferPointer) -> UInt64 {
-                defer { bytes += more }
-                return byteCount
-            }
-
-            func read(at offset: UInt64, into space: UnsafeMutableRawBufferPointer) {
-                space.copyBytes(from: bytes[Int(offset)..<Int(offset) + space.count])
-            }
-        }
-
-        func makeFile() -> any ScratchFile { File() }
-    }
-
     private let cid: CID
 
     init() throws { cid = try CID("bafkqaaa") }
@@ -36,33 +18,42 @@ struct AnswerLinesTests {
             cumulativeByteCount: 1, fileByteCount: 1, kind: .file)
     }
 
-    @Test(arguments: [true, false])
-    func manyLinesAtOnceComeInPartsAndAreWhole(streams: Bool) throws {
-        let lines = AnswerLines(dialect: .cluster, streams: streams, scratch: Memory())
-        let one = AnswerLines(dialect: .cluster, streams: streams, scratch: Memory())
-        var wanted: [UInt8] = []
-        for number in 0..<700 {
-            let entry = entry(number, pathByteCount: 10_000)
-            try lines.add(entry, allocations: [])
-            // Whoever takes each at once never has many.
-            try one.add(entry, allocations: [])
-            #expect(!one.isLong)
-            wanted += try one.takeReady().readableBytesView
-        }
-        lines.closeWith(entry(700, pathByteCount: 1))
-        one.closeWith(entry(700, pathByteCount: 1))
-        wanted += try one.takeReady().readableBytesView
-        // Who asks for an array may read nothing before all is sent.
-        #expect(lines.isReady == streams && lines.isLong)
-        var found: [UInt8] = []
-        while lines.isLong {
-            let part = try lines.takeReady()
+    private func drain(_ spool: ResponseSpool, into output: inout ByteBuffer) throws {
+        while let part = try spool.take() {
             #expect(part.readableBytes <= 1 << 20)
-            found += part.readableBytesView
+            output.writeImmutableBuffer(part)
         }
-        let last = try lines.takeReady()
-        #expect(last.readableBytes < 2 << 20)
-        found += last.readableBytesView
-        #expect(found == wanted)
+    }
+
+    @Test(arguments: [true, false])
+    func outputIsTheSameHoweverLateItIsRead(streams: Bool) throws {
+        let outputs = try [1, 150, 1000].map { (interval: Int) throws -> ByteBuffer in
+            let spool = ResponseSpool(scratch: MemoryScratch())
+            let lines = AnswerLines(dialect: .cluster, streams: streams, spool: spool)
+            var output = ByteBuffer()
+            for number in 1...350 {
+                try lines.add(entry(number, pathByteCount: 10_000), allocations: [])
+                if number.isMultiple(of: interval) { try drain(spool, into: &output) }
+            }
+            lines.closeWith(entry(0, pathByteCount: 1))
+            try drain(spool, into: &output)
+            #expect(lines.tail.readableBytes < 64 << 10)
+            output.writeImmutableBuffer(lines.tail)
+            return output
+        }
+        #expect(outputs[0].readableBytes > 3_500_000)
+        #expect(Set(outputs).count == 1)
+    }
+
+    @Test func spoolLimitGrowsWithTheRequest() throws {
+        let spool = ResponseSpool(scratch: MemoryScratch(), fileByteLimit: 1 << 20)
+        let mebibyte = [UInt8](repeating: 1, count: 1 << 20)
+        for _ in 0..<2 { try spool.append(mebibyte) }
+        #expect(throws: Problem.self) { try spool.append(mebibyte) }
+        spool.raiseLimit(forRequestBytes: 1 << 20)
+        try spool.append(mebibyte)
+        var output = ByteBuffer()
+        try drain(spool, into: &output)
+        #expect(output.readableBytes == 3 << 20)
     }
 }

@@ -168,6 +168,15 @@ struct UnreadBodyHandlerTests {
         #expect(connection.readCount == before + 3)
     }
 
+    @Test func discardedBodyIsReadBeforeTheResponseEnds() throws {
+        let connection = Connection(UnreadBodyHandler())
+        try connection.receive(requestHead)
+        let before = connection.readCount
+        connection.discardBody()
+        try connection.receive(someBytes)
+        #expect(connection.readCount == before + 2)
+    }
+
     @Test func nothingIsAskedForOnceTheBodyHasEnded() throws {
         let connection = try answeredEarly()
         let before = connection.readCount
@@ -322,6 +331,18 @@ struct StalledReaderHandlerTests {
         connection.advanceTime(by: Self.almostThePatience)
         #expect(!connection.isClosed)
         connection.advanceTime(by: .milliseconds(1))
+        #expect(connection.isClosed)
+    }
+
+    @Test func clientThatIsStillSendingIsNotStalled() throws {
+        let connection = makeConnection()
+        connection.send(answerHead)
+        for _ in 0..<3 {
+            connection.advanceTime(by: Self.almostThePatience)
+            try connection.receive(someBytes)
+        }
+        #expect(!connection.isClosed)
+        connection.advanceTime(by: Self.patience)
         #expect(connection.isClosed)
     }
 
@@ -611,6 +632,10 @@ private final class Connection {
         var parts: [HTTPResponsePart] = []
         while let part = try channel.readOutbound(as: HTTPResponsePart.self) { parts.append(part) }
         return parts
+    }
+
+    func discardBody() {
+        channel.triggerUserOutboundEvent(DiscardBody(), promise: nil)
     }
 
     func acceptBody() {

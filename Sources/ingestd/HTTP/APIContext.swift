@@ -24,6 +24,11 @@ struct APIContext: RequestContext {
         channel.triggerUserOutboundEvent(AcceptBody(), promise: nil)
     }
 
+    /// Reads and drops the rest of the request body.
+    func discardBody() {
+        channel.triggerUserOutboundEvent(DiscardBody(), promise: nil)
+    }
+
     /// Tells the client something while it sends the body.
     func tell(_ head: HTTPResponse) {
         channel.triggerUserOutboundEvent(TellInterim(head: head), promise: nil)

@@ -45,9 +45,10 @@ struct AddRoute: Sendable {
         let requestID = request.headers[.requestID]
         var log = maker.log
         log[metadataKey: "request"] = requestID.map { "\($0)" }
+        let spool = ResponseSpool(scratch: peer.scratch)
         let lines = AnswerLines(
-            dialect: dialect, streams: parameters.streamsOutput, requestID: requestID,
-            scratch: peer.scratch)
+            dialect: dialect, streams: parameters.streamsOutput,
+            reportsCIDv1: parameters.reportsCIDv1, requestID: requestID, spool: spool)
         let length = request.headers[.contentLength].flatMap { Int($0) }
         let pinned = try maker.options(
             parameters, expectedByteCount: isCompressed ? nil : length)
@@ -64,6 +65,7 @@ struct AddRoute: Sendable {
             body = UploadBody(request.body, isCompressed: isCompressed) { [metrics] count in
                 metrics.received(count)
                 slot.receive(count)
+                spool.raiseLimit(forRequestBytes: count)
             }
         } catch {
             await session.abort(reason: "\(error)")
@@ -72,10 +74,8 @@ struct AddRoute: Sendable {
         context.acceptBody()
         let upload = AddRequest(
             body: body, content: content, session: session, lines: lines, slot: slot)
-        let isComplete = try await upload.advance()
-        var response =
-            isComplete && !lines.isLong
-            ? try finished(lines) : streaming(upload, isComplete: isComplete)
+        var response = try await AddResponse(upload: upload, context: context).make(
+            mayStartEarly: AddResponse.mayStartEarly(request.headers, parameters, dialect))
         response.headers[.uploadID] = id.description
         response.headers[.contentType] = "application/json"
         return response
@@ -105,38 +105,5 @@ struct AddRoute: Sendable {
                 "Content-Encoding '\(encoding ?? "")' is not supported; use gzip or send the body uncompressed"
             )
         }
-    }
-
-    /// The whole answer is here.
-    private func finished(_ lines: AnswerLines) throws -> Response {
-        Response(status: .ok, body: ResponseBody(byteBuffer: try lines.takeReady()))
-    }
-
-    /// The answer has begun; an error from here on is its last line and the trailer.
-    private func streaming(_ upload: AddRequest, isComplete: Bool) -> Response {
-        let body = ResponseBody { writer in
-            func writeReady() async throws {
-                while upload.lines.isLong { try await writer.write(upload.lines.takeReady()) }
-                try await writer.write(upload.lines.takeReady())
-            }
-            var isComplete = isComplete
-            do {
-                while !isComplete {
-                    try await writeReady()
-                    isComplete = try await upload.advance()
-                }
-                try await writeReady()
-                try await writer.finish(nil)
-            } catch {
-                guard !isComplete else { throw error }
-                // Whether the client still listens is not known; the upload is aborted either way.
-                await upload.abort(error)
-                let problem = Problem(error)
-                upload.lines.closeWith(problem)
-                try await writeReady()
-                try await writer.finish([.streamError: problem.headerText])
-            }
-        }
-        return Response(status: .ok, headers: [.trailer: "X-Stream-Error"], body: body)
     }
 }

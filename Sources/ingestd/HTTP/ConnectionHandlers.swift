@@ -177,6 +177,9 @@ struct AskForEnd: Sendable {
     let answer: EventLoopPromise<Bool>
 }
 
+/// The request handler will not read the rest of the body, although its response is incomplete.
+struct DiscardBody: Sendable {}
+
 /// Bounds what a client may go on sending after its request has been answered.
 ///
 /// A client that sends a long body and only then reads needs some patience, or the reset of the
@@ -210,13 +213,7 @@ final class UnreadBodyHandler: ChannelDuplexHandler, RemovableChannelHandler {
     }
 
     func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
-        if case .end = unwrapOutboundIn(data), isRequestOpen {
-            unreadByteCount = 0
-            let channel = context.channel
-            deadline = context.eventLoop.scheduleTask(in: Self.patience) {
-                channel.close(promise: nil)
-            }
-        }
+        if case .end = unwrapOutboundIn(data) { startDiscarding(context) }
         context.write(data, promise: promise)
         // Whoever read the body may have stopped reading for want of room.
         if unreadByteCount != nil { context.read() }
@@ -225,10 +222,14 @@ final class UnreadBodyHandler: ChannelDuplexHandler, RemovableChannelHandler {
     func triggerUserOutboundEvent(
         context: ChannelHandlerContext, event: Any, promise: EventLoopPromise<Void>?
     ) {
-        guard let question = event as? AskForEnd else {
-            return context.triggerUserOutboundEvent(event, promise: promise)
+        switch event {
+        case let question as AskForEnd:
+            question.answer.succeed(!isRequestOpen)
+        case is DiscardBody:
+            startDiscarding(context)
+            if unreadByteCount != nil { context.read() }
+        default: return context.triggerUserOutboundEvent(event, promise: promise)
         }
-        question.answer.succeed(!isRequestOpen)
         promise?.succeed()
     }
 
@@ -240,6 +241,13 @@ final class UnreadBodyHandler: ChannelDuplexHandler, RemovableChannelHandler {
     func channelInactive(context: ChannelHandlerContext) {
         forget()
         context.fireChannelInactive()
+    }
+
+    private func startDiscarding(_ context: ChannelHandlerContext) {
+        guard isRequestOpen, unreadByteCount == nil else { return }
+        unreadByteCount = 0
+        let channel = context.channel
+        deadline = context.eventLoop.scheduleTask(in: Self.patience) { channel.close(promise: nil) }
     }
 
     private func forget() {
@@ -254,7 +262,8 @@ final class UnreadBodyHandler: ChannelDuplexHandler, RemovableChannelHandler {
 ///
 /// A client that does take it gets all of it: whoever closes before that waits. The server does when it stops, and
 /// `SilentClientHandler`, as soon as the last part is handed over.
-final class StalledReaderHandler: ChannelOutboundHandler, RemovableChannelHandler {
+final class StalledReaderHandler: ChannelDuplexHandler, RemovableChannelHandler {
+    typealias InboundIn = HTTPRequestPart
     typealias OutboundIn = HTTPResponsePart
     typealias OutboundOut = HTTPResponsePart
 
@@ -268,6 +277,14 @@ final class StalledReaderHandler: ChannelOutboundHandler, RemovableChannelHandle
 
     init(patience: TimeAmount) {
         self.patience = patience
+    }
+
+    /// A client that is still sending its body is not stalled: it may read only afterwards.
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        if unwrittenCount > 0, closing == nil, case .body = unwrapInboundIn(data) {
+            restart(context)
+        }
+        context.fireChannelRead(data)
     }
 
     func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
