@@ -8,6 +8,7 @@ import threading
 
 import archives
 from daemon import eventually, expect, resident_bytes
+from fixtures import external_fixture
 from forms import Entry, add, random_bytes
 from wire import Exchange, query
 
@@ -66,7 +67,7 @@ def archives_have_the_blocks_of_the_published_vectors(bench):
     vectors = json.loads((inputs / 'Vectors' / 'gateway.json').read_text())['vectors']
     with bench.daemon() as daemon:
         for fixture in {vector['fixture'] for vector in vectors}:
-            added = add(daemon.api, [Entry('archive', (inputs / 'Fixtures' / fixture).read_bytes())], format='car')
+            added = add(daemon.api, [Entry('archive', external_fixture(fixture))], format='car')
             expect(added.root, '%s is not taken: %s', fixture, added)
         for vector in vectors:
             request, wanted = vector['request'], vector['expect']

@@ -102,7 +102,7 @@ def an_error_after_the_answer_began_is_its_last_line_and_a_trailer(bench):
         request = last.get('request_id')
         expect(request == failed.answer.headers['x-request-id'], 'the last line names request %s', request)
         eventually(
-            lambda: any('given up' in line and request in line for line in daemon.log), 'the log has nothing of the request')
+            lambda: any('upload aborted' in line and request in line for line in daemon.log), 'the log has nothing of the request')
         expect(not daemon.pins(), 'a failed upload left a pin')
         daemon.expect_empty()
 
