@@ -68,7 +68,9 @@ struct ParameterReader {
     ) throws(ParameterError) -> Number? {
         guard let value = try text(name) else { return nil }
         // Unsigned parameters take plain numbers above Int.max.
-        let parsed = ByteSize.parse(value).flatMap { Number(exactly: $0) } ?? Number(value)
+        let parsed =
+            ByteSize.parse(value).flatMap { Number(exactly: $0) }
+            ?? (value.hasPrefix("+") ? nil : Number(value))
         guard let number = parsed, range.contains(number) else {
             throw .invalid(
                 name: name, value: value,

@@ -24,7 +24,10 @@ paths:
       tags: [add]
       operationId: add
       summary: Add files and directories, or a CAR file, from a multipart form.
-      description: The response is streamed. An error that occurs after the status was sent is reported in the last line.
+      description: >-
+        The response starts when the upload completes. Without a reverse proxy it may start earlier if the request is
+        chunked or sets `progress`; a later error is then reported in the last line. A multipart/mixed part without a
+        file name is expanded into the files it contains.
       security: [{token: [ingest]}]
       parameters: &import
         - {name: format, in: query, schema: {enum: [unixfs, car], default: unixfs}}
@@ -33,7 +36,7 @@ paths:
         - {name: replication, in: query, description: 'Replicas per shard; -1 stores a replica on every peer', schema: {type: integer, minimum: -1, maximum: 1000}}
         - {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
-        - {name: shard-size, in: query, description: 'Upper limit on the total block size of a shard, in bytes', schema: {type: integer, minimum: 1, default: 104857600}}
+        - {name: shard-size, in: query, description: 'Upper limit on the total block size of a shard, in bytes or with a unit, e.g. 1GiB', schema: {type: [integer, string], minimum: 1, default: 104857600}}
         - {name: user-allocations, in: query, description: 'Comma-separated peer IDs; replicas are stored only on these peers', schema: {type: string}}
         - {name: expire-at, in: query, schema: {type: string, format: date-time}}
         - {name: expire-in, in: query, description: 'Pin lifetime from the completion of the upload, e.g. 72h or 1h30m', schema: {type: string}}
@@ -48,6 +51,7 @@ paths:
         - {name: preserve-mode, in: query, schema: {type: boolean}}
         - {name: preserve-mtime, in: query, schema: {type: boolean}}
         - {name: stream-channels, in: query, description: 'If false, return a single JSON array when the upload completes', schema: {type: boolean, default: true}}
+        - {name: upgrade-cidv0-in-output, in: query, description: Report version 0 CIDs as version 1, schema: {type: boolean, default: false}}
         - {name: progress, in: query, schema: {type: boolean, default: false}}
       requestBody: &form
         required: true
@@ -414,7 +418,7 @@ paths:
         - {name: name, in: query, description: Label that identifies the token or its user, schema: {type: string, maxLength: 255}}
         - {name: expire-at, in: query, schema: {type: string}}
         - {name: expire-in, in: query, schema: {type: string, example: 720h}}
-        - {name: quota, in: query, description: Maximum number of bytes stored with this token, schema: {type: integer, minimum: 0}}
+        - {name: quota, in: query, description: 'Storage limit for this token, in bytes or with a unit, e.g. 500GiB', schema: {type: [integer, string], minimum: 0}}
       responses:
         "200":
           description: The token.
@@ -430,7 +434,7 @@ paths:
     delete:
       tags: [service]
       operationId: removeToken
-      summary: Revoke a token on all peers.
+      summary: Revoke a token on all peers, by ID or by name. Returns 409 if several tokens have the name.
       security: [{token: [admin]}]
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
       responses: {"204": {description: The token was revoked.}, 4XX: *failure, 5XX: *unable}

@@ -93,21 +93,26 @@ struct APIResponder: HTTPResponder {
         } catch {
             response = failure(
                 error, dialect: route == .kuboAdd || route == .kuboVersion ? .kubo : .cluster,
-                path: request.head.path,
+                path: request.head.path.map { RequestTarget.redacted($0) },
                 requestID: requestID)
         }
         response.headers[.requestID] = requestID
+        if let location = response.headers[.location] {
+            response.headers[.location] = ReverseProxy.location(location, for: request.head)
+        }
         for field in UploadDialect.tusFields(for: request, status: response.status) {
             response.headers[field.name] = field.value
         }
         if request.method == .head { Self.removeBody(of: &response) }
         if route?.isChange == true {
+            let target = RequestTarget.redacted(
+                request.head.path ?? "", wasAccepted: response.status.code < 400)
             // Who is refused may ask as often as he likes.
             log.log(
                 level: response.status.code < 400 ? .notice : .debug, "audit: write request",
                 metadata: [
                     "by": "\(caller)", "request": "\(requestID)",
-                    "what": "\(request.method) \((request.head.path ?? "").prefix(200))",
+                    "what": "\(request.method) \(target)",
                     "status": "\(response.status.code)",
                 ])
         }
