@@ -198,6 +198,69 @@ import Testing
         #expect(other == member.map(VoterStep.remove))
     }
 
+    private func makeWorld(hosts: String) throws -> World {
+        var world = try World(peers: hosts.count)
+        for (index, host) in hosts.enumerated() { world.candidates[index].host = String(host) }
+        return world
+    }
+
+    private func voterHosts(_ world: World) -> String {
+        let urls = world.members.flatMap(\.peerURLs)
+        return world.candidates.filter { urls.contains($0.peerURL) }.map(\.host).sorted().joined()
+    }
+
+    @Test(arguments: [("aabc", "abc"), ("aaabc", "abc"), ("aaaabbc", "aabbc"), ("aaaa", "aaa")])
+    func votersSpreadOverHosts(hosts: String, expected: String) throws {
+        var world = try makeWorld(hosts: hosts)
+        _ = try world.settle()
+        #expect(voterHosts(world) == expected)
+    }
+
+    @Test func aVoteMovesToANewHostOnlyWhileAllVotersAreUp() throws {
+        var world = try makeWorld(hosts: "aab")
+        _ = try world.settle()
+        try world.join(4)
+        world.candidates[3].host = "c"
+        try world.setUp(3, false)
+        #expect(world.next == nil)
+        try world.setUp(3, true)
+        #expect(try world.settle() == [3, 4, 3])
+        #expect(voterHosts(world) == "abc")
+    }
+
+    @Test func noneOfThreeOrMoreHostsKeepsAMajority() throws {
+        var random = SeededGenerator(seed: 11)
+        for _ in 0..<100 {
+            var world = try makeWorld(hosts: "0")
+            for number in 2...8 {
+                try world.join(UInt8(number))
+                world.candidates[number - 1].host = String(random.next() % 4)
+                _ = try world.settle()
+                guard Set(world.candidates.map(\.host)).count >= 3 else { continue }
+                for votes in Dictionary(grouping: voterHosts(world), by: { $0 }).values {
+                    #expect(votes.count * 2 < world.voterCount)
+                }
+            }
+        }
+    }
+
+    @Test func theHostDefaultsToTheAdvertisedOne() throws {
+        let candidate = VoterCandidate(
+            peer: try Sample.peer(1), peerURL: "https://10.0.0.1:9098", isUp: true)
+        #expect(candidate.host == "10.0.0.1")
+    }
+
+    @Test(arguments: [1, 2])
+    func aFailedCandidateIsRetriedFirstIfNeededAndSkippedOtherwise(index: Int) throws {
+        var world = try World(peers: 3)
+        world.candidates[index].failureCount = 1
+        let failed = world.candidates[index]
+        #expect(world.next == .addLearner(failed))
+        try world.join(4)
+        #expect(try world.settle().last == 3)
+        #expect(!world.members.contains { $0.peerURLs == [failed.peerURL] })
+    }
+
     @Test func everyOrderOfJoiningAndLeavingEndsWell() throws {
         var random = SeededGenerator(seed: 7)
         for _ in 0..<300 {

@@ -3,23 +3,19 @@ import Foundation
 import Logging
 import Multiformats
 import Pinset
+import PosixIO
+import Synchronization
 
 /// One peer decides who votes: the one whose member leads. Each look is from the beginning, so nothing is
 /// lost with a peer that dies half-way.
 extension ManagedEtcd {
-    private static let steeringInterval = Duration.seconds(2)
     /// Of as many looks that fail in a row, one is told of.
     private static let toldFailureCount = 15
     /// A member's file is made anew when it has this many bytes, and more than half of them for nothing.
     private static let looseByteCount = 128 << 20
-    /// How long a member without a vote may be silent until others are asked to vote instead of it, and how long they
-    /// are then. It answers once it has the leader's file, for which it gets the time of a slow line.
-    private static let learnerPatience = Duration.seconds(30)
+    /// A learner responds only after it has received the leader's database, so its timeout grows by
+    /// the transfer time at this rate.
     private static let learnerBytesPerSecond = 1 << 20
-    private static let learnerPause = Duration.seconds(600)
-
-    /// Members without a vote that do not answer, by the URL for other members: since when.
-    private typealias Silence = [String: ContinuousClock.Instant]
 
     /// Says that this peer can have a vote, and decides when its member leads, until the task is cancelled.
     package func steer(by driver: PinsetDriver) async throws {
@@ -57,7 +53,7 @@ extension ManagedEtcd {
 
     private func steer(by driver: PinsetDriver, isLeaving: Bool) async throws {
         var isKnown = isLeaving
-        var silence: Silence = [:]
+        var learners = LearnerMonitor()
         var failureCount = 0
         func note(_ error: any Error) {
             failureCount += 1
@@ -73,7 +69,7 @@ extension ManagedEtcd {
                     isKnown = true
                 }
                 if let member = try await leadingMember(),
-                    let step = try await nextStep(by: driver, own: member, &silence)
+                    let step = try await nextStep(by: driver, own: member, &learners)
                 {
                     // A member writes down what is committed with what comes next: killed before, it
                     // would not know of its vote, or wait for one that has gone for good. Also where
@@ -89,10 +85,11 @@ extension ManagedEtcd {
                 failureCount = 0
             } catch let error as EtcdError {
                 note(error)
+                await stopSupersededMember()
             } catch let error as LogError where error.isPassing {
                 note(error)
             }
-            try await Task.sleep(for: Self.steeringInterval)
+            try await Task.sleep(for: timers.voters)
         }
     }
 
@@ -105,7 +102,7 @@ extension ManagedEtcd {
             } catch let error as EtcdError {
                 log.debug("cannot check etcd's disk usage", metadata: ["error": "\(error)"])
             }
-            try await Task.sleep(for: Self.steeringInterval)
+            try await Task.sleep(for: timers.voters)
         }
     }
 
@@ -122,13 +119,10 @@ extension ManagedEtcd {
     }
 
     private func nextStep(
-        by driver: PinsetDriver, own: EtcdStatus, _ silence: inout Silence
+        by driver: PinsetDriver, own: EtcdStatus, _ learners: inout LearnerMonitor
     ) async throws -> VoterStep? {
         let members = try await client.listMembers(at: settings.clientURL)
-        let patience =
-            Self.learnerPatience + .seconds(own.fileByteCount / Self.learnerBytesPerSecond)
-        silence = silence.filter { .now - $0.value < patience + Self.learnerPause }
-        await noteSilence(of: members.first(where: \.isLearner), &silence)
+        await observe(members.first(where: \.isLearner), leader: own, &learners)
         let found = try await client.range(EtcdRange(.beginning(keys.voters)))
         // The keys first: who has one was a member before.
         let records = try await driver.read(.linearizable) { $0.members }
@@ -143,11 +137,12 @@ extension ManagedEtcd {
                 continue
             }
             let url = String(decoding: keyValue.value, as: UTF8.self)
-            let isSilent = silence[url].map { .now - $0 >= patience } ?? false
+            let hasTimedOut = learners.timedOutURLs.contains(url)
             candidates.append(
                 VoterCandidate(
                     peer: record.peer, peerURL: url,
-                    isUp: record.status == .up && !record.isDraining && !isSilent))
+                    isUp: record.status == .up && !record.isDraining && !hasTimedOut,
+                    host: record.host, failureCount: learners.failureCount(of: url)))
         }
         var passed: Set<UInt64> = []
         while let step = VoterPlan.next(
@@ -171,15 +166,34 @@ extension ManagedEtcd {
         return nil
     }
 
-    /// A peer may be up while its etcd cannot be reached, behind a firewall for one: it must not keep others from
-    /// voting.
-    private func noteSilence(of learner: EtcdMember?, _ silence: inout Silence) async {
-        guard let learner else { return }
-        if await answers(learner) {
-            for url in learner.peerURLs { silence[url] = nil }
-        } else {
-            for url in learner.peerURLs where silence[url] == nil { silence[url] = .now }
+    private func observe(
+        _ learner: EtcdMember?, leader: EtcdStatus, _ learners: inout LearnerMonitor
+    ) async {
+        var responds = false
+        if let learner { responds = await answers(learner) }
+        let transfer = Duration.seconds(leader.fileByteCount / Self.learnerBytesPerSecond)
+        let timeout = timers.learnerTimeout + transfer
+        if learners.observe(learner, responds: responds, at: .now, timeout: timeout) {
+            log.warning(
+                "etcd learner timed out; check that peer's log, etcd version and firewall",
+                metadata: ["member": "\(learners.timedOutURLs.joined())"])
         }
+    }
+
+    /// Stops a local etcd left over from an interrupted join, so that the join starts afresh.
+    ///
+    /// A member stopped before it received the membership knows no other member, so it never learns
+    /// of its removal and occupies the ports of its replacement. Call this only on a ready peer,
+    /// which has verified that the other members hold its own log.
+    private func stopSupersededMember() async {
+        guard let current = running.withLock({ $0 }) else { return }
+        let others = client.endpoints.filter { $0 != settings.clientURL }
+        guard let members = await Self.currentMembers(by: others, through: client, keys, log),
+            let own = members.first(where: { $0.peerURLs.contains(settings.memberURL) }),
+            own.isLearner, own.name.isEmpty, own.id != current.joinedID
+        else { return }
+        log.notice("restarting an interrupted etcd join")
+        current.child.send(signal: SIGKILL)
     }
 
     /// Whether those with a vote would still have a quorum. etcd itself asks for that only where it believes
@@ -193,7 +207,7 @@ extension ManagedEtcd {
     }
 
     /// Whether a member is there, and knows who leads.
-    private func answers(_ member: EtcdMember) async -> Bool {
+    func answers(_ member: EtcdMember) async -> Bool {
         guard let url = member.clientURLs.first else { return false }
         do {
             return try await client.status(of: url).leader != 0

@@ -21,6 +21,7 @@ package final class ManagedEtcd: Sendable {
     package let settings: EtcdSettings
     let client: EtcdClient
     let keys: EtcdLogKeys
+    let timers: Timers
     let log: Logger
     private let peerClient: PeerClient
     private let cluster: String
@@ -28,6 +29,8 @@ package final class ManagedEtcd: Sendable {
     private let file: Mutex<ClusterFile>
     /// The member's own word, when it last ended, that it was removed.
     let isRemoved = Mutex(false)
+    /// The running etcd, with its member ID if it was started to join. Shared with the steering task.
+    let running = Mutex<(child: ChildProcess, joinedID: UInt64?)?>(nil)
 
     /// - Parameters:
     ///   - namespace: Begins all keys, as for the log.
@@ -35,8 +38,10 @@ package final class ManagedEtcd: Sendable {
     ///   - process: That of the log, which keeps this peer alive.
     package init(
         settings: EtcdSettings, file: ClusterFile, client: EtcdClient, namespace: String,
-        peerClient: PeerClient, cluster: String, process: ProcessNonce, log: Logger
+        peerClient: PeerClient, cluster: String, process: ProcessNonce, timers: Timers = Timers(),
+        log: Logger
     ) {
+        self.timers = timers
         self.process = process
         self.settings = settings
         self.client = client
@@ -227,12 +232,16 @@ package final class ManagedEtcd: Sendable {
     /// The member that begins the cluster, and has not begun it.
     private var isFirst: Bool { file.withLock { $0.joins == nil && !$0.hasMember } }
 
-    private func runMember(_ beginning: EtcdSettings.Beginning) async throws {
+    private func runMember(
+        _ beginning: EtcdSettings.Beginning, joinedID: UInt64? = nil
+    ) async throws {
         log.info("starting etcd", metadata: ["address": "\(settings.clientURL)"])
         let known = client.endpoints
         if !known.contains(settings.clientURL) { client.use(known + [settings.clientURL]) }
         isRemoved.withLock { $0 = false }
         let child = try await settings.start(beginning, by: process)
+        running.withLock { $0 = (child, joinedID) }
+        defer { running.withLock { $0 = nil } }
         let end = try await withTaskCancellationHandler {
             try await child.end()
         } onCancel: {
@@ -270,7 +279,7 @@ package final class ManagedEtcd: Sendable {
                     (name: member.id == own.id ? settings.name : member.name, url: url)
                 }
             }
-            try await runMember(.joining(members: named))
+            try await runMember(.joining(members: named), joinedID: own.id)
         } catch let error as EtcdError {
             log.debug("cannot list etcd members", metadata: ["error": "\(error)"])
         }
@@ -342,18 +351,20 @@ package final class ManagedEtcd: Sendable {
 
     /// Peers with a vote, and whether their members answer.
     package func voters() async throws -> [PeerID: Bool] {
-        var voters: [PeerID: Bool] = [:]
-        for member in try await client.listMembers() where !member.isLearner {
-            guard let peer = try? PeerID(member.name), let url = member.clientURLs.first else {
-                continue
+        let members = try await client.listMembers()
+        return await withTaskGroup(of: [PeerID: Bool].self) { group in
+            for member in members where !member.isLearner {
+                // A member that has never started has no name.
+                guard let peer = try? PeerID(member.name) else { continue }
+                group.addTask {
+                    let responds = await self.answers(member)
+                    return [peer: responds]
+                }
             }
-            do {
-                voters[peer] = try await client.status(of: url).leader != 0
-            } catch is EtcdError {
-                voters[peer] = false
-            }
+            var voters: [PeerID: Bool] = [:]
+            for await voter in group { voters.merge(voter) { $0 || $1 } }
+            return voters
         }
-        return voters
     }
 
     private func followMembers(_ peers: @Sendable () async -> [String]) async throws {

@@ -8,11 +8,24 @@ package struct VoterCandidate: Equatable, Sendable {
     package var peerURL: String
     /// It is there, and not about to leave.
     package var isUp: Bool
+    /// `peer.host`, or else the host of `peerURL`.
+    package var host: String
+    /// Consecutive times that its learner timed out.
+    package var failureCount: Int
 
-    package init(peer: PeerID, peerURL: String, isUp: Bool) {
+    package init(
+        peer: PeerID, peerURL: String, isUp: Bool, host: String? = nil, failureCount: Int = 0
+    ) {
         self.peer = peer
         self.peerURL = peerURL
         self.isUp = isUp
+        self.host = host ?? Self.host(of: peerURL)
+        self.failureCount = failureCount
+    }
+
+    private static func host(of url: String) -> String {
+        let address = url.trimmingPrefix("https://")
+        return String(address[..<(address.lastIndex(of: ":") ?? address.endIndex)])
     }
 }
 
@@ -95,7 +108,7 @@ package enum VoterPlan {
             $0.id != own && !passed.contains($0.id) && candidate(of: $0) == nil
         }
         if let stray { return .remove(stray) }
-        let wanted = wantedCount(candidates: ordered.count)
+        let wanted = wantedCount(hosts: ordered.map(\.host))
         let free = ordered.filter { candidate in
             // Whoever decides is a member, also where its address is no longer the one it votes under.
             candidate.isUp
@@ -104,7 +117,14 @@ package enum VoterPlan {
                         || $0.id == own && $0.name == candidate.peer.description
                 }
         }
+        let seated = voters.compactMap(candidate(of:))
+        let spread = VoterSpread(seated)
+        // A vote moves by adding a voter and then removing one, and only while all are up.
+        let mayMove = voters.count == wanted && seated.count(where: \.isUp) == wanted
         if let learner = members.first(where: \.isLearner) {
+            if mayMove, let new = candidate(of: learner), new.isUp, spread.isImproved(by: new) {
+                return .promote(learner)
+            }
             guard candidate(of: learner)?.isUp == true, voters.count < wanted else {
                 // It would be in the way of others: there is one learner at a time.
                 return .remove(learner)
@@ -113,15 +133,21 @@ package enum VoterPlan {
             let becomesOdd = voters.count.isMultiple(of: 2)
             return becomesOdd || !free.isEmpty ? .promote(learner) : nil
         }
-        if voters.count < wanted, let next = free.first {
-            // From an odd number on, two have to come.
-            return voters.count.isMultiple(of: 2) || free.count >= 2 ? .addLearner(next) : nil
+        if voters.count < wanted, let next = spread.best(of: free) {
+            if voters.count.isMultiple(of: 2) { return .addLearner(next) }
+            // An odd number grows by two. The less reliable candidate goes first, so that its
+            // failure does not leave an even number.
+            let rest = free.filter { $0 != next }
+            guard let second = VoterSpread(seated + [next]).best(of: rest) else { return nil }
+            return .addLearner(second.failureCount > next.failureCount ? second : next)
         }
         if voters.count > wanted {
             let others = voters.filter { $0.id != own && !passed.contains($0.id) }
             let down = others.first { candidate(of: $0)?.isUp == false }
-            return (down ?? others.last).map(VoterStep.remove)
+            let crowded = others.last { candidate(of: $0).map(spread.isOnBusiestHost) ?? false }
+            return (down ?? crowded ?? others.last).map(VoterStep.remove)
         }
-        return nil
+        guard mayMove else { return nil }
+        return spread.best(of: free.filter(spread.isImproved)).map(VoterStep.addLearner)
     }
 }
