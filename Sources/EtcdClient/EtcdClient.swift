@@ -24,6 +24,9 @@ package final class EtcdClient: Sendable {
     /// Without a limit to how long nothing comes.
     private let watching: HTTPClient
     private let members: Mutex<Members>
+    private let login: EtcdLogin?
+    /// From the latest login; shared by concurrent calls.
+    private let token = Mutex<String?>(nil)
 
     /// Base URLs of the members.
     package var endpoints: [String] { members.withLock { $0.urls } }
@@ -34,10 +37,12 @@ package final class EtcdClient: Sendable {
     ///   - settings: TLS and the like; timeouts, redirects and versions are set here.
     ///   - bodyPatience: How long nothing may come of an answer that has begun; no call is given more time
     ///     to begin one.
+    ///   - login: Used when etcd requires authentication.
     package init(
         endpoints: [String], settings: HTTPClient.Configuration = HTTPClient.Configuration(),
-        bodyPatience: Duration = .seconds(60)
+        bodyPatience: Duration = .seconds(60), login: EtcdLogin? = nil
     ) {
+        self.login = login
         members = Mutex(Members(urls: endpoints))
         var settings = settings
         settings.timeout = .init(connect: .seconds(2))
@@ -144,16 +149,21 @@ package final class EtcdClient: Sendable {
     ) async throws -> Answer {
         let response =
             if let member {
-                try await send(member + path, encoded(message), timeout: timeout)
+                try await send(path, encoded(message), to: member, timeout: timeout)
             } else {
                 try await execute(path, encoded(message), timeout: timeout)
             }
         return try decoded(try await body(of: response))
     }
 
+    func get<Answer: Decodable>(_ path: String, timeout: Duration) async throws -> Answer {
+        let response = try await execute(path, nil, timeout: timeout)
+        return try decoded(try await body(of: response))
+    }
+
     /// Sends a request to the members in turn until one takes it.
     private func execute(
-        _ path: String, _ body: ByteBuffer, timeout: Duration?
+        _ path: String, _ body: ByteBuffer?, timeout: Duration?
     ) async throws -> HTTPClientResponse {
         let known = members.withLock { $0 }
         var mayBeDone = false
@@ -161,7 +171,7 @@ package final class EtcdClient: Sendable {
         for turn in known.urls.indices {
             let index = (known.preferred + turn) % known.urls.count
             do {
-                let response = try await send(known.urls[index] + path, body, timeout: timeout)
+                let response = try await send(path, body, to: known.urls[index], timeout: timeout)
                 members.withLock { members in
                     if members.urls == known.urls { members.preferred = index }
                 }
@@ -178,13 +188,55 @@ package final class EtcdClient: Sendable {
             ? EtcdError.noAnswer(cause: cause) : EtcdError.unreachable(cause: cause)
     }
 
+    /// Sends a request to one member, and once more after logging in if etcd requires that.
     private func send(
-        _ url: String, _ body: ByteBuffer, timeout: Duration?
+        _ path: String, _ body: ByteBuffer?, to member: String, timeout: Duration?
+    ) async throws -> HTTPClientResponse {
+        let used = token.withLock { $0 }
+        do {
+            return try await send(member + path, body, token: used, timeout: timeout)
+        } catch let error as EtcdError where error.requiresLogin {
+            let renewed = try await renewToken(rejected: used, at: member)
+            return try await send(member + path, body, token: renewed, timeout: timeout)
+        }
+    }
+
+    /// - Returns: `nil` if authentication has been disabled.
+    private func renewToken(rejected: String?, at member: String) async throws -> String? {
+        struct Grant: Decodable {
+            var token: String
+        }
+        guard let login else {
+            throw EtcdError.refused(
+                code: 16,
+                message: "login required; set cluster.etcd-user and cluster.etcd-password-file")
+        }
+        let current = token.withLock { $0 }
+        guard current == rejected else { return current }
+        var renewed: String?
+        do {
+            let response = try await send(
+                member + "/v3/auth/authenticate", encoded(login), token: nil, timeout: .seconds(5))
+            let grant: Grant = try decoded(try await body(of: response))
+            renewed = grant.token
+        } catch let error as EtcdError {
+            guard error.isAuthenticationDisabled else { throw login.failure(error) }
+        }
+        token.withLock { [renewed] in $0 = renewed }
+        return renewed
+    }
+
+    /// - Parameter body: `nil` for a GET request.
+    private func send(
+        _ url: String, _ body: ByteBuffer?, token: String?, timeout: Duration?
     ) async throws -> HTTPClientResponse {
         var request = HTTPClientRequest(url: url)
-        request.method = .POST
-        request.headers.add(name: "Content-Type", value: "application/json")
-        request.body = .bytes(body)
+        if let token { request.headers.add(name: "Authorization", value: token) }
+        if let body {
+            request.method = .POST
+            request.headers.add(name: "Content-Type", value: "application/json")
+            request.body = .bytes(body)
+        }
         let response: HTTPClientResponse
         do {
             if let timeout {

@@ -203,6 +203,8 @@ struct ErrorAnswer: Decodable {
 
     var error: EtcdError {
         let message = message ?? "no reason given"
+        // Code 14 up to etcd 3.5 and code 9 since 3.6. Another member can serve the request.
+        if message.hasSuffix("not supported for learner") { return .unreachable(cause: message) }
         guard let code, Self.refusals.contains(code) else { return .noAnswer(cause: message) }
         return .refused(code: code, message: message)
     }

@@ -67,6 +67,8 @@ struct RecoverCommand: AsyncParsableCommand {
         if let join {
             let info = try await cluster.peers.clusterInfo(at: join)
             try info.check(cluster: membership.secret.fingerprint, now: .wallClock())
+            try await EtcdCompatibility.checkJoin(
+                endpoints: info.endpoints, credentials: cluster.credentials, log: log)
             file.joins = join
             file.endpoints = info.endpoints
             file.hasMember = true

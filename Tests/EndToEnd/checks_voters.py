@@ -519,14 +519,14 @@ def half_of_a_recovery_takes_nothing_from_the_others(bench):
     files = dataset('half', 3 * MIB)
     broken = bench.directory / 'broken'
     broken.mkdir()
-    (broken / 'etcdctl').symlink_to('/bin/false')
+    (broken / 'etcdutl').symlink_to('/bin/false')
     with VotingCluster(bench) as cluster:
         cluster.expect_voters(3)
         stopped, *others = cluster.peers
         for peer in cluster.peers:
             peer.stop()
         status, words = stopped.command('recover', '--force-new-cluster', PATH='%s:%s' % (broken, os.environ['PATH']))
-        expect(status != 0, 'it is recovered without etcdctl: %s', words)
+        expect(status != 0 and 'rerun this command' in words, 'unexpected result with a failing etcdutl: %s', words)
         stopped.spawn()
         for peer in others:
             peer.spawn()

@@ -34,6 +34,7 @@ package final class EtcdLog: ClusterLog {
     private let keys: EtcdLogKeys
     private let limits: Limits
     private let process: ProcessNonce
+    private let compactsOnTrim: Bool
     private let feed: Mutex<EtcdLogFeed?>
     private let newestKnown: Mutex<LogIndex>
     /// As it was told last.
@@ -43,10 +44,12 @@ package final class EtcdLog: ClusterLog {
     /// - Parameters:
     ///   - namespace: Begins all keys, so that several clusters may share one etcd.
     ///   - process: Marks the key by which this peer lives.
+    ///   - compactsOnTrim: Compaction discards the history of all keys, other applications' included.
     package init(
         client: EtcdClient, namespace: String = "ingestd", limits: Limits = Limits(),
-        process: ProcessNonce = ProcessNonce()
+        process: ProcessNonce = ProcessNonce(), compactsOnTrim: Bool = true
     ) {
+        self.compactsOnTrim = compactsOnTrim
         self.process = process
         self.client = client
         keys = EtcdLogKeys(namespace: namespace)
@@ -266,7 +269,7 @@ package final class EtcdLog: ClusterLog {
             }
             // An etcd that peers do not run themselves may keep what was deleted until somebody says otherwise. Where
             // somebody has, this fails.
-            if forgotten > 0 { _ = await isCompacted(through: forgotten) }
+            if compactsOnTrim, forgotten > 0 { _ = await isCompacted(through: forgotten) }
         } catch {
             throw .unavailable(cause: Self.cause(of: error))
         }

@@ -1,3 +1,4 @@
+import EtcdClient
 import Pinset
 
 /// What a peer tells who wants to join.
@@ -62,6 +63,7 @@ package enum JoinError: Error, Equatable, CustomStringConvertible {
     case tooNew(own: UInt64, cluster: UInt64)
     case tooOld(own: UInt64, cluster: UInt64)
     case clock(seconds: Int, isAhead: Bool)
+    case etcdVersion(own: EtcdVersion, cluster: EtcdVersion)
 
     package var description: String {
         switch self {
@@ -84,6 +86,11 @@ package enum JoinError: Error, Equatable, CustomStringConvertible {
             """
             the cluster writes state format \(cluster), but this ingestd supports formats up to \
             \(own); upgrade this peer
+            """
+        case .etcdVersion(let own, let cluster):
+            """
+            this machine has etcd \(own), which cannot join a cluster running etcd \(cluster); \
+            install etcd \(cluster) and retry
             """
         case .clock(let seconds, let isAhead):
             """

@@ -145,26 +145,17 @@ package struct EtcdSettings: Sendable {
         return UInt16(bigEndian: address.sin_port)
     }
 
-    /// The program that `beginAnother` takes.
-    static var restorer: String {
-        get throws {
-            guard let program = program("etcdctl") else { throw EtcdProcessError.noClient }
-            return program
-        }
-    }
-
     /// Makes what a member had, which must have ended, the beginning of another etcd, with an ID of its own: the
     /// former members, should they come back, are strangers to it. What it had is put aside.
     ///
     /// - Parameters:
     ///   - former: From `movedForRecovery`.
-    ///   - program: That of `restorer`.
-    func beginAnother(from former: EtcdSettings, by program: String) async throws {
+    ///   - program: From `EtcdProgram.restorer`.
+    func beginAnother(from former: EtcdSettings, by program: EtcdProgram) async throws {
         let new = directory + "/data.new"
         try FileSystem.removeTree(new)
         let output = try FileDescriptor(logPath, for: .append, permissions: 0o600)
-        let child = try await ChildProcess(
-            program,
+        let child = try await program.start(
             [
                 "snapshot", "restore", former.memberDirectory + "/member/snap/db",
                 "--skip-hash-check",
@@ -173,7 +164,7 @@ package struct EtcdSettings: Sendable {
                 "--initial-advertise-peer-urls", memberURL,
             ], output: output)
         guard try await child.end() == .exited(0) else {
-            throw EtcdProcessError.didNotStart(lastWords, startedEmpty: false)
+            throw EtcdProcessError.restoreFailed(program: program.path, output: lastWords)
         }
         try FileSystem.rename(new, to: memberDirectory)
         try former.setDataAside()
@@ -198,7 +189,7 @@ package struct EtcdSettings: Sendable {
 
     /// Starts the member.
     func start(_ beginning: Beginning, by process: ProcessNonce) async throws -> ChildProcess {
-        guard let program = Self.program("etcd") else { throw EtcdProcessError.notInstalled }
+        guard let program = EtcdProgram("etcd") else { throw EtcdProcessError.notInstalled }
         try FileSystem.makeDirectory(directory, permissions: 0o700)
         let files = [("ca.pem", authority), ("cert.pem", certificate), ("key.pem", key)]
         for (name, text) in files {
@@ -212,7 +203,7 @@ package struct EtcdSettings: Sendable {
             try FileSystem.rename(logPath, to: former)
         }
         let output = try FileDescriptor(logPath, for: .append, permissions: 0o600)
-        return try await ChildProcess(program, arguments(beginning), output: output)
+        return try await program.start(arguments(beginning), output: output)
     }
 
     private var logPath: String { directory + "/log" }
@@ -262,17 +253,13 @@ package struct EtcdSettings: Sendable {
             .map { String(decoding: $0.prefix(500), as: UTF8.self) }
             .joined(separator: " | ")
     }
-
-    private static func program(_ name: String) -> String? {
-        let path = ProcessInfo.processInfo.environment["PATH"] ?? "/usr/local/bin:/usr/bin:/bin"
-        return path.split(separator: ":").map { "\($0)/\(name)" }
-            .first { access($0, X_OK) == 0 }
-    }
 }
 
 package enum EtcdProcessError: Error, CustomStringConvertible {
     case notInstalled
-    case noClient
+    case noRestorer
+    case restoreFailed(program: String, output: String)
+    case unknownVersion(path: String, output: String)
     case othersAgree(String)
     case didNotStart(String, startedEmpty: Bool)
     case noData(String)
@@ -285,9 +272,18 @@ package enum EtcdProcessError: Error, CustomStringConvertible {
             etcd-server) and disable its service (systemctl disable --now etcd), or set \
             cluster.etcd to use an external etcd
             """
-        case .noClient:
-            "there is no etcdctl on this machine, which makes another etcd of this one; install it with: "
-                + "apt-get install etcd-client"
+        case .noRestorer:
+            """
+            recovery requires etcdutl (or etcdctl with etcd 3.4 or 3.5) in PATH; install it \
+            (apt-get install etcd-client) and retry. Nothing was changed
+            """
+        case .restoreFailed(let program, let output):
+            """
+            \(program) snapshot restore failed: \(output). The etcd data is kept in \
+            etcd/data.recovering; fix the error and rerun this command
+            """
+        case .unknownVersion(let path, let output):
+            "\(path) --version reported no version (\(output)); check the etcd installation"
         case .othersAgree(let member):
             """
             the cluster still has quorum: the etcd member at \(member) has a leader. Start this \

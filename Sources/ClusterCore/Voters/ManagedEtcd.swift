@@ -91,7 +91,7 @@ package final class ManagedEtcd: Sendable {
             history = try await runAlone(settings, .new) { try await log.beginAnew(after: index) }
         } else {
             // Half of this would leave a member alone with the ID that the others know.
-            let restorer = try EtcdSettings.restorer
+            let restorer = try await EtcdProgram.restorer()
             let former = try settings.movedForRecovery()
             // What is committed and not applied yet comes into its file. Some of the others may run unseen: it still has
             // the ID that they know.
@@ -156,6 +156,9 @@ package final class ManagedEtcd: Sendable {
     // MARK: The member's life
 
     private func live() async throws {
+        for name in EtcdProgram.ignoredVariables {
+            log.notice("not passing a variable to etcd", metadata: ["variable": "\(name)"])
+        }
         if try settings.hasData { await waitForOtherLife(than: settings.formerLives) }
         var backoff = Backoff()
         while !Task.isCancelled {
@@ -255,9 +258,10 @@ package final class ManagedEtcd: Sendable {
         if end == .exited(127) { throw EtcdProcessError.notInstalled }
         // Of all that ends it, this alone is no failure and no signal.
         isRemoved.withLock { $0 = end == .exited(0) }
-        log.warning(
-            "etcd exited",
-            metadata: ["how": "\(end)", "words": "\(settings.lastWords)"])
+        let output = settings.lastWords
+        var details: Logger.Metadata = ["how": "\(end)", "words": "\(output)"]
+        details["advice"] = EtcdCompatibility.advice(forOutput: output).map { .string($0) }
+        log.warning("etcd exited", metadata: details)
     }
 
     /// Starts a member when the others have added it.
