@@ -1,6 +1,7 @@
 import Logging
 import Multiformats
 import Pinset
+import Synchronization
 
 /// Owns a peer's copy of the state and applies the log to it, a batch at a time.
 ///
@@ -16,6 +17,8 @@ package actor PinsetDriver {
     private let clock: @Sendable () -> LogTime
     private let logger: Logger
     private let pending: PendingAnswers
+    /// Read without entering the actor.
+    private let logResponded = Atomic(true)
     private var state: PinsetState
     private var inboxes: [EffectInbox] = []
     /// Uploads that ended since this process began, by coordinator.
@@ -259,7 +262,21 @@ extension PinsetDriver {
     }
 
     nonisolated func livePeers() async throws(LogError) -> [PeerID: LifeSign]? {
-        try await log.livePeers()
+        var responded = false
+        defer { logResponded.store(responded, ordering: .relaxed) }
+        let peers = try await log.livePeers()
+        responded = true
+        return peers
+    }
+
+    /// Whether the latest liveness query succeeded. If not, peer statuses in the state may be stale.
+    nonisolated var isLogReachable: Bool { logResponded.load(ordering: .relaxed) }
+
+    /// Whether the log responds now.
+    nonisolated func probeLog() async -> Bool {
+        // The tasks that wait for the log report the cause.
+        _ = try? await livePeers()
+        return isLogReachable
     }
 
     /// Lets the log forget what is saved here and by everyone who may need it; see `ClusterLog`.

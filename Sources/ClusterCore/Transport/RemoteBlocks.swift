@@ -77,11 +77,12 @@ package final class RemoteBlocks: Sendable {
             (state.members.filter { $0.peer != id }, state.appliedIndex)
         }
         if applied == index { return (nil, applied) }
-        var silent = others.filter { $0.status != .up }.map(\.peer)
+        // Without quorum, a peer that has restarted cannot be marked as up.
+        let trustsStatus = peer.driver.isLogReachable
+        var silent = others.filter { trustsStatus && $0.status != .up }.map(\.peer)
         var damaged: [PeerID] = []
-        let live = others.filter { $0.status == .up }
-        for other in live.sorted(by: { rank($0.peer, after: first) < rank($1.peer, after: first) })
-        {
+        let live = others.filter { !trustsStatus || $0.status == .up }
+        for other in live.sorted(by: { rank($0, after: first) < rank($1, after: first) }) {
             do {
                 guard let bytes = try await load(cid, limit: limit, from: other, applied) else {
                     continue
@@ -102,8 +103,9 @@ package final class RemoteBlocks: Sendable {
     }
 
     /// Who had the last block comes first, who does not answer last.
-    private func rank(_ other: PeerID, after lastHit: PeerID?) -> Int {
-        client.isSilent(other) ? 2 : other == lastHit ? 0 : 1
+    private func rank(_ other: PeerRecord, after lastHit: PeerID?) -> Int {
+        if client.isSilent(other.peer) { return 3 }
+        return other.peer == lastHit ? 0 : other.status == .up ? 1 : 2
     }
 
     private func isIntact(_ bytes: ByteBuffer, _ cid: CID) async throws -> Bool {

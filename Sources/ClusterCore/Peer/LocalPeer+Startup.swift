@@ -1,0 +1,77 @@
+import Logging
+import Pinset
+import PosixIO
+import Synchronization
+
+/// What a peer can serve at the current point of its life.
+package enum PeerPhase: Sendable {
+    case starting
+    /// Serves reads from its saved state, which may be stale, until it can finish starting.
+    case awaitingQuorum
+    case ready
+    case removed
+}
+
+/// Startup with or without quorum. Stale state only decides what is readable: everything that
+/// deletes or acknowledges data waits until the peer has caught up with the log.
+extension LocalPeer {
+    /// Covers an ordinary start of etcd and an election.
+    private static let quorumTimeout = Duration.seconds(5)
+
+    package var phase: PeerPhase { currentPhase.withLock { $0 } }
+
+    /// Runs `recovery`, which needs quorum, and serves reads in the meantime if there is none.
+    ///
+    /// - Parameter whenReadable: Called if reads are served before the peer is ready.
+    func becomeReady(
+        whenReadable: @escaping @Sendable () -> Void,
+        after recovery: @escaping @Sendable () async throws -> Void
+    ) async throws {
+        try await withThrowingTaskGroup(of: Bool.self) { group in
+            group.addTask {
+                try await recovery()
+                return true
+            }
+            group.addTask {
+                if try await self.serveReadsWithoutQuorum() { whenReadable() }
+                return false
+            }
+            defer { group.cancelAll() }
+            while let hasRecovered = try await group.next(), !hasRecovered {}
+        }
+        try await indexLocalShards()
+        let wasWaiting = phase == .awaitingQuorum
+        currentPhase.withLock { $0 = .ready }
+        if wasWaiting { log.notice("quorum restored; accepting writes") }
+    }
+
+    /// Waits until the log is found unreachable, then makes the local shards readable.
+    ///
+    /// - Returns: `false` for a standalone daemon, and for a peer that has never joined.
+    private func serveReadsWithoutQuorum() async throws -> Bool {
+        guard client != nil, try await isMember() else { return false }
+        repeat {
+            try await Task.sleep(for: Self.quorumTimeout)
+        } while await driver.probeLog()
+        try Task.checkCancellation()
+        try await indexLocalShards()
+        currentPhase.withLock { $0 = .awaitingQuorum }
+        log.warning("no quorum; serving reads from the local state and rejecting writes")
+        return true
+    }
+
+    private func indexLocalShards() async throws {
+        let readable = try await driver.read { [id] state in
+            state.holdings(of: id).copies
+                .filter { state.isNeededByRoot($0.shard) }
+                .map { ShardCopyID(shard: $0.shard, generation: $0.generation) }
+        }
+        let isOpen = phase == .awaitingQuorum
+        let damage = try await workers.run { [store] in
+            try isOpen ? store.makeReadable(readable) : store.openCatalogue(readable: readable)
+        }
+        for error in damage {
+            log.error("local shard is corrupt", metadata: ["error": "\(error)"])
+        }
+    }
+}
