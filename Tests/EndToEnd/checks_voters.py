@@ -322,7 +322,7 @@ def an_etcd_that_has_used_up_its_quota_is_cleaned_and_written_again(bench):
                 return cluster.add({'small': b'after the quota'}, through=1)
             except CheckFailed:
                 return None
-        expect(eventually(is_taken, 'nothing can be written'), 'no root')
+        expect(eventually(is_taken, 'cannot accept writes'), 'no root')
         bench.note = 'written again after %.1f s' % (time.monotonic() - began)
         expect(file_byte_count() < full / 2, 'the file has %d bytes, of %d before', file_byte_count(), full)
         cluster.expect_reads(root, files)
