@@ -18,6 +18,10 @@ struct CheckConfigCommand: AsyncParsableCommand {
         // Read once: the file may be a pipe.
         let values = try await settings.values()
         _ = try settings.configuration(values)
-        for setting in Setting.all { print("\(setting.name): \(values.text(setting))") }
+        for setting in Setting.all {
+            let text = values.text(setting)
+            let shown = setting.name == Setting.etcd.name ? EtcdAccess.redacted(text) : text
+            print("\(setting.name): \(shown)")
+        }
     }
 }

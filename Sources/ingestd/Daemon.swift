@@ -165,7 +165,7 @@ struct Daemon: Sendable {
         let ready = AsyncStream.makeStream(of: Void.self)
         let places = AsyncStream.makeStream(of: PeerPlace.self)
         // They are stopped from the last to the first.
-        var services: [any Service] = []
+        var services: [any Service] = [JobService(job: maintainProcess)]
         if let etcd = cluster?.managed { services.append(EtcdService(etcd: etcd, peer: peer)) }
         services.append(
             PeerService(
@@ -200,13 +200,10 @@ struct Daemon: Sendable {
         PeerPlace(addresses: addresses, zone: configuration.zone, host: configuration.hostTag)
     }
 
-    /// What a peer does besides once it is ready.
-    @Sendable private func workBesides() async throws {
+    /// Jobs that the API needs even without quorum.
+    @Sendable private func maintainProcess() async throws {
         try await withThrowingDiscardingTaskGroup { group in
-            group.addTask { try await api.uploads.sweep() }
-            group.addTask { try await Housekeeper(peer: peer).run() }
             group.addTask { try await Self.giveMemoryBack(by: peer.workers) }
-            group.addTask { try await scrubber.run() }
             if let tokens = configuration.tokens {
                 group.addTask { try await tokens.file.watch(log) }
             }
@@ -214,6 +211,15 @@ struct Daemon: Sendable {
                 group.addTask { try await certificate.watch(log) }
             }
             if let tracer { group.addTask { await tracer.exporter.run() } }
+        }
+    }
+
+    /// What a peer does besides once it is ready.
+    @Sendable private func workBesides() async throws {
+        try await withThrowingDiscardingTaskGroup { group in
+            group.addTask { try await api.uploads.sweep() }
+            group.addTask { try await Housekeeper(peer: peer).run() }
+            group.addTask { try await scrubber.run() }
             if let settings = configuration.backups {
                 group.addTask {
                     try await RegularBackups(
@@ -325,8 +331,20 @@ private struct PeerService: Service {
                 // The wait also ends when the group does.
                 guard let place = await known.next() else { return }
                 try await peer.run(
-                    at: place, besides: work, whenReady: whenReady, beforeLeaving: beforeLeaving)
+                    at: place, besides: work, whenReady: whenReady, whenReadable: whenReady,
+                    beforeLeaving: beforeLeaving)
             } catch is CancellationError {}
+        }
+    }
+}
+
+/// Runs a job until the daemon shuts down.
+private struct JobService: Service {
+    let job: @Sendable () async throws -> Void
+
+    func run() async throws {
+        try await cancelWhenGracefulShutdown {
+            do { try await job() } catch is CancellationError {}
         }
     }
 }

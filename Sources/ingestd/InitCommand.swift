@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterCore
 import Foundation
 import IngestAPI
+import Logging
 import Multiformats
 import Pinset
 import PosixIO
@@ -145,6 +146,9 @@ extension InitCommand {
             let info = try await PeerClient(credentials: credentials, workers: workers)
                 .clusterInfo(at: join)
             try info.check(cluster: secret.fingerprint, now: .wallClock())
+            try await EtcdCompatibility.checkJoin(
+                endpoints: info.endpoints, credentials: credentials,
+                log: Logger.daemon(.warning, isJSON: false))
             file.endpoints = info.endpoints
             copies = info.copies
         }

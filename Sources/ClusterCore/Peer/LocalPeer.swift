@@ -29,7 +29,7 @@ package final class LocalPeer: Sendable {
     package let timers: Timers
     private let live: LiveUploads
     let signs = Mutex<[PeerID: LifeSign]>([:])
-    private let started = Mutex(false)
+    let currentPhase = Mutex(PeerPhase.starting)
     /// An earlier state is being made.
     let isReplaying = Mutex(false)
     /// Hashing and disk work; a job never waits for another one.
@@ -50,7 +50,7 @@ package final class LocalPeer: Sendable {
     package var lifeSigns: [PeerID: LifeSign] { signs.withLock { $0 } }
 
     /// The disk is in order: uploads and other peers' shards can be taken.
-    package var isReady: Bool { started.withLock { $0 } }
+    package var isReady: Bool { phase == .ready }
 
     package init(
         identity: PeerIdentity, storageID: StorageID, replacesStorage: Bool = false, name: String,
@@ -90,12 +90,14 @@ package final class LocalPeer: Sendable {
     /// - Parameters:
     ///   - place: Where this peer is, for the others.
     ///   - work: Done beside the rest once the peer is ready, until it is cancelled.
+    ///   - whenReadable: Called if the peer serves reads while it waits for quorum.
     ///   - whenReady: Called once the peer can take uploads and answer reads.
     ///   - beforeLeaving: What a peer that others have removed still does, while it applies the log.
     /// - Throws: `PeerRemoved` when others have removed this peer, and what the log ends with.
     package func run(
         at place: PeerPlace, besides work: @escaping @Sendable () async throws -> Void = {},
         whenReady: @escaping @Sendable () async throws -> Void,
+        whenReadable: @escaping @Sendable () -> Void = {},
         beforeLeaving: @escaping @Sendable () async throws -> Void = {}
     ) async throws {
         let held = OneShot<Void>()
@@ -104,13 +106,14 @@ package final class LocalPeer: Sendable {
                 group.addTask { try await self.applyLog() }
                 group.addTask { try await self.stayAlive(at: place, held) }
                 group.addTask {
-                    // Before anything is said or removed in this peer's name.
-                    let reminder = Task { try await self.sayWhatIsAwaited() }
-                    defer { reminder.cancel() }
-                    try await held.value(ifCancelled: .closed(cause: "the daemon is stopping"))
-                    reminder.cancel()
-                    try await self.start(at: place)
-                    self.started.withLock { $0 = true }
+                    try await self.becomeReady(whenReadable: whenReadable) {
+                        // Before anything is said or removed in this peer's name.
+                        let reminder = Task { try await self.sayWhatIsAwaited() }
+                        defer { reminder.cancel() }
+                        try await held.value(ifCancelled: .closed(cause: "the daemon is stopping"))
+                        reminder.cancel()
+                        try await self.start(at: place)
+                    }
                     try await whenReady()
                     do {
                         try await self.takePart(besides: work)
@@ -119,7 +122,7 @@ package final class LocalPeer: Sendable {
                         guard (try? await self.isMember()) == false, !Task.isCancelled else {
                             throw error
                         }
-                        self.started.withLock { $0 = false }
+                        self.currentPhase.withLock { $0 = .removed }
                         try await beforeLeaving()
                         throw PeerRemoved(peer: self.id)
                     }
@@ -283,17 +286,6 @@ package final class LocalPeer: Sendable {
         await takeSpaceForLog()
         try await reconciler.sweep(isStateOfOthers: client != nil)
         try await sayUp()
-        let readable = try await driver.read { [id] state in
-            state.holdings(of: id).copies
-                .filter { state.isNeededByRoot($0.shard) }
-                .map { ShardCopyID(shard: $0.shard, generation: $0.generation) }
-        }
-        let damage = try await workers.run { [store] in
-            try store.openCatalogue(readable: readable)
-        }
-        for error in damage {
-            log.error("local shard is corrupt", metadata: ["error": "\(error)"])
-        }
     }
 
     /// A state that knows neither this peer nor any of its shards is not the one they were made by, but a new

@@ -7,7 +7,7 @@ struct ClusterConfiguration: Sendable {
     /// Which etcd holds the log.
     enum Etcd: Sendable {
         /// One that somebody runs, at these URLs.
-        case given([String], TLSConfiguration)
+        case given(EtcdAccess, TLSConfiguration)
         /// Members that the peers run themselves.
         case managed(ClusterFile)
     }
@@ -18,6 +18,7 @@ struct ClusterConfiguration: Sendable {
     var etcdClientAddress: String
     var etcdPeerAddress: String
     var etcdQuotaByteCount: Int
+    var compactsEtcd: Bool
     var host: String
     var port: Int
     /// HOST:PORT for others; `nil` for what is listened on.
@@ -39,7 +40,8 @@ struct ClusterConfiguration: Sendable {
         let file = try ClusterFile.load(from: dataDirectory)
         var path = values.text(.clusterSecret)
         if path.isEmpty, file != nil { path = Self.secretFile(in: dataDirectory) }
-        let urls = values.text(.etcd).split(separator: ",").map { $0.filter { $0 != " " } }
+        let access = try EtcdAccess(values)
+        let urls = access.endpoints
         guard !path.isEmpty else {
             guard urls.isEmpty else { throw ConfigurationError.halfCluster }
             return nil
@@ -54,7 +56,7 @@ struct ClusterConfiguration: Sendable {
         }
         if !urls.isEmpty {
             etcd = .given(
-                urls,
+                access,
                 try values.clientTLS(
                     authority: .etcdAuthority, certificate: .etcdCertificate, key: .etcdKey))
         } else if let file {
@@ -72,10 +74,11 @@ struct ClusterConfiguration: Sendable {
             throw ConfigurationError.value(
                 .etcdQuota, given: values.text(.etcdQuota), allowed: "16MiB to 8GiB")
         }
-        for url in urls where !url.hasPrefix("http://") && !url.hasPrefix("https://") {
+        guard let compacts = Bool(values.text(.etcdCompact).lowercased()) else {
             throw ConfigurationError.value(
-                .etcd, given: url, allowed: "comma-separated URLs such as http://127.0.0.1:2379")
+                .etcdCompact, given: values.text(.etcdCompact), allowed: "true or false")
         }
+        compactsEtcd = compacts
         gracePeriod = try values.duration(.gracePeriod, in: .seconds(1)...(.seconds(30 * 86_400)))
         copyCount = try values.integer(.copies, in: 1...ReplicationFactors.maximum)
         keptCommandCount = try values.integer(.keptCommands, in: 10...1_000_000)

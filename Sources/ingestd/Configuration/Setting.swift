@@ -98,6 +98,16 @@ struct Setting: Sendable {
     static let etcdKey = Setting(
         name: "cluster.etcd-key", defaultValue: "",
         help: "PEM private key of the etcd client certificate.")
+    static let etcdUser = Setting(
+        name: "cluster.etcd-user", defaultValue: "",
+        help: "User name for an external etcd that requires authentication.")
+    static let etcdPasswordFile = Setting(
+        name: "cluster.etcd-password-file", defaultValue: "",
+        help: "File with the password of cluster.etcd-user.")
+    static let etcdCompact = Setting(
+        name: "cluster.etcd-compact", defaultValue: "true",
+        help: "Compact etcd after trimming the log, which discards the history of all its keys.\n"
+            + "If other applications share the etcd, set false and enable its auto-compaction.")
     static let etcdClientListen = Setting(
         name: "cluster.etcd-client-listen", defaultValue: "0.0.0.0:9097",
         help: "Address and port of the managed etcd for client traffic from peers.")
@@ -187,7 +197,8 @@ struct Setting: Sendable {
         listen, tlsCertificate, tlsKey, tokenFile, apiNames, idleTimeout, uploadLease, maxUploads,
         requestRate, peerName,
         zone, hostTag,
-        clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdClientListen,
+        clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdUser, etcdPasswordFile,
+        etcdCompact, etcdClientListen,
         etcdPeerListen, etcdQuota, peerListen, advertise,
         copies, keptCommands, gracePeriod, repairRate, capacity,
         headroom, scrubRate, scrubPeriod,

@@ -60,7 +60,10 @@ extension SettingValues {
         do {
             root = try Yams.compose(yaml: TextFile.decode(contents))
         } catch {
-            throw ConfigurationError.malformedFile(path: path, reason: "\(error)")
+            // The parser quotes the offending line, which may contain a password.
+            let lines = "\(error)".split(separator: "\n").map { EtcdAccess.redacted(String($0)) }
+            throw ConfigurationError.malformedFile(
+                path: path, reason: lines.joined(separator: "\n"))
         }
         guard let root, !isNull(root) else { return [:] }
         guard let sections = root.mapping else {

@@ -585,7 +585,7 @@ paths:
     get:
       tags: [service]
       operationId: ready
-      summary: Readiness probe. Succeeds while the peer is a cluster member and accepts requests.
+      summary: Readiness probe. Fails until the peer has started with quorum, and after its removal.
       responses: {"200": *text, 4XX: *failure, 5XX: *unable}
   /ui/:
     get:

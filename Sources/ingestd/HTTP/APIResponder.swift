@@ -84,11 +84,7 @@ struct APIResponder: HTTPResponder {
                 }
                 try rates?.take(from: caller)
             }
-            guard peer.isReady || !route!.needsMembership else {
-                throw Problem(
-                    .unavailable,
-                    "this peer was removed from the cluster and is shutting down; use another peer")
-            }
+            try route!.checkAvailability(request.method, in: peer.phase)
             response = try await respond(to: request, route!, target, context)
         } catch {
             response = failure(

@@ -31,8 +31,10 @@ struct ClusterConnection: Sendable {
         peers = PeerClient(credentials: credentials, workers: workers)
         let file: ClusterFile
         switch settings.etcd {
-        case .given(let endpoints, let tls):
-            etcd = EtcdClient(endpoints: endpoints, settings: Self.etcdConnections(tls))
+        case .given(let access, let tls):
+            etcd = EtcdClient(
+                endpoints: access.endpoints, settings: Self.etcdConnections(tls),
+                login: access.login)
             managed = nil
             return
         case .managed(let made): file = made
@@ -46,7 +48,8 @@ struct ClusterConnection: Sendable {
                 memberAddress: settings.etcdPeerAddress, advertisedHost: host,
                 quotaByteCount: settings.etcdQuotaByteCount, credentials: credentials),
             file: file, client: etcd, namespace: "ingestd-" + settings.secret.fingerprint,
-            peerClient: peers, cluster: settings.secret.fingerprint, process: process, log: log)
+            peerClient: peers, cluster: settings.secret.fingerprint, process: process,
+            timers: configuration.timers, log: log)
     }
 
     /// A member that lost power says nothing more.
@@ -56,7 +59,11 @@ struct ClusterConnection: Sendable {
         return settings
     }
 
-    func makeLog() -> EtcdLog { EtcdLog(client: etcd, namespace: namespace, process: process) }
+    func makeLog() -> EtcdLog {
+        EtcdLog(
+            client: etcd, namespace: namespace, process: process,
+            compactsOnTrim: settings.compactsEtcd)
+    }
 
     /// For who wants to join.
     var info: ClusterInfo {

@@ -43,7 +43,9 @@ struct PeerResponder: HTTPResponder {
             let caller = try await caller(on: context.channel)
             let target = try RequestTarget(request.head.path ?? "")
             if request.method == .get, target.path == Self.infoPath { return try .json(info()) }
-            guard peer.isReady else {
+            let readsBlock = request.method == .get && target.path.starts(with: Self.blocksPath)
+            let phase = peer.phase
+            guard phase == .ready || (phase == .awaitingQuorum && readsBlock) else {
                 throw Problem(
                     .unavailable, "this peer is still starting, or was removed; try again")
             }
@@ -90,6 +92,7 @@ struct PeerResponder: HTTPResponder {
     }
 
     private static let infoPath = [Array("peer".utf8), Array("cluster".utf8)]
+    private static let blocksPath = [Array("peer".utf8), Array("blocks".utf8)]
     private static let statePath = [Array("peer".utf8), Array("state".utf8)]
     private static let pieceByteCount = 1 << 20
 
@@ -128,7 +131,11 @@ struct PeerResponder: HTTPResponder {
             return try await reader.localBlock(cid)
         } catch BlockReadError.notFound {
             let index = try QueryString.parse(target.query).first { $0.name == "index" }?.value
-            try await intake.catchUp(to: LogIndex(rawValue: index.flatMap { UInt64($0) } ?? 0))
+            let wanted = LogIndex(rawValue: index.flatMap { UInt64($0) } ?? 0)
+            guard peer.isReady || wanted <= peer.driver.position.applied else {
+                throw Problem(.unavailable, "this peer cannot catch up without quorum")
+            }
+            try await intake.catchUp(to: wanted)
             try await peer.reconciler.makeReadable()
             return try await reader.localBlock(cid)
         }
