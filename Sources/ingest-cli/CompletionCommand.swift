@@ -24,6 +24,6 @@ struct CompletionCommand: AsyncParsableCommand {
             case .zsh: IngestCommand.completionScript(for: .zsh)
             case .fish: IngestCommand.completionScript(for: .fish)
             }
-        try Console.shared.printLine(script)
+        try Console.shared.print(Array("\(script)\n".utf8))
     }
 }

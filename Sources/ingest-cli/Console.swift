@@ -1,4 +1,5 @@
 import Glibc
+import IngestAPI
 import PosixIO
 import Synchronization
 
@@ -30,26 +31,24 @@ final class Console: Sendable {
     let outputIsTerminal = isatty(STDOUT_FILENO) == 1
     let errorIsTerminal = isatty(STDERR_FILENO) == 1
 
-    /// A name as it is printed. On a terminal, others could give it orders with their files' names.
-    func shown(_ name: [UInt8]) -> [UInt8] {
-        guard outputIsTerminal else { return name }
-        // In UTF-8, C2 begins the orders behind ASCII.
-        return name.indices.map { index in
-            let isOrder =
-                name[index] < 0x20 || name[index] == 0x7F
-                || index > 0 && name[index - 1] == 0xC2 && name[index] < 0xA0
-            return isOrder ? UInt8(ascii: "?") : name[index]
-        }
+    /// Text as it is printed: escaped on a terminal, exact in a pipe or file.
+    func shown(_ text: [UInt8]) -> [UInt8] {
+        outputIsTerminal ? TerminalText.escaped(text) : text
     }
 
-    /// Prints data, and a line feed behind it.
+    /// Prints one line. On a terminal, control characters are escaped, including line feeds.
     func printLine(_ text: String) throws(OutputClosed) { try printLine(Array(text.utf8)) }
 
     func printLine(_ bytes: [UInt8]) throws(OutputClosed) {
-        try print(bytes + [UInt8(ascii: "\n")])
+        try print(shown(bytes) + [UInt8(ascii: "\n")])
     }
 
-    /// Prints data as it is.
+    /// Prints complete lines, such as help or JSON. On a terminal, only line feeds stay unescaped.
+    func printLines(_ bytes: [UInt8]) throws(OutputClosed) {
+        try print(outputIsTerminal ? TerminalText.escaped(bytes, keeping: ["\n"]) : bytes)
+    }
+
+    /// Prints bytes unchanged. The caller escapes any untrusted text in them.
     func print(_ bytes: [UInt8]) throws(OutputClosed) {
         let failure = state.withLock { state -> IOError? in
             state.pending.append(contentsOf: bytes)
@@ -65,8 +64,11 @@ final class Console: Sendable {
         if let failure = state.withLock({ Self.write(&$0) }) { throw OutputClosed(cause: failure) }
     }
 
-    /// Prints a line for people.
-    func printError(_ text: String) {
+    func warn(_ text: String) { printError("ingest-cli: warning: \(text)") }
+
+    /// Prints a message. It is always escaped, because logs are read on terminals too.
+    func printError(_ text: String, isMultiline: Bool = false) {
+        let text = TerminalText.escaped(text, keeping: isMultiline ? ["\n"] : [])
         state.withLock { state in
             Self.clearBar(&state)
             Self.writeError(text.last == "\n" ? text : text + "\n")

@@ -1,3 +1,5 @@
+import IngestAPI
+
 /// A table for people: a head, and columns as wide as what is in them.
 struct TextTable {
     private var rows: [[String]]
@@ -8,7 +10,7 @@ struct TextTable {
 
     mutating func add(_ row: [String]) {
         precondition(row.count == rows[0].count, "every row has all columns")
-        rows.append(row)
+        rows.append(row.map { TerminalText.escaped($0) })
     }
 
     var lines: [String] {

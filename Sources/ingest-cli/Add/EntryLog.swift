@@ -42,7 +42,7 @@ final class EntryLog: BlockSink {
     }
 
     private func print(_ entry: ImportedEntry) throws {
-        try Console.shared.print(Self.line(entry, style))
+        try Console.shared.printLines(Self.line(entry, style))
     }
 
     static func line(_ entry: ImportedEntry, _ style: AddOutputStyle) -> [UInt8] {
