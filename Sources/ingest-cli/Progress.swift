@@ -5,6 +5,7 @@ import Synchronization
 /// Counts bytes while they pass, for whoever draws them.
 final class ProgressMeter: Sendable {
     private let count = Atomic<Int>(0)
+    private let transferred = Atomic<Int>(0)
     /// Negative without word from the service.
     private let stored = Atomic<Int>(-1)
     private let shards = Atomic<Int>(0)
@@ -31,10 +32,17 @@ final class ProgressMeter: Sendable {
         set { shards.store(newValue, ordering: .relaxed) }
     }
 
-    func add(_ byteCount: Int) { count.add(byteCount, ordering: .relaxed) }
+    /// Bytes transferred by this process. Unlike `byteCount`, it does not jump on a resume.
+    var transferredByteCount: Int { transferred.load(ordering: .relaxed) }
+
+    func add(_ byteCount: Int) {
+        count.add(byteCount, ordering: .relaxed)
+        transferred.add(byteCount, ordering: .relaxed)
+    }
 }
 
-/// How a transfer is going, in one line. Its numbers are of what is kept; the bar shows what is on its way, too.
+/// How a transfer is going, in one line. The numbers count bytes sent.
+/// In the bar, `#` is acknowledged and `+` is sent but not yet acknowledged.
 struct ProgressText {
     var passedByteCount: Int
     /// What of it the service has acknowledged.
@@ -46,7 +54,7 @@ struct ProgressText {
     var rate: Double
 
     /// Between 0 and 1. Nothing to do is done.
-    var fraction: Double? { totalByteCount.map { Self.fraction(storedByteCount, of: $0) } }
+    var fraction: Double? { totalByteCount.map { Self.fraction(passedByteCount, of: $0) } }
 
     private static func fraction(_ part: Int, of whole: Int) -> Double {
         whole > 0 ? min(1, Double(part) / Double(whole)) : 1
@@ -55,7 +63,7 @@ struct ProgressText {
     /// Seconds left at the present rate.
     var secondsLeft: Int? {
         guard let totalByteCount, rate >= 1 else { return nil }
-        let seconds = Double(max(0, totalByteCount - storedByteCount)) / rate
+        let seconds = Double(max(0, totalByteCount - passedByteCount)) / rate
         return seconds < 1e9 ? Int(seconds.rounded(.up)) : nil
     }
 
@@ -63,21 +71,22 @@ struct ProgressText {
     func line(width: Int) -> String {
         let rateText = rate >= 1 ? "  \(ByteCountText.text(Int(rate)))/s" : ""
         guard let fraction, let totalByteCount else {
-            return String("\(ByteCountText.text(storedByteCount))\(rateText)".prefix(width))
+            return String("\(ByteCountText.text(passedByteCount))\(rateText)".prefix(width))
         }
         let left = secondsLeft.map { "  \(Self.clock($0)) left" } ?? ""
         let shardText =
             shardCount > 0 ? "  \(shardCount) shard\(shardCount == 1 ? "" : "s")" : ""
         let numbers =
-            "\(ByteCountText.text(storedByteCount)) of \(ByteCountText.text(totalByteCount))"
+            "\(ByteCountText.text(passedByteCount)) of \(ByteCountText.text(totalByteCount))"
             + rateText + left + shardText
         // All is done when the root is there, and then there is no bar any more.
         let percent = "\(min(99, Int(fraction * 100)))%"
         let padded = String(repeating: " ", count: 4 - percent.count) + percent
         let room = min(40, width - numbers.count - padded.count - 5)
         guard room >= 4 else { return String("\(padded) \(numbers)".prefix(width)) }
-        let filled = Int(Self.fraction(passedByteCount, of: totalByteCount) * Double(room))
-        let stored = min(filled, Int(fraction * Double(room)))
+        let filled = Int(fraction * Double(room))
+        let stored = min(
+            filled, Int(Self.fraction(storedByteCount, of: totalByteCount) * Double(room)))
         let bar =
             String(repeating: "#", count: stored) + String(repeating: "+", count: filled - stored)
             + String(repeating: ".", count: room - filled)
@@ -180,9 +189,10 @@ final class ProgressBar: Sendable {
             let now = ContinuousClock.now
             let span = (now - last).components
             last = now
-            var text = state.withLock { Self.text($0.transfers) }
+            let transfers = state.withLock { $0.transfers }
+            var text = Self.text(transfers)
             rate.update(
-                byteCount: text.passedByteCount,
+                byteCount: transfers.reduce(0) { $0 + $1.meter.transferredByteCount },
                 afterSeconds: Double(span.seconds) + Double(span.attoseconds) / 1e18)
             text.rate = rate.bytesPerSecond
             if !Task.isCancelled {

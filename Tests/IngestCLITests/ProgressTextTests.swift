@@ -13,9 +13,9 @@ struct ProgressTextTests {
         #expect(line.count <= 80)
     }
 
-    @Test func whatIsNotAcknowledgedIsNoPartOfTheNumbers() {
+    @Test func numbersCountSentBytesAndTheBarMarksAcknowledgedOnes() {
         let text = ProgressText(
-            passedByteCount: 100, storedByteCount: 50, shardCount: 3, totalByteCount: 100, rate: 10)
+            passedByteCount: 50, storedByteCount: 25, shardCount: 3, totalByteCount: 100, rate: 10)
         let line = text.line(width: 80)
         #expect(line.hasPrefix(" 50% [#") && line.contains("####++++"))
         #expect(line.hasSuffix("] 50 bytes of 100 bytes  10 bytes/s  0:05 left  3 shards"))
