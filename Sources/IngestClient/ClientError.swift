@@ -4,6 +4,14 @@ import IngestAPI
 package enum ClientError: Error, Equatable, CustomStringConvertible {
     case badAddress(String, reason: String)
     case badCertificates(path: String, reason: String)
+    /// `HTTPS_PROXY` is invalid. Its value is not kept, because it may contain a password.
+    case badProxy
+    /// A forward proxy rejected the credentials.
+    case proxyAuthentication(address: String)
+    /// An `http://` address leads to a TLS port.
+    case requiresTLS(address: String)
+    /// A reverse proxy responded with 413.
+    case bodyTooLarge(address: String)
     /// No connection came about.
     case unreachable(address: String, reason: String)
     /// The other side could not prove who it is, or wants to know who we are.
@@ -22,7 +30,9 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
         case .connectionLost(let address, let reason):
             "the connection to \(address) was lost: \(reason)"
         case .refused(let document): document.message
-        case .badAddress, .badCertificates, .insecure, .notUnderstood: description
+        case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
+            .bodyTooLarge, .insecure, .notUnderstood:
+            description
         }
     }
 
@@ -43,7 +53,9 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
                 ErrorCode.unavailable, .shuttingDown, .tooManyUploads, .internalError, .bodyCut,
                 .offsetMismatch, .tooManyRequests,
             ].contains { $0.type == document.type }
-        case .badAddress, .badCertificates, .insecure, .notUnderstood: false
+        case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
+            .bodyTooLarge, .insecure, .notUnderstood:
+            false
         }
     }
 
@@ -55,7 +67,9 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
             [ErrorCode.shuttingDown, .tooManyRequests].contains {
                 $0.type == document.type
             }
-        case .badAddress, .badCertificates, .insecure, .notUnderstood: false
+        case .badAddress, .badCertificates, .badProxy, .proxyAuthentication, .requiresTLS,
+            .bodyTooLarge, .insecure, .notUnderstood:
+            false
         }
     }
 
@@ -69,6 +83,15 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
         case .unreachable(let address, let reason):
             "cannot connect to \(address): \(reason); start ingestd there, or set the address with "
                 + "--api or INGEST_API"
+        case .badProxy:
+            "invalid HTTPS_PROXY; expected http://[USER:PASSWORD@]HOST[:PORT], or list the service in NO_PROXY"
+        case .proxyAuthentication(let address):
+            "cannot connect to \(address): proxy authentication failed; set HTTPS_PROXY to http://USER:PASSWORD@HOST:PORT"
+        case .requiresTLS(let address):
+            "\(address) is a TLS port; use https\(address.dropFirst(4)) in --api or INGEST_API"
+        case .bodyTooLarge(let address):
+            "a proxy at \(address) rejected the request as too large (413); raise its body size limit "
+                + "(client_max_body_size in nginx), or upload without --resume never"
         case .insecure(let address, let reason):
             "TLS connection to \(address) failed: \(reason); set the trusted certificates with "
                 + "--ca-file or INGEST_CA_FILE"

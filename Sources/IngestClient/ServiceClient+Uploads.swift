@@ -2,6 +2,7 @@ import AsyncHTTPClient
 import IngestAPI
 import Multiformats
 import NIOHTTP1
+import Synchronization
 
 /// Where an upload that can go on stands.
 package enum UploadPosition: Equatable, Sendable {
@@ -56,6 +57,7 @@ extension ServiceClient {
         } catch {
             throw translated(error)
         }
+        hasResponded.store(true, ordering: .relaxed)
         if response.status == .ok {
             if let root = response.headers.first(name: "Upload-Root") {
                 return .complete(root: root)

@@ -4,6 +4,7 @@ import NIOCore
 import NIOHTTP1
 import NIOPosix
 import NIOSSL
+import Synchronization
 
 /// Calls the HTTP API of one ingestd.
 ///
@@ -13,7 +14,9 @@ package final class ServiceClient: Sendable {
     private static let answerByteCountLimit = 256 << 20
 
     let http: HTTPClient
-    private let configuration: ServiceConfiguration
+    let configuration: ServiceConfiguration
+    /// Once the service has responded, the address is known to have the right scheme.
+    let hasResponded = Atomic(false)
 
     package init(_ configuration: ServiceConfiguration) throws(ClientError) {
         self.configuration = configuration
@@ -24,6 +27,13 @@ package final class ServiceClient: Sendable {
                 connect: .seconds(10), read: TimeAmount(configuration.idleTimeout),
                 write: TimeAmount(configuration.idleTimeout)))
         settings.httpVersion = .http1Only
+        if let proxy = configuration.proxy {
+            settings.proxy = .server(
+                host: proxy.authority.host, port: proxy.port,
+                authorization: proxy.user.map {
+                    HTTPClient.Authorization.basic(username: $0, password: proxy.password)
+                })
+        }
         // A service that is not there is told at once; who waits for one says for how long.
         settings.connectionPool.retryConnectionEstablishment = false
         // Uploads at once, and as many again for what is asked beside them.
@@ -222,9 +232,13 @@ package final class ServiceClient: Sendable {
     func execute(_ request: HTTPClientRequest) async throws -> HTTPClientResponse {
         do {
             let response = try await http.execute(request, deadline: .distantFuture)
+            hasResponded.store(true, ordering: .relaxed)
             if [.ok, .created, .noContent].contains(response.status) { return response }
             throw try await refusal(response)
         } catch {
+            if !hasResponded.load(ordering: .relaxed), await isPlainRequestToTLSPort(error) {
+                throw ClientError.requiresTLS(address: address)
+            }
             throw translated(error)
         }
     }
@@ -260,78 +274,6 @@ package final class ServiceClient: Sendable {
             return try JSONBody.decode(Value.self, from: bytes)
         } catch {
             throw .notUnderstood(address: address, what: error.reason)
-        }
-    }
-
-    // MARK: Failures
-
-    private func refusal(_ response: HTTPClientResponse) async throws -> ClientError {
-        var body = try await response.body.collect(upTo: 1 << 20)
-        let bytes = body.readBytes(length: body.readableBytes) ?? []
-        // A body in another shape means that something else answered, and the status is all we know.
-        guard let document = try? JSONBody.decode(ErrorDocument.self, from: bytes) else {
-            if Self.passingStatuses.contains(response.status) {
-                return .connectionLost(
-                    address: address, reason: "a proxy returned \(response.status)")
-            }
-            return .notUnderstood(address: address, what: "HTTP status \(response.status)")
-        }
-        return .refused(document)
-    }
-
-    /// What a proxy says for itself, and what may be otherwise in a moment.
-    private static let passingStatuses: [HTTPResponseStatus] = [
-        .requestTimeout, .custom(code: 425, reasonPhrase: ""), .tooManyRequests,
-        .internalServerError, .badGateway, .serviceUnavailable, .gatewayTimeout,
-    ]
-
-    private static func shortReason(_ error: NIOSSLError) -> String {
-        let text = "\(error)"
-        return text.contains("CERTIFICATE_VERIFY_FAILED")
-            ? "the server certificate is not trusted" : text
-    }
-
-    /// What the transport throws, in our words; other errors as they are.
-    func translated(_ error: any Error) -> any Error {
-        switch error {
-        case is ClientError, is CancellationError:
-            return error
-        case let error as HTTPClientError:
-            switch error {
-            case .cancelled: return CancellationError()
-            case .connectTimeout:
-                return ClientError.unreachable(address: address, reason: "timed out after 10 s")
-            case .readTimeout, .writeTimeout:
-                let seconds = configuration.idleTimeout.components.seconds
-                return ClientError.connectionLost(
-                    address: address, reason: "no data was transferred for \(seconds) s")
-            case .remoteConnectionClosed, .bodyLengthMismatch:
-                return ClientError.connectionLost(
-                    address: address, reason: "closed by the server")
-            default:
-                return ClientError.connectionLost(
-                    address: address, reason: error.shortDescription)
-            }
-        case NIOSSLError.handshakeFailed(.sslError([.eofDuringHandshake])):
-            return ClientError.connectionLost(
-                address: address, reason: "closed by the server during the TLS handshake")
-        case let error as NIOSSLError where "\(error)".contains("WRONG_VERSION_NUMBER"):
-            return ClientError.badAddress(address, reason: "this port does not use TLS")
-        case let error as HTTPParserError where error != .invalidEOFState:
-            return ClientError.notUnderstood(address: address, what: "invalid HTTP (\(error))")
-        case let error as NIOSSLExtraError where error == .failedToValidateHostname:
-            return ClientError.insecure(
-                address: address, reason: "the server certificate does not match the host name")
-        case let error as NIOSSLError:
-            return ClientError.insecure(address: address, reason: Self.shortReason(error))
-        default:
-            let text = "\(error)"
-            let isRefused = text.lowercased().contains("connection refused")
-            if isRefused || String(describing: type(of: error)).contains("Connection") {
-                return ClientError.unreachable(
-                    address: address, reason: isRefused ? "connection refused" : text)
-            }
-            return ClientError.connectionLost(address: address, reason: text)
         }
     }
 }

@@ -1,16 +1,23 @@
+import IngestAPI
+
 /// Where the service is and how it is talked to.
 package struct ServiceConfiguration: Sendable {
-    /// Scheme, host and port, without a slash at the end.
+    /// Scheme, host, port and path prefix, without a trailing slash.
     package let baseURL: String
+    let authority: Authority
     /// Sent as `Authorization: Bearer`.
     package var token: String?
     /// File with the certificates, in PEM, that are trusted instead of the system's.
-    package var certificateFile: String?
+    package var caFile: (path: String, text: String)?
+    package var proxy: ForwardProxy?
     /// How long nothing may arrive while an answer is awaited.
     package var idleTimeout = Duration.seconds(300)
 
+    var usesTLS: Bool { baseURL.hasPrefix("https:") }
+
     /// - Throws: `badAddress` when `address` is not `http://` or `https://` with a host.
     package init(address: String) throws(ClientError) {
+        let address = TextFile.trimmed(address)
         let separator = address.range(of: "://")
         let scheme = separator.map { address[..<$0.lowerBound].lowercased() }
         guard let separator, let scheme, scheme == "http" || scheme == "https" else {
@@ -22,14 +29,11 @@ package struct ServiceConfiguration: Sendable {
         guard !rest.isEmpty, isPlain, !rest.contains("?"), !rest.contains("#") else {
             throw .badAddress(address, reason: "the format is SCHEME://HOST[:PORT][/PREFIX]")
         }
-        let authority = rest.prefix { $0 != "/" }
-        // Behind the brackets of an IPv6 address.
-        let host = authority.lastIndex(of: "]") ?? authority.startIndex
-        if let colon = authority[host...].firstIndex(of: ":"),
-            UInt16(authority[authority.index(after: colon)...]) == nil
-        {
-            throw .badAddress(address, reason: "the port must be a number up to 65535")
+        guard let authority = Authority(rest.prefix { $0 != "/" }) else {
+            throw .badAddress(
+                address, reason: "it needs a host, and the port must be a number up to 65535")
         }
+        self.authority = authority
         baseURL = "\(scheme)://\(rest)"
     }
 }

@@ -12,6 +12,7 @@ enum Interrupts {
     static func watch(_ onFirst: @escaping @Sendable () -> Void) {
         var ends: [Int32] = [0, 0]
         guard pipe(&ends) == 0 else { return }
+        for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         writeEnd.store(ends[1], ordering: .sequentiallyConsistent)
         let readEnd = ends[0]
         // Without that thread the signals end the process as they do anywhere.

@@ -2,7 +2,6 @@ import ArgumentParser
 import Glibc
 import IngestAPI
 import IngestClient
-import PosixIO
 
 /// The form of what a command prints on standard output.
 enum OutputEncoding: String, ExpressibleByArgument, CaseIterable {
@@ -17,11 +16,13 @@ struct ServiceOptions: ParsableArguments {
     )
     var api: String?
 
-    @Option(help: "File with the bearer token. Default: INGEST_TOKEN_FILE.")
-    var tokenFile: String?
+    @Option(help: "File with the bearer token. Default: INGEST_TOKEN_FILE.", completion: .file())
+    var tokenFile: RawArgument?
 
-    @Option(help: "File with the certificates to trust, in PEM.")
-    var caFile: String?
+    @Option(
+        help: "PEM file with the certificates to trust. Default: INGEST_CA_FILE, or the system's.",
+        completion: .file())
+    var caFile: RawArgument?
 
     @Option(help: "Idle timeout for requests, e.g. 90s or 10m.")
     var timeout = "5m"
@@ -54,22 +55,22 @@ struct ServiceOptions: ParsableArguments {
     private func configuration() throws -> ServiceConfiguration {
         var configuration = try ServiceConfiguration(
             address: api ?? environment("INGEST_API") ?? "http://127.0.0.1:9094")
-        configuration.certificateFile = caFile
-        if let path = tokenFile ?? environment("INGEST_TOKEN_FILE") {
-            let text = String(decoding: try FileSystem.loadFile(path), as: UTF8.self)
-            let token = text.split(whereSeparator: \.isWhitespace)
-            guard token.count == 1 else {
-                throw CommandOutcome(
-                    .local, "\(path) does not hold one token; put the token and nothing else there")
-            }
-            configuration.token = String(token[0])
+        configuration.proxy = try ForwardProxy.selected(
+            for: configuration, environment: environment)
+        if let path = caFile ?? Self.path(inVariable: "INGEST_CA_FILE") {
+            configuration.caFile = (path.description, try TypedFile(path).trimmedText())
         }
-        guard let idleTimeout = GoDuration.parse(timeout), idleTimeout > .zero else {
-            throw CommandOutcome(
-                .local, "--timeout \(timeout) is not a span of time; write one such as 90s or 10m")
+        if let path = tokenFile ?? Self.path(inVariable: "INGEST_TOKEN_FILE") {
+            configuration.token = try TypedFile(path).token()
         }
-        configuration.idleTimeout = idleTimeout
+        configuration.idleTimeout = try FlagValue.duration(
+            timeout, flag: "--timeout", allowsZero: false)
         return configuration
+    }
+
+    private static func path(inVariable name: String) -> RawArgument? {
+        guard let value = getenv(name), value.pointee != 0 else { return nil }
+        return RawArgument(cString: value)
     }
 }
 

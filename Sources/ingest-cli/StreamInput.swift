@@ -1,0 +1,88 @@
+import Glibc
+import PosixIO
+import Synchronization
+
+/// Input that can be read only once: standard input, an inherited descriptor or a named pipe.
+final class StreamInput: Sendable {
+    private static let areAllCancelled = Atomic(false)
+
+    private let path: RawArgument
+    private let isCancelled = Atomic(false)
+
+    init(_ path: RawArgument) { self.path = path }
+
+    /// Whether an argument of `add` is a stream.
+    ///
+    /// Paths such as `/dev/stdin` are symlinks, but their contents are what the user means.
+    static func isStream(_ path: RawArgument, followingLinks: Bool) -> Bool {
+        if descriptor(named: path) != nil { return true }
+        var status = stat()
+        let flags: Int32 = followingLinks ? 0 : AT_SYMLINK_NOFOLLOW
+        // The tree walk reports a path that cannot be examined.
+        guard fstatat(AT_FDCWD, path.cString, &status, flags) == 0 else { return false }
+        return status.st_mode & S_IFMT == S_IFIFO
+    }
+
+    static func isStandardInput(_ path: RawArgument) -> Bool {
+        descriptor(named: path) == STDIN_FILENO
+    }
+
+    /// Opens the input without waiting for a pipe's writer.
+    func openFile() throws -> FileDescriptor {
+        let file: FileDescriptor
+        if let number = Self.descriptor(named: path) {
+            let name = number == STDIN_FILENO ? "standard input" : path.description
+            // A descriptor with FD_CLOEXEC belongs to this process and was not inherited.
+            guard fcntl(number, F_GETFD) == 0 else { throw IOError("read", name, .system(EBADF)) }
+            let copy = fcntl(number, F_DUPFD_CLOEXEC, 0)
+            guard copy >= 0 else { throw IOError.current("open", name) }
+            file = FileDescriptor(owning: copy, path: name)
+        } else {
+            file = try Directory.current.openFile(path.bytes, followingLinks: true)
+        }
+        // A larger pipe buffer means fewer reads; failure leaves the default size.
+        let setPipeByteCount: Int32 = 1031  // F_SETPIPE_SZ
+        _ = fcntl(file.number, setPipeByteCount, 1 << 20)
+        return file
+    }
+
+    /// Releases a thread that waits for bytes that may never arrive.
+    func cancel() { isCancelled.store(true, ordering: .relaxed) }
+
+    static func cancelAll() { areAllCancelled.store(true, ordering: .relaxed) }
+
+    /// Reads until `buffer` is full or the input ends.
+    ///
+    /// - Throws: `CancellationError` once the input is cancelled.
+    func fill(_ buffer: UnsafeMutableRawBufferPointer, from file: FileDescriptor) throws -> Int {
+        var done = 0
+        while done < buffer.count {
+            try waitForBytes(from: file)
+            let count = try file.readSome(
+                into: UnsafeMutableRawBufferPointer(rebasing: buffer[done...]))
+            if count == 0 { break }
+            done += count
+        }
+        return done
+    }
+
+    /// Errors are left to the read that follows.
+    private func waitForBytes(from file: FileDescriptor) throws {
+        var one = pollfd(fd: file.number, events: Int16(POLLIN), revents: 0)
+        var readyCount: Int32 = 0
+        while readyCount == 0 || readyCount < 0 && errno == EINTR {
+            if isCancelled.load(ordering: .relaxed) { throw CancellationError() }
+            if Self.areAllCancelled.load(ordering: .relaxed) { throw CancellationError() }
+            readyCount = poll(&one, 1, 100)
+        }
+    }
+
+    private static func descriptor(named path: RawArgument) -> Int32? {
+        let text = path.encoded
+        if path.isStandardStream || text == "/dev/stdin" { return STDIN_FILENO }
+        for prefix in ["/dev/fd/", "/proc/self/fd/"] where text.hasPrefix(prefix) {
+            return Int32(text.dropFirst(prefix.count))
+        }
+        return nil
+    }
+}
