@@ -15,31 +15,27 @@ enum Program {
         signal(SIGPIPE, SIG_IGN)
         // A deep tree has a directory open for each level.
         OpenFileLimit.raise()
-        refuseUnreadableArguments()
-        let task = Task { await run(CommandLine.arguments.dropFirst().map { $0 }) }
+        let task = Task { await run(arguments()) }
         Interrupts.watch {
-            StandardInput.giveUp()
+            StreamInput.cancelAll()
             task.cancel()
         }
         exit(await task.value)
     }
 
-    /// Names of files may be any bytes, arguments here are text: what replaced the others could be another file.
-    private static func refuseUnreadableArguments() {
-        for argument in UnsafeBufferPointer(
-            start: CommandLine.unsafeArgv, count: Int(CommandLine.argc))
-        {
-            guard let argument, String(validatingCString: argument) == nil else { continue }
-            Console.shared.printError(
-                "ingest-cli: '\(String(cString: argument))' is not UTF-8; name the directory that it is in"
-            )
-            exit(ExitCode.local.rawValue)
+    /// `CommandLine.arguments` replaces invalid UTF-8, which could select a different file.
+    private static func arguments() -> [String] {
+        (1..<max(1, Int(CommandLine.argc))).compactMap { index in
+            CommandLine.unsafeArgv[index].map { RawArgument(cString: $0).encoded }
         }
     }
 
     private static func run(_ arguments: [String]) async -> Int32 {
         do {
             var command = try IngestCommand.parseAsRoot(arguments)
+            if arguments.contains(where: { $0.utf8.contains(0) }) {
+                try RawArgument.rejectInvalidText(in: command)
+            }
             if var asynchronous = command as? any AsyncParsableCommand {
                 try await asynchronous.run()
             } else {
@@ -51,11 +47,11 @@ enum Program {
             return finish(outcome)
         } catch {
             guard isFromParser(error) else { return finish(CommandOutcome(error)) }
-            let message = IngestCommand.fullMessage(for: error)
+            let message = IngestCommand.fullMessage(for: error).replacing("\0", with: "\\x")
             guard IngestCommand.exitCode(for: error) != .success else {
-                return finish { try Console.shared.printLine(message) }
+                return finish { try Console.shared.printLines(Array("\(message)\n".utf8)) }
             }
-            Console.shared.printError(message)
+            Console.shared.printError(message, isMultiline: true)
             return ExitCode.local.rawValue
         }
     }

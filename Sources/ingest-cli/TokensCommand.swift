@@ -60,12 +60,7 @@ struct TokensCommand: AsyncParsableCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            let byteCount = try quota.map { text in
-                guard let byteCount = ByteCountText.parse(text) else {
-                    throw ValidationError("--quota is a size such as 500GiB, not '\(text)'")
-                }
-                return String(byteCount)
-            }
+            let byteCount = try quota.map { String(try FlagValue.size($0, flag: "--quota")) }
             let query = [
                 ("scopes", scopes), ("name", name), ("expire-in", expireIn), ("quota", byteCount),
             ].compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }

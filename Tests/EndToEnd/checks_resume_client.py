@@ -445,12 +445,13 @@ def uploads_at_once_share_the_rate_and_their_roots_keep_the_order(bench):
         expect(out.split() == wanted, 'the roots are %s, not %s', out.split(), wanted)
         expect(seconds > 3.2, '34 MiB took %.1f s', seconds)
         # One that fails keeps others from beginning, and none of those that have begun from ending.
-        missing = bench.directory / 'missing'
+        # A closed descriptor fails only when its upload starts.
+        missing = '/dev/fd/999'
         for root in set(wanted):
             daemon.unpin(root)
         out, error = client.run('add', '-Q', '--jobs', '2', paths[0], missing, *paths[1:], status=LOCAL)
         expect(out.split() == wanted[:1], 'beside one that fails comes %s', out)
-        expect('missing' in error and 'uploads not started: 4' in error, 'it is told: %s', error)
+        expect(missing in error and 'uploads not started: 4' in error, 'it is told: %s', error)
         expect(list(daemon.pins()) == wanted[:1], 'pinned are %s', list(daemon.pins()))
         daemon.expect_agreement()
     bench.note = '34 MiB at 10 MB a second took %.1f s' % seconds
@@ -509,7 +510,7 @@ def what_got_through_counts_before_patience_ends(bench):
             proxy.at(18 * MIB, proxy.cut)
             command = client.start(
                 'add', '-Q', '--retry-for', '5s', '--limit-upload', '3MB', source, address=proxy.address, output=output)
-            eventually(lambda: 'uploads are under way' in log.read_text(), 'it is not refused')
+            eventually(lambda: 'uploads are in progress' in log.read_text(), 'it is not refused')
         status = command.process.wait(60)
         text = log.read_text()
         expect(status == 0 and wanted in text.split(), 'it ended with %d: %s', status, text)

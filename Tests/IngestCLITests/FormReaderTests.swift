@@ -20,7 +20,10 @@ struct FormReaderTests {
             let file = try FileDescriptor(place.path + "/" + name, for: .create)
             try file.writeAll((0..<size).map { UInt8(truncatingIfNeeded: $0 &* 7 &+ size) }, at: 0)
         }
-        input = AddInput(source: .trees([.init(argument: place.path, name: Array("top".utf8))]))
+        input = AddInput(
+            source: .trees([
+                .init(argument: RawArgument(argument: place.path), name: Array("top".utf8))
+            ]))
     }
 
     private func bytes(_ piece: FormPiece) -> [UInt8] { piece.buffer.withBytes { Array($0) } }

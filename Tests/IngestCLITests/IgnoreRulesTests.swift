@@ -43,15 +43,9 @@ struct IgnoreRulesTests {
 
     @Test func namesAreBytes() {
         var rules = IgnoreRules()
-        rules.add(contents: [0xFF, 0x2A, 0x0D, 0x0A])
+        rules.add(line: [0xFF, 0x2A, 0x0D])
         #expect(rules.ignores([[0xFF, 0xFE]], isDirectory: false))
         #expect(!rules.ignores([[0xC3, 0xBF]], isDirectory: false))
-    }
-
-    @Test func aFileOfRulesMayBeginWithAByteOrderMark() {
-        var rules = IgnoreRules()
-        rules.add(contents: [0xEF, 0xBB, 0xBF] + Array("secret\r\n".utf8))
-        #expect(rules.ignores([Array("secret".utf8)], isDirectory: false))
     }
 
     @Test func manyStarsTakeNoLongerThanTheirNumberTimesTheName() {

@@ -52,7 +52,9 @@ struct LocalImportTests {
             try handedIn.endFile()
         }
         let input = AddInput(
-            source: .trees([.init(argument: place.path, name: Array("top".utf8))]))
+            source: .trees([
+                .init(argument: RawArgument(argument: place.path), name: Array("top".utf8))
+            ]))
         let meter = ProgressMeter()
         let read = try await LocalImport(
             input: input, pipeline: pipeline(chunker), meter: meter

@@ -12,9 +12,10 @@ struct TreeWalkTests {
     ) throws -> (paths: [String], omissions: WalkOmissions) {
         var rules = IgnoreRules()
         for pattern in patterns { rules.add(line: Array(pattern.utf8)) }
-        let walk = TreeWalk(
-            path, name: Array("top".utf8), followsArgument: follows, rules: rules,
-            includesHidden: hidden, opensFiles: true)
+        let tree = AddInput.Tree(argument: RawArgument(argument: path), name: Array("top".utf8))
+        let input = AddInput(
+            source: .trees([tree]), followsArguments: follows, rules: rules, includesHidden: hidden)
+        let walk = TreeWalk(tree, of: input)
         var paths: [String] = []
         while let entry = try walk.next() {
             paths.append("\(String(decoding: entry.path.joined, as: UTF8.self)) \(entry.kind)")
@@ -55,6 +56,32 @@ struct TreeWalkTests {
         let followed = ["top directory", "top/f file", "top/up symlink"]
         #expect(try walk(place.path + "/loop/").paths == followed)
         #expect(try walk(place.path + "/loop", follows: true).paths == followed)
+    }
+
+    @Test func dereferencingStoresTargetsAndListsAllBrokenLinks() throws {
+        let place = try TemporaryDirectory()
+        try place.write("cache/f", "")
+        try place.write("top/z", "")
+        let links = [
+            "a": "../cache", "b": "../cache", "c": "z", "cycle": ".", "dangling": "gone",
+            "self": "self", ".hidden": "gone",
+        ]
+        for (name, target) in links { #expect(symlink(target, "\(place.path)/top/\(name)") == 0) }
+        let tree = try AddInput.tree(RawArgument(argument: place.path + "/top"))
+        var errors: [String] = []
+        var files: [String] = []
+        var scan = SourceScan { errors.append($0) }
+        try scan.walk(AddInput(source: .trees([tree]), followsSymlinks: true)) { entry in
+            if entry.kind == .file {
+                files.append(String(decoding: entry.path.joined, as: UTF8.self))
+            }
+        }
+        #expect(files == ["top/a/f", "top/b/f", "top/c", "top/z"])
+        #expect(errors.count == 3)
+        for (error, name) in zip(errors, ["cycle", "dangling", "self"]) {
+            #expect(error.contains("\(place.path)/top/\(name):"))
+        }
+        #expect(throws: CommandOutcome.self) { try scan.finish() }
     }
 
     @Test func aFIFOIsNamedAndNotOpened() throws {

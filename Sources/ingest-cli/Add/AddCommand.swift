@@ -6,7 +6,6 @@ import IngestAPI
 import IngestClient
 import Multiformats
 import PosixIO
-import ShardPlanner
 
 struct AddCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -42,7 +41,7 @@ struct AddCommand: AsyncParsableCommand {
 
     @Argument(
         help: "Files, directories or pipes to upload; - for standard input.", completion: .file())
-    var paths: [String]
+    var paths: [RawArgument]
 
     @Flag(
         name: .shortAndLong, help: "Accepted for compatibility. Directories are always recursive.")
@@ -63,16 +62,19 @@ struct AddCommand: AsyncParsableCommand {
     @Option(
         name: .long, parsing: .singleValue,
         help: "Skip entries that match this .gitignore pattern. Repeatable.")
-    var ignore: [String] = []
+    var ignore: [RawArgument] = []
 
     @Option(help: "File of .gitignore patterns, one per line.", completion: .file())
-    var ignoreRulesPath: String?
+    var ignoreRulesPath: RawArgument?
 
     @Flag(help: "Follow symlinks that are given as arguments.")
     var dereferenceArgs = false
 
+    @Flag(help: "Follow all symlinks and store their targets. Broken links and cycles are errors.")
+    var dereferenceSymlinks = false
+
     @Option(help: "File name for data read from standard input or a pipe.")
-    var stdinName: String?
+    var stdinName: RawArgument?
 
     @Option(help: "Input format: unixfs for files and directories, car for CAR files.")
     var format = Format.unixfs
@@ -113,10 +115,16 @@ struct AddCommand: AsyncParsableCommand {
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func validate() throws {
-        if paths.count > 1, paths.contains("-") {
+        let standardInputReaders =
+            (paths + [ignoreRulesPath, service.tokenFile, service.caFile].compactMap { $0 })
+            .filter(StreamInput.isStandardInput)
+        if standardInputReaders.count > 1 {
+            throw ValidationError("standard input can be read only once")
+        }
+        if paths.count > 1, paths.contains(where: \.isStandardStream) {
             throw ValidationError("- (standard input) cannot be combined with other paths")
         }
-        if let stdinName, !PathSafety.isComponent(Array(stdinName.utf8)) {
+        if let stdinName, !PathSafety.isComponent(stdinName.bytes) {
             throw ValidationError("--stdin-name must be a file name without a directory")
         }
         if jobs < 1 || jobs > 64 { throw ValidationError("--jobs must be between 1 and 64") }
@@ -132,18 +140,22 @@ struct AddCommand: AsyncParsableCommand {
     func run() async throws {
         let parameters = try addParameters()
         // Once: it may be a pipe.
-        let rules = try ignoreRulesPath.map { try FileSystem.loadFile($0) }
+        let rules = try ignoreRulesPath.map { try TypedFile($0) }
         let inputs = try makeInputs(ignoring: rules)
+        // A single upload checks its own files while it measures them.
+        if dryRun || inputs.count > 1 && !onlyHash { try SourceScan.check(inputs) }
         let bar = ProgressBar(isWanted: progress)
         let isPartial =
             if onlyHash {
                 try await hash(inputs, parameters, bar)
             } else if dryRun {
-                try await DryRun(parameters: parameters, service: service).run(
-                    inputs, bar: bar, report)
+                try await service.withClient { client in
+                    try await DryRun(parameters: parameters, client: client, isJSON: service.isJSON)
+                        .run(inputs, bar: bar, report)
+                }
             } else {
                 try await service.withClient { client in
-                    try await upload(inputs, ignoring: rules, parameters, client, bar)
+                    try await upload(inputs, ignoring: rules?.bytes, parameters, client, bar)
                 }
             }
         if isPartial { throw CommandOutcome(.partial, nil) }
@@ -151,8 +163,8 @@ struct AddCommand: AsyncParsableCommand {
 
     // MARK: What to add
 
-    private func addParameters() throws -> AddParameters {
-        var items = importFlags.queryItems + (try pinFlags.queryItems())
+    func addParameters() throws -> AddParameters {
+        var items = try importFlags.queryItems() + pinFlags.queryItems()
         if format == .car { items = try pinFlags.queryItems() }
         items.append(QueryItem(name: "format", value: format.rawValue))
         if wrapWithDirectory {
@@ -163,21 +175,36 @@ struct AddCommand: AsyncParsableCommand {
         return try AddParameters(parsing: items, now: WallTime(seconds: Int64(now.tv_sec)))
     }
 
-    private func makeInputs(ignoring rules: [UInt8]?) throws -> [AddInput] {
-        var input = AddInput(source: .standardInput(name: stdinName.map { Array($0.utf8) }))
-        input.followsArguments = dereferenceArgs
+    private func makeInputs(ignoring rules: TypedFile?) throws -> [AddInput] {
+        var input = AddInput(source: .trees([]))
+        input.followsArguments = followsArguments
+        input.followsSymlinks = dereferenceSymlinks
         input.includesHidden = hidden
         input.preservesMode = importFlags.preserveMode
         input.preservesMtime = importFlags.preserveMtime
-        if let rules { input.rules.add(contents: rules) }
-        for pattern in ignore { input.rules.add(line: Array(pattern.utf8)) }
-        if paths == ["-"] { return [input] }
-        let trees = try paths.map(AddInput.tree)
-        let groups = wrapWithDirectory ? [trees] : trees.map { [$0] }
-        return groups.map { group in
-            input.source = .trees(group)
+        if let rules {
+            for warning in try input.rules.add(file: rules) { Console.shared.warn(warning) }
+        }
+        for pattern in ignore { input.rules.add(line: pattern.bytes) }
+        let groups = wrapWithDirectory ? [paths] : paths.map { [$0] }
+        return try groups.map { group in
+            input.source = try source(of: group)
             return input
         }
+    }
+
+    private var followsArguments: Bool { dereferenceArgs || dereferenceSymlinks || format == .car }
+
+    private func source(of paths: [RawArgument]) throws -> AddInput.Source {
+        let pipe = paths.first { StreamInput.isStream($0, followingLinks: followsArguments) }
+        guard let pipe else { return .trees(try paths.map(AddInput.tree)) }
+        guard paths.count == 1 else {
+            throw CommandOutcome(
+                .local,
+                "-w cannot combine the pipe \(pipe) with other paths; save it to a file or omit -w")
+        }
+        let ownName = pipe.isStandardStream ? nil : try AddInput.tree(pipe).name
+        return .stream(StreamInput(pipe), name: stdinName?.bytes ?? ownName)
     }
 
     private var style: AddOutputStyle {
@@ -211,7 +238,10 @@ struct AddCommand: AsyncParsableCommand {
         _ inputs: [AddInput], ignoring rules: [UInt8]?, _ parameters: AddParameters,
         _ client: ServiceClient, _ bar: ProgressBar
     ) async throws -> Bool {
-        let pace = try bytesPerSecond().map(SendPace.init)
+        let pace = try limitUpload.map {
+            SendPace(bytesPerSecond: try FlagValue.rate($0, flag: "--limit-upload"))
+        }
+        let sizeLimit = RequestSizeLimit()
         let workshop = try ImportWorkshop()
         let retries = try retries()
         let uploads = try inputs.map { input in
@@ -219,32 +249,20 @@ struct AddCommand: AsyncParsableCommand {
                 input: input, parameters: parameters, client: client, workshop: workshop,
                 style: style, bar: bar, resume: resume,
                 identity: try identity(of: input, ignoring: rules, client),
-                retries: retries, pace: pace)
+                retries: retries, pace: pace, sizeLimit: sizeLimit)
         }
-        let isPartial = try await UploadQueue(uploads: uploads, jobs: jobs, style: style)
-            .run(report)
+        let isPartial = try await UploadQueue(
+            uploads: uploads, jobs: jobs, style: style,
+            replicaWarning: ReplicaWarning(client: client, pin: parameters.pin)
+        ).run(report)
         if format != .car { reportProfile(parameters) }
         return isPartial
     }
 
     private func retries() throws -> Retries {
         guard let retryFor else { return Retries(patience: .seconds(600), waitsForService: false) }
-        guard let patience = GoDuration.parse(retryFor), patience >= .zero else {
-            throw CommandOutcome(
-                .local, "--retry-for \(retryFor) is not a span of time; write one such as 90s or 1h"
-            )
-        }
-        return Retries(patience: patience, waitsForService: true)
-    }
-
-    private func bytesPerSecond() throws -> Int? {
-        guard let limitUpload else { return nil }
-        guard let count = ByteCountText.parse(limitUpload), count > 0 else {
-            throw CommandOutcome(
-                .local,
-                "--limit-upload \(limitUpload) is not a number of bytes; write one such as 500KiB")
-        }
-        return count
+        return Retries(
+            patience: try FlagValue.duration(retryFor, flag: "--retry-for"), waitsForService: true)
     }
 
     /// Adds with the same words are the same: where, what and how.
@@ -253,12 +271,16 @@ struct AddCommand: AsyncParsableCommand {
     ) throws -> [String] {
         guard case .trees(let trees) = input.source else { return [] }
         let rules = rules.map { [String(decoding: $0, as: UTF8.self)] }
-        return [
+        var words: [String] = [
             client.address,
-            QueryString.encode(importFlags.queryItems + (try pinFlags.queryItems())),
+            QueryString.encode(try importFlags.queryItems() + pinFlags.queryItems()),
             "\(hidden) \(dereferenceArgs) \(wrapWithDirectory)",
-        ] + (format == .car ? ["car"] : []) + ignore + ["rules"] + (rules ?? []) + ["paths"]
-            + (try trees.map { try Self.absolute($0.argument) })
+        ]
+        if format == .car { words.append("car") }
+        if dereferenceSymlinks { words.append("--dereference-symlinks") }
+        words += ignore.map(\.encoded)
+        words += ["rules"] + (rules ?? []) + ["paths"]
+        return words + (try trees.map { try Self.absolute($0.argument.encoded) })
     }
 
     private static func absolute(_ path: String) throws -> String {
@@ -290,28 +312,5 @@ struct AddCommand: AsyncParsableCommand {
                     + "exclude it with --ignore to suppress this warning")
         }
         return !special.isEmpty
-    }
-}
-
-/// Threads, buffers and scratch space for imports.
-struct ImportWorkshop {
-    private let workers: WorkerPool
-    private let slabs: SlabPool
-    let scratch: DiskScratch
-
-    init() throws {
-        let count = ProcessorCount.available
-        // The one thread that reads and cuts comes first: once it waits, so do all others.
-        workers = try WorkerPool(name: "hash", threadCount: count, niceness: 5)
-        slabs = SlabPool(spareCount: 2 + count)
-        // Not /tmp, which may be memory: what spills is what was too much for that.
-        scratch = DiskScratch(directory: environment("TMPDIR") ?? "/var/tmp")
-    }
-
-    func makePipeline(
-        _ options: ImportOptions, sink: any BlockSink
-    ) throws -> ImportPipeline {
-        try ImportPipeline(
-            options: options, sink: sink, scratch: scratch, workers: workers, slabs: slabs)
     }
 }

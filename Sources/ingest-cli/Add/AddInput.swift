@@ -3,38 +3,39 @@ import Importer
 import IngestAPI
 import PosixIO
 
-/// What one upload is made of: trees, or what standard input gives.
+/// What one upload is made of: trees, or one stream.
 struct AddInput {
     struct Tree {
-        let argument: String
+        let argument: RawArgument
         let name: [UInt8]
     }
 
     enum Source {
         case trees([Tree])
         /// A single file; without a name unless one was given.
-        case standardInput(name: [UInt8]?)
+        case stream(StreamInput, name: [UInt8]?)
     }
 
     var source: Source
     var followsArguments = false
+    var followsSymlinks = false
     var rules = IgnoreRules()
     var includesHidden = false
     var preservesMode = false
     var preservesMtime = false
 
-    func walks(openingFiles: Bool) -> [TreeWalk] {
+    func walks() -> [TreeWalk] {
         guard case .trees(let trees) = source else { return [] }
-        return trees.map {
-            TreeWalk(
-                $0.argument, name: $0.name, followsArgument: followsArguments, rules: rules,
-                includesHidden: includesHidden, opensFiles: openingFiles)
-        }
+        return trees.map { TreeWalk($0, of: self) }
     }
 
-    /// The path of standard input in the upload.
-    func standardInputPath() throws -> ImportPath? {
-        guard case .standardInput(let name) = source else { return nil }
+    var stream: StreamInput? {
+        if case .stream(let stream, _) = source { stream } else { nil }
+    }
+
+    /// The path of the stream in the upload.
+    func streamPath() throws -> ImportPath? {
+        guard case .stream(_, let name) = source else { return nil }
         return try ImportPath(components: name.map { [$0] } ?? [])
     }
 
@@ -59,21 +60,20 @@ struct AddInput {
         var length = MultipartLength(writer: writer)
         var manifest = SourceManifest()
         let fingerprint = try EntryFingerprint()
-        for walk in walks(openingFiles: false) {
-            while let entry = try walk.next() {
-                try Task.checkCancellation()
-                let byteCount =
-                    switch entry.content {
-                    case .directory: 0
-                    case .file: entry.status.byteCount
-                    case .symlink(let target): target.count
-                    }
-                let described = uploadEntry(entry)
-                manifest.fingerprints.append(
-                    try fingerprint.compute(described, entry.content, entry.status))
-                _ = length.add(described, contentByteCount: UInt64(byteCount))
-            }
+        var scan = SourceScan()
+        try scan.walk(self) { entry in
+            let byteCount =
+                switch entry.content {
+                case .directory: 0
+                case .file: entry.status.byteCount
+                case .symlink(let target): target.count
+                }
+            let described = uploadEntry(entry)
+            manifest.fingerprints.append(
+                try fingerprint.compute(described, entry.content, entry.status))
+            _ = length.add(described, contentByteCount: UInt64(byteCount))
         }
+        try scan.finish()
         manifest.bodyByteCount = length.totalByteCount
         return manifest
     }
@@ -82,7 +82,7 @@ struct AddInput {
     func firstChange(since old: SourceManifest, now: SourceManifest) throws -> SourceChanged? {
         if old.fingerprints == now.fingerprints { return nil }
         var left = zip(old.fingerprints, now.fingerprints).prefix { $0 == $1 }.count
-        for walk in walks(openingFiles: false) {
+        for walk in walks() {
             while let entry = try walk.next() {
                 if left == 0 { return SourceChanged(at: entry.path) }
                 left -= 1
@@ -92,18 +92,16 @@ struct AddInput {
     }
 
     /// The last name of an argument, found on disk where the argument does not say it (`.`, `..`).
-    static func tree(_ argument: String) throws -> Tree {
-        // By bytes: a mark that follows a slash makes one character of both.
-        let last = argument.utf8.split(separator: UInt8(ascii: "/")).last.map(Array.init) ?? []
+    static func tree(_ argument: RawArgument) throws -> Tree {
+        let last = argument.bytes.split(separator: UInt8(ascii: "/")).last.map(Array.init) ?? []
         if !["", ".", ".."].contains(where: { $0.utf8.elementsEqual(last) }) {
             return Tree(argument: argument, name: last)
         }
-        guard let resolved = realpath(argument, nil) else {
-            throw IOError.current("find", argument)
+        guard let resolved = realpath(argument.cString, nil) else {
+            throw IOError.current("find", argument.description)
         }
         defer { free(resolved) }
-        let bytes = UnsafeBufferPointer(start: resolved, count: strlen(resolved))
-            .map { UInt8(bitPattern: $0) }
+        let bytes = RawArgument(cString: resolved).bytes
         guard let name = bytes.split(separator: UInt8(ascii: "/")).last else {
             throw CommandOutcome(
                 .local, "cannot add the file system root; specify a directory below it")

@@ -7,7 +7,8 @@ import ShardPlanner
 /// Plans an add: what shards there would be and where they would go.
 struct DryRun {
     let parameters: AddParameters
-    let service: ServiceOptions
+    let client: ServiceClient
+    let isJSON: Bool
 
     /// - Parameter report: Tells what was left out; whether that makes the plan partial.
     /// - Returns: Whether one was.
@@ -39,15 +40,12 @@ struct DryRun {
     private func place(_ plan: inout ShardPlan) async throws -> [PeerDocument] {
         let sizes = plan.shards.map(\.fileByteCount)
         do {
-            let (answer, peers) = try await service.withClient { client in
-                let answer = try await client.plan(fileByteCounts: sizes, parameters.pin.queryItems)
-                var peers: [PeerDocument] = []
-                do {
-                    peers = try await client.peers()
-                } catch ClientError.refused(let document) where document.status == 403 {
-                    // A token that is only for adding: peers are told by their IDs.
-                }
-                return (answer, peers)
+            let answer = try await client.plan(fileByteCounts: sizes, parameters.pin.queryItems)
+            var peers: [PeerDocument] = []
+            do {
+                peers = try await client.peers()
+            } catch ClientError.refused(let document) where document.status == 403 {
+                // A token that is only for adding: peers are told by their IDs.
             }
             for (index, chosen) in zip(plan.shards.indices, answer.shards) {
                 plan.shards[index].peers = try chosen.map { try PeerID($0) }
@@ -63,7 +61,7 @@ struct DryRun {
     // MARK: Printing
 
     private func print(_ plan: ShardPlan, _ documents: [PeerDocument]) throws {
-        if service.isJSON {
+        if isJSON {
             return try Console.shared.printLine(JSONBody.encode(PlanDocument(plan)))
         }
         let names = Dictionary(documents.map { ($0.id, $0.peername) }) { first, _ in first }

@@ -16,13 +16,6 @@ struct IgnoreRules {
 
     var isEmpty: Bool { rules.isEmpty }
 
-    /// Adds the rules in a file, one a line.
-    mutating func add(contents: [UInt8]) {
-        let mark: [UInt8] = [0xEF, 0xBB, 0xBF]  // what some editors begin a file with
-        let text = contents.starts(with: mark) ? contents.dropFirst(mark.count) : contents[...]
-        for line in text.split(separator: UInt8(ascii: "\n")) { add(line: Array(line)) }
-    }
-
     /// Adds one rule; comments and blank lines are none.
     mutating func add(line: [UInt8]) {
         var text = Self.trimmed(line)

@@ -1,6 +1,5 @@
 import ArgumentParser
 import IngestAPI
-import ShardPlanner
 
 /// Options of an add that decide about CIDs. They carry the names of Kubo's `add` and are checked
 /// by the same code as a request's.
@@ -32,7 +31,7 @@ struct ImportFlags: ParsableArguments {
     var inline: Bool?
 
     @Option(help: "Maximum size of an inlined block, in bytes.")
-    var inlineLimit: Int?
+    var inlineLimit: String?
 
     @Option(help: "Maximum number of links per file node.")
     var maxFileLinks: Int?
@@ -44,7 +43,7 @@ struct ImportFlags: ParsableArguments {
     var maxHamtFanout: Int?
 
     @Option(help: "Size at which a directory becomes a HAMT.")
-    var hamtDirectorySizeThreshold: Int?
+    var hamtDirectorySizeThreshold: String?
 
     @Option(help: "Directory size estimation: links, block or disabled.")
     var hamtDirectorySizeEstimation: String?
@@ -68,7 +67,11 @@ struct ImportFlags: ParsableArguments {
     var mtimeNsecs: Int64?
 
     /// The flags as a request's query has them.
-    var queryItems: [QueryItem] {
+    func queryItems() throws -> [QueryItem] {
+        func size(_ text: String?, _ flag: String) throws -> String? {
+            try text.map { String(try FlagValue.size($0, flag: flag)) }
+        }
+        let threshold = try size(hamtDirectorySizeThreshold, "--hamt-directory-size-threshold")
         let values: [(String, String?)] = [
             ("profile", profile),
             ("chunker", chunker),
@@ -78,11 +81,11 @@ struct ImportFlags: ParsableArguments {
             ("raw-leaves", rawLeaves.map(String.init)),
             ("hash", hash),
             ("inline", inline.map(String.init)),
-            ("inline-limit", inlineLimit.map(String.init)),
+            ("inline-limit", try size(inlineLimit, "--inline-limit")),
             ("max-file-links", maxFileLinks.map(String.init)),
             ("max-directory-links", maxDirectoryLinks.map(String.init)),
             ("max-hamt-fanout", maxHamtFanout.map(String.init)),
-            ("hamt-directory-size-threshold", hamtDirectorySizeThreshold.map(String.init)),
+            ("hamt-directory-size-threshold", threshold),
             ("hamt-directory-size-estimation", hamtDirectorySizeEstimation),
             ("empty-dirs", emptyDirs.map(String.init)),
             ("preserve-mode", preserveMode ? "true" : nil),
@@ -130,14 +133,7 @@ struct PinFlags: ParsableArguments {
     var metadata: [String] = []
 
     func queryItems() throws -> [QueryItem] {
-        let shardByteCount = try shardSize.map { text in
-            guard let count = ByteCountText.parse(text) else {
-                throw CommandOutcome(
-                    .local,
-                    "--shard-size \(text) is not a number of bytes; write one such as 500MiB")
-            }
-            return count
-        }
+        let shardByteCount = try shardSize.map { try FlagValue.size($0, flag: "--shard-size") }
         let values: [(String, String?)] = [
             ("name", name),
             ("shard-size", shardByteCount.map(String.init)),

@@ -12,11 +12,13 @@ struct LocalImport {
     func run() async throws -> (root: ImportedEntry, omissions: [WalkOmissions]) {
         do {
             var omissions: [WalkOmissions] = []
-            for walk in input.walks(openingFiles: true) {
+            for walk in input.walks() {
                 while let entry = try walk.next() { try await add(entry) }
                 omissions.append(walk.omissions)
             }
-            if let path = try input.standardInputPath() { try await addStandardInput(path) }
+            if let stream = input.stream, let path = try input.streamPath() {
+                try await add(stream, at: path)
+            }
             let root = try await pipeline.finish()
             return (root, omissions)
         } catch {
@@ -35,7 +37,6 @@ struct LocalImport {
             pipeline.addSymlink(entry.path, target: target, metadata)
             meter.add(target.count)
         case .file(let file):
-            guard let file else { preconditionFailure("this walk opens files") }
             pipeline.beginFile(entry.path, metadata)
             let status = entry.status
             try await pipeline.appendContents(of: file, byteCount: status.byteCount) {
@@ -47,15 +48,15 @@ struct LocalImport {
         }
     }
 
-    private func addStandardInput(_ path: ImportPath) async throws {
-        let file = StandardInput.open()
+    private func add(_ stream: StreamInput, at path: ImportPath) async throws {
+        let file = try stream.openFile()
         let buffer = AlignedBuffer(byteCount: ImportPipeline.maximumRunByteCount)
         try await pipeline.prepare()
         pipeline.beginFile(path, .none)
         var count = buffer.byteCount
         while count == buffer.byteCount {
             try Task.checkCancellation()
-            count = try StandardInput.fill(buffer.bytes, from: file)
+            count = try stream.fill(buffer.bytes, from: file)
             try await pipeline.prepare()
             try pipeline.append(UnsafeRawBufferPointer(rebasing: buffer.bytes[..<count]))
             meter.add(count)

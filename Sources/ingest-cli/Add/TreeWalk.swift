@@ -5,8 +5,7 @@ import PosixIO
 struct WalkedEntry {
     enum Content {
         case directory
-        /// The file is open where the walk opens files.
-        case file(FileDescriptor?)
+        case file(FileDescriptor)
         case symlink(target: [UInt8])
     }
 
@@ -33,42 +32,30 @@ struct WalkOmissions {
 
 /// Walks one argument of an add depth first, entries in the order of their names' bytes.
 ///
-/// Symlinks are entries and never followed; the argument itself is followed when it ends with a
-/// slash or `followsArgument` is set. Memory: the names of the open directories.
+/// Symlinks are entries unless the input's options or a trailing slash say to follow them.
+/// Memory: the names of the open directories.
 final class TreeWalk {
     private struct Frame {
         let directory: Directory
+        let status: FileStatus
         let names: [[UInt8]]
         var next = 0
     }
 
-    private let argument: String
-    private let name: [UInt8]
-    private let followsArgument: Bool
-    private let rules: IgnoreRules
-    private let includesHidden: Bool
-    private let opensFiles: Bool
+    private let tree: AddInput.Tree
+    private let input: AddInput
     private var isStarted = false
     private var frames: [Frame] = []
     /// Names from the argument's own down to the innermost open directory.
     private var path: [[UInt8]] = []
     private(set) var omissions = WalkOmissions()
 
-    /// - Parameters:
-    ///   - name: What the argument is called in the upload.
-    ///   - opensFiles: Otherwise entries only tell what there is.
-    init(
-        _ argument: String, name: [UInt8], followsArgument: Bool, rules: IgnoreRules,
-        includesHidden: Bool, opensFiles: Bool
-    ) {
-        self.argument = argument
-        self.name = name
-        self.followsArgument = followsArgument || argument.last == "/"
-        self.rules = rules
-        self.includesHidden = includesHidden
-        self.opensFiles = opensFiles
+    init(_ tree: AddInput.Tree, of input: AddInput) {
+        self.tree = tree
+        self.input = input
     }
 
+    /// After an error, the next call continues with the following entry.
     func next() throws -> WalkedEntry? {
         if !isStarted {
             isStarted = true
@@ -88,71 +75,85 @@ final class TreeWalk {
 
     /// The argument itself, which no rule leaves out.
     private func start() throws -> WalkedEntry {
-        guard let status = try FileSystem.loadStatus(argument, followingLinks: followsArgument)
+        let (argument, follows) = (tree.argument, input.followsArguments || input.followsSymlinks)
+        guard let status = try Directory.current.loadStatus(argument.bytes, followingLinks: follows)
+        else { throw CommandOutcome(.local, "\(argument): no such file or directory") }
+        guard
+            let entry = try enter(
+                argument.bytes, in: .current, as: tree.name, status, follows: follows)
         else {
-            throw CommandOutcome(.local, "\(argument): no such file or directory")
-        }
-        let importPath = try ImportPath(components: [name])
-        switch status.kind {
-        case .file:
-            guard opensFiles else {
-                return WalkedEntry(path: importPath, content: .file(nil), status: status)
-            }
-            return try visit(try FileDescriptor(argument, for: .read), importPath)
-        case .directory:
-            let directory = try Directory(argument)
-            path = [name]
-            frames = [Frame(directory: directory, names: try directory.loadNames())]
-            return WalkedEntry(path: importPath, content: .directory, status: status)
-        case .symbolicLink:
-            let target = try Self.loadTarget(of: argument)
-            return WalkedEntry(path: importPath, content: .symlink(target: target), status: status)
-        case .other:
             throw CommandOutcome(
                 .local,
                 "\(argument) is a socket, FIFO or device; to upload its contents, "
                     + "use: ingest-cli add - < \(argument)")
         }
-    }
-
-    private static func loadTarget(of argument: String) throws -> [UInt8] {
-        let bytes = argument.utf8
-        let slash = bytes.lastIndex(of: UInt8(ascii: "/"))
-        let parent = slash.map { $0 == bytes.startIndex ? "/" : String(argument[..<$0]) } ?? "."
-        let name = slash.map { bytes[bytes.index(after: $0)...] } ?? bytes[...]
-        return try Directory(parent).loadLinkTarget(Array(name))
+        return entry
     }
 
     /// `nil` for an entry that is left out.
     private func visit(_ name: [UInt8], in directory: Directory) throws -> WalkedEntry? {
-        guard let status = try directory.loadStatus(name) else { return nil }  // gone meanwhile
-        let isDirectory = status.kind == .directory
-        let below = path.dropFirst() + [name]
-        if !rules.isEmpty, rules.ignores(Array(below), isDirectory: isDirectory) { return nil }
-        if !includesHidden, name.first == UInt8(ascii: ".") {
-            omissions.hiddenCount += 1
-            return nil
+        var location: String { "\(directory.file.path)/\(RawArgument(bytes: name))" }
+        var status: FileStatus
+        do {
+            guard let own = try directory.loadStatus(name) else { return nil }  // gone meanwhile
+            status = own
+            if own.kind == .symbolicLink, input.followsSymlinks {
+                guard let target = try directory.loadStatus(name, followingLinks: true) else {
+                    throw CommandOutcome(.local, "\(location): the symlink's target does not exist")
+                }
+                status = target
+            }
+        } catch {
+            if excludes(name, isDirectory: false) { return nil }
+            throw error
         }
+        if excludes(name, isDirectory: status.kind == .directory) { return nil }
+        let entry = try enter(name, in: directory, as: name, status, follows: input.followsSymlinks)
+        if entry == nil { omissions.specialPaths.append(location) }
+        return entry
+    }
+
+    private func excludes(_ name: [UInt8], isDirectory: Bool) -> Bool {
+        if !input.rules.isEmpty,
+            input.rules.ignores(Array(path.dropFirst()) + [name], isDirectory: isDirectory)
+        {
+            return true
+        }
+        guard !input.includesHidden, name.first == UInt8(ascii: ".") else { return false }
+        omissions.hiddenCount += 1
+        return true
+    }
+
+    /// Opens an entry; `nil` for a socket, FIFO or device.
+    private func enter(
+        _ location: [UInt8], in parent: Directory, as name: [UInt8], _ status: FileStatus,
+        follows: Bool
+    ) throws -> WalkedEntry? {
         let importPath = try ImportPath(components: path + [name])
         switch status.kind {
         case .directory:
-            let opened = try directory.openDirectory(name)
-            frames.append(Frame(directory: opened, names: try opened.loadNames()))
+            let directory = try parent.openDirectory(location, followingLinks: follows)
+            if follows { try rejectCycle(directory, status) }
+            frames.append(
+                Frame(directory: directory, status: status, names: try directory.loadNames()))
             path.append(name)
             return WalkedEntry(path: importPath, content: .directory, status: status)
         case .file:
-            guard opensFiles else {
-                return WalkedEntry(path: importPath, content: .file(nil), status: status)
-            }
-            return try visit(try directory.openFile(name), importPath)
+            return try visit(try parent.openFile(location, followingLinks: follows), importPath)
         case .symbolicLink:
-            return WalkedEntry(
-                path: importPath, content: .symlink(target: try directory.loadLinkTarget(name)),
-                status: status)
+            let target = try parent.loadLinkTarget(location)
+            return WalkedEntry(path: importPath, content: .symlink(target: target), status: status)
         case .other:
-            omissions.specialPaths.append(
-                "\(directory.file.path)/\(String(decoding: name, as: UTF8.self))")
             return nil
+        }
+    }
+
+    private func rejectCycle(_ directory: Directory, _ status: FileStatus) throws {
+        for frame in frames
+        where frame.status.device == status.device && frame.status.inode == status.inode {
+            throw CommandOutcome(
+                .local, "\(directory.file.path): symlink cycle back to \(frame.directory.file.path)"
+            )
         }
     }
 

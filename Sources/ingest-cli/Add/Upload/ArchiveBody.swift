@@ -15,7 +15,7 @@ final class ArchiveBody: SourceBody, @unchecked Sendable {
     private let status: FileStatus?
     private let path: ImportPath
     private let form: MultipartWriter?
-    private let meter: ProgressMeter
+    private let stream: StreamInput?
     private let readers: WorkerPool
     private var writer: MultipartWriter?
     private var isStarted = false
@@ -30,20 +30,20 @@ final class ArchiveBody: SourceBody, @unchecked Sendable {
     ///   - form: What makes a form around the archive; nil sends the archive alone.
     /// - Throws: `SourceChanged` when it is another one now.
     init(
-        _ input: AddInput, _ manifest: SourceManifest?, form: MultipartWriter?, meter: ProgressMeter
+        _ input: AddInput, _ manifest: SourceManifest?, form: MultipartWriter?
     ) throws {
         self.form = form
-        self.meter = meter
+        stream = input.stream
         writer = form
         readers = try WorkerPool(name: "read", threadCount: 1)
-        if let path = try input.standardInputPath() {
+        if let stream = input.stream, let path = try input.streamPath() {
             self.path = path
-            file = StandardInput.open()
+            file = try stream.openFile()
             status = nil
             return
         }
-        guard let entry = try input.walks(openingFiles: true).first?.next(),
-            case .file(let opened?) = entry.content
+        guard let entry = try input.walks().first?.next(),
+            case .file(let opened) = entry.content
         else {
             throw CommandOutcome(
                 .local, "--format car requires a CAR file, or - for standard input")
@@ -104,7 +104,6 @@ final class ArchiveBody: SourceBody, @unchecked Sendable {
         let room = FormReader.pieceByteCount - piece.byteCount
         let wanted = status.map { min(room, $0.byteCount - position) } ?? room
         let count = try read(wanted, into: &piece)
-        meter.byteCount = position
         if status.map({ position == $0.byteCount }) ?? (count < wanted) {
             var end: [UInt8] = []
             writer?.appendEnd(to: &end)
@@ -119,7 +118,7 @@ final class ArchiveBody: SourceBody, @unchecked Sendable {
     private func read(_ byteCount: Int, into piece: inout TransferBuffer) throws -> Int {
         let start = piece.byteCount
         let count = try piece.append(atMost: byteCount) { room in
-            if status == nil { return try StandardInput.fill(room, from: file) }
+            if let stream { return try stream.fill(room, from: file) }
             return try file.fill(room, at: position)
         }
         position += count

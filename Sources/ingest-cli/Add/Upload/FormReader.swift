@@ -39,11 +39,12 @@ final class FormReader: @unchecked Sendable {
         let file: FileDescriptor
         /// Nil for a stream, which ends when it ends.
         let status: FileStatus?
+        var stream: StreamInput?
         var offset = 0
 
         /// Reads until `room` is full or the file ends.
         func fill(_ room: UnsafeMutableRawBufferPointer) throws -> Int {
-            if status == nil { return try StandardInput.fill(room, from: file) }
+            if let stream { return try stream.fill(room, from: file) }
             // Not from where the last read ended: bytes may have been passed over.
             return try file.fill(room, at: offset)
         }
@@ -70,7 +71,7 @@ final class FormReader: @unchecked Sendable {
         self.writer = writer
         self.manifest = manifest
         fingerprint = try EntryFingerprint()
-        walks = input.walks(openingFiles: true)[...]
+        walks = input.walks()[...]
     }
 
     /// The next piece; `nil` at the end. Pieces of equal inputs are equal.
@@ -86,7 +87,7 @@ final class FormReader: @unchecked Sendable {
                 try readFile(into: &piece)
             } else if let entry = try nextEntry() {
                 try begin(entry, in: &piece)
-            } else if try !beginStandardInput(in: &piece) {
+            } else if try !beginStream(in: &piece) {
                 var end: [UInt8] = []
                 writer.appendEnd(to: &end)
                 piece.append(end)
@@ -98,6 +99,9 @@ final class FormReader: @unchecked Sendable {
         }
         return piece
     }
+
+    /// Interrupts a read that waits for a stream. Any thread may call this.
+    func cancel() { input.stream?.cancel() }
 
     private func check(_ entry: WalkedEntry, _ described: UploadEntry) throws {
         guard let manifest else { return }
@@ -135,19 +139,20 @@ final class FormReader: @unchecked Sendable {
             piece.append(target)
             piece.steps.append(.symlink(described.path, target: target, described.metadata))
         case .file(let file):
-            guard let file else { preconditionFailure("this walk opens files") }
             piece.steps.append(.beginFile(described.path, described.metadata))
             open = OpenFile(file: file, status: entry.status)
         }
     }
 
-    /// - Returns: False when there is no standard input to read, or no more.
-    private func beginStandardInput(in piece: inout FormPiece) throws -> Bool {
-        guard !isStarted, let path = try input.standardInputPath() else { return false }
+    /// - Returns: False when there is no stream to read, or no more.
+    private func beginStream(in piece: inout FormPiece) throws -> Bool {
+        guard !isStarted, let stream = input.stream, let path = try input.streamPath() else {
+            return false
+        }
         isStarted = true
         appendHead(of: UploadEntry(kind: .file, path: path), to: &piece)
         piece.steps.append(.beginFile(path, .none))
-        open = OpenFile(file: StandardInput.open(), status: nil)
+        open = OpenFile(file: try stream.openFile(), status: nil, stream: stream)
         return true
     }
 

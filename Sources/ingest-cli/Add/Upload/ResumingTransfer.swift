@@ -8,7 +8,8 @@ import Multiformats
 struct ResumingTransfer {
     let client: ServiceClient
     let upload: String
-    let body: any SourceBody
+    var body: any SourceBody
+    let sizeLimit: RequestSizeLimit
     let pace: SendPace?
     let meter: ProgressMeter
     let retries: Retries
@@ -18,7 +19,7 @@ struct ResumingTransfer {
     /// - Returns: The root as it is found here, and what the service says of it.
     /// - Throws: What trying again would not change; and what happened last, when nothing got through for
     ///   too long.
-    func run() async throws -> (root: ImportedEntry, answer: AddedOutput) {
+    mutating func run() async throws -> (root: ImportedEntry, answer: AddedOutput) {
         var retries = retries
         // Found once everything has been read.
         var root: ImportedEntry?
@@ -27,6 +28,8 @@ struct ResumingTransfer {
         var wasTaken = false
         while true {
             var isSending = false
+            let limit = sizeLimit.byteCount
+            if limit != nil, !(body is StreamBody) { body = StreamBody(body) }
             do {
                 switch try await client.position(of: upload) {
                 case .complete(let stored):
@@ -49,8 +52,7 @@ struct ResumingTransfer {
                         return (root, answer)
                     }
                     isSending = true
-                    try await send(from: offset)
-                    wasTaken = true
+                    wasTaken = try await send(from: offset, atMost: limit)
                 }
             } catch let error as ClientError {
                 wasTaken = false
@@ -83,26 +85,33 @@ struct ResumingTransfer {
         retries.noteProgress()
     }
 
-    private func send(from offset: UInt64) async throws {
-        guard isWatched else { return try await sendUnwatched(from: offset) }
-        let watching = Task {
-            while !Task.isCancelled {
-                // What is not told now is told a second later; sleeping ends when nobody watches.
-                if let status = try? await client.upload(upload) {
-                    if let offset = status.offset { meter.storedByteCount = Int(offset) }
-                    meter.shardCount = status.shardsSealed
-                }
-                try? await Task.sleep(for: .seconds(1))
-            }
+    /// - Returns: `false` when a proxy rejected the request and a smaller one should follow.
+    private func send(from offset: UInt64, atMost limit: UInt64?) async throws -> Bool {
+        var byteCount = body.byteCount.map { $0 - offset }
+        if let limit, let buffered = body as? StreamBody {
+            byteCount = try await buffered.limitRequest(to: limit)
         }
-        defer { watching.cancel() }
-        try await sendUnwatched(from: offset)
+        // Unstructured because it exists only with a progress bar; it ends with this request.
+        let watching = isWatched ? Task { await watch() } : nil
+        defer { watching?.cancel() }
+        do {
+            try await client.append(
+                to: upload, at: offset, byteCount: byteCount,
+                // A new one each time: it may have a piece left that is not wanted any more.
+                body: MeteredBody(Throttle.body(body, pace), at: offset, meter))
+        } catch ClientError.bodyTooLarge where sizeLimit.lower(below: byteCount) {
+            return false
+        }
+        if let limit { sizeLimit.reportAccepted(limit) }
+        return true
     }
 
-    private func sendUnwatched(from offset: UInt64) async throws {
-        try await client.append(
-            to: upload, at: offset, byteCount: body.byteCount.map { $0 - offset },
-            // A new one each time: it may have a piece left that is not wanted any more.
-            body: Throttle.body(body, pace))
+    private func watch() async {
+        // Sleeping fails only on cancellation, and a missed update follows a second later.
+        while (try? await Task.sleep(for: .seconds(1))) != nil {
+            guard let status = try? await client.upload(upload) else { continue }
+            if let offset = status.offset { meter.storedByteCount = Int(offset) }
+            meter.shardCount = status.shardsSealed
+        }
     }
 }

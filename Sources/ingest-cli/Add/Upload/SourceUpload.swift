@@ -25,6 +25,7 @@ struct SourceUpload {
     let identity: [String]
     let retries: Retries
     let pace: SendPace?
+    let sizeLimit: RequestSizeLimit
 
     private var isArchive: Bool { parameters.format == .car }
 
@@ -52,7 +53,7 @@ struct SourceUpload {
         }
         guard let manifest else { return try await stream() }
         guard manifest.bodyByteCount >= Self.resumableByteCount else {
-            return try await inOneRequest(try makeWork(manifest, isForm: true), isRepeatable: true)
+            return try await sendSmall(try makeWork(manifest, isForm: true), manifest)
         }
         let memory = try remember()
         let known = try await known(memory, manifest)
@@ -76,7 +77,21 @@ struct SourceUpload {
             throw error
         }
         return body.byteCount == nil
-            ? try await inPieces(work) : try await inOneRequest(work, isRepeatable: true)
+            ? try await inPieces(work) : try await sendSmall(work, nil)
+    }
+
+    /// Sends one request, or a resumable upload if that request is too large for a proxy.
+    private func sendSmall(_ work: Work, _ manifest: SourceManifest?) async throws -> Outcome {
+        let byteCount = work.body.byteCount ?? 0
+        if byteCount <= sizeLimit.byteCount ?? UInt64.max {
+            do {
+                return try await inOneRequest(work, isRepeatable: true)
+            } catch ClientError.bodyTooLarge {
+                // If the limit cannot go lower, the resumable upload reports the same error.
+                _ = sizeLimit.lower(below: byteCount)
+            }
+        }
+        return try await inPieces(isArchive ? makeWork(manifest, isForm: false) : work)
     }
 
     /// - Parameters:
@@ -98,10 +113,11 @@ struct SourceUpload {
                     let (contentType, key) = (
                         isArchive ? nil : work.contentType, "\(work.seed[0])-\(work.seed[1])"
                     )
+                    let lease = memory == nil ? Self.streamLease : nil
                     let opening = { @Sendable [client, parameters, isArchive] in
                         try await client.openUpload(
                             parameters, isArchive ? .car : .multipart, contentType: contentType,
-                            byteCount: byteCount, lease: byteCount == nil ? Self.streamLease : nil,
+                            byteCount: byteCount, lease: lease,
                             key: key)
                     }
                     id = try await retries.run {
@@ -121,10 +137,11 @@ struct SourceUpload {
                     }
                 }
                 retries.noteProgress()
-                let (root, answer) = try await ResumingTransfer(
-                    client: client, upload: id, body: body, pace: pace, meter: meter,
-                    retries: retries, isWatched: bar.isShown
-                ).run()
+                var transfer = ResumingTransfer(
+                    client: client, upload: id, body: body, sizeLimit: sizeLimit, pace: pace,
+                    meter: meter,
+                    retries: retries, isWatched: bar.isShown)
+                let (root, answer) = try await transfer.run()
                 Self.forget(memory)
                 let stored = try stored(root, answer)
                 // There is nothing to go on with, whatever becomes of the output.
@@ -167,7 +184,7 @@ struct SourceUpload {
                 let send = {
                     try await client.add(
                         parameters, contentType: work.contentType, byteCount: body.byteCount,
-                        body: Throttle.body(body, pace))
+                        body: MeteredBody(Throttle.body(body, pace), at: 0, work.meter))
                 }
                 let answer =
                     if isRepeatable {
@@ -183,6 +200,8 @@ struct SourceUpload {
             try work.log.closeBefore(root)
             return Outcome(root: root, omissions: body.omissions)
         } catch {
+            // The caller sends the same body again in smaller requests.
+            if isRepeatable, case ClientError.bodyTooLarge = error { throw error }
             await body.abandon()
             guard error is CancellationError else { throw error }
             throw CommandOutcome(
@@ -203,12 +222,11 @@ struct SourceUpload {
         let body: any SourceBody
         if isArchive {
             body = try ArchiveBody(
-                input, manifest, form: isForm ? writer : nil, meter: meter)
+                input, manifest, form: isForm ? writer : nil)
         } else {
             body = try UploadBody(
                 byteCount: manifest?.bodyByteCount,
-                pipeline: try workshop.makePipeline(try parameters.importOptions(), sink: log),
-                meter: meter
+                pipeline: try workshop.makePipeline(try parameters.importOptions(), sink: log)
             ) { [input] in try FormReader(input, writer, manifest) }
         }
         return Work(

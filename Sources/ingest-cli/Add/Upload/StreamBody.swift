@@ -2,13 +2,14 @@ import Importer
 import IngestClient
 
 /// The body of an upload of what can be read only once. It remembers what the service may lack, so that
-/// a failure of the network or of the service loses nothing.
+/// a failure of the network or of the service loses nothing. It also splits any source into
+/// requests of limited size without reading the source again for each one.
 ///
 /// `@unchecked Sendable`: the transport asks for one piece at a time, and the command looks at the
 /// result, or begins anew, only when the transport leaves it alone.
 final class StreamBody: SourceBody, @unchecked Sendable {
     /// The most bytes that are remembered, but for a piece: so much is sent in one request.
-    private static let byteLimit: UInt64 = 64 << 20
+    static let byteLimit: UInt64 = 64 << 20
 
     private let body: any SourceBody
     /// What follows `start`, in the order it was read.
@@ -17,6 +18,8 @@ final class StreamBody: SourceBody, @unchecked Sendable {
     private var end: UInt64 = 0
     /// Pieces that the request at hand has got.
     private var sentCount = 0
+    /// Bytes that the current request may still take.
+    private var allowance = Int.max
     private var isStarted = false
     private var isComplete = false
 
@@ -24,8 +27,18 @@ final class StreamBody: SourceBody, @unchecked Sendable {
         self.body = body
     }
 
-    /// Known once the end has been read.
-    var byteCount: UInt64? { isComplete ? end : nil }
+    /// For a stream, known once the end has been read.
+    var byteCount: UInt64? { isComplete ? end : body.byteCount }
+
+    /// Limits the request that follows `begin(at:)`.
+    ///
+    /// - Returns: The request's exact length.
+    func limitRequest(to limit: UInt64) async throws -> UInt64 {
+        if byteCount == nil { try await readAhead(start + limit) }
+        let length = min(limit, (byteCount ?? end) - start)
+        allowance = Int(length)
+        return length
+    }
 
     /// Reads so much before it is asked for, or everything.
     func readAhead(_ byteCount: UInt64) async throws {
@@ -35,6 +48,10 @@ final class StreamBody: SourceBody, @unchecked Sendable {
     /// On return there is something to send, or the end is known: nobody waits for a slow stream with a
     /// request open.
     func begin(at offset: UInt64) async throws {
+        if body.byteCount != nil, !isStarted || offset < start || offset > end {
+            try await body.begin(at: offset)
+            (pieces, start, end, isStarted, isComplete) = ([], offset, offset, true, false)
+        }
         guard offset >= start, offset <= end else {
             throw ClientError.notUnderstood(
                 address: "the service",
@@ -46,18 +63,22 @@ final class StreamBody: SourceBody, @unchecked Sendable {
             start += count
             if pieces[0].byteCount == 0 { pieces.removeFirst() }
         }
-        sentCount = 0
+        (sentCount, allowance) = (0, .max)
         if pieces.isEmpty, !isComplete { try await readPiece() }
     }
 
     func next() async throws -> TransferBuffer? {
+        guard allowance > 0 else { return nil }
         if sentCount == pieces.count {
             guard !isComplete, end - start < Self.byteLimit else { return nil }
             try await readPiece()
             if isComplete { return nil }
         }
+        var whole = pieces[sentCount]
+        let piece = whole.removeFirst(atMost: allowance)
         sentCount += 1
-        return pieces[sentCount - 1]
+        allowance -= piece.byteCount
+        return piece
     }
 
     private func readPiece() async throws {
@@ -69,6 +90,8 @@ final class StreamBody: SourceBody, @unchecked Sendable {
             isComplete = true
             return
         }
+        // An empty last piece would cause a request that makes no progress.
+        guard piece.byteCount > 0 else { return try await readPiece() }
         end += UInt64(piece.byteCount)
         pieces.append(piece)
     }

@@ -19,7 +19,6 @@ final class UploadBody: SourceBody, @unchecked Sendable {
     private let makeReader: () throws -> FormReader
     private let readers: WorkerPool
     private let pipeline: ImportPipeline
-    private let meter: ProgressMeter
     private var reader: FormReader
     private var ahead: [Completion<FormPiece?>] = []
     /// Pieces that this reader was asked for.
@@ -38,13 +37,12 @@ final class UploadBody: SourceBody, @unchecked Sendable {
     let byteCount: UInt64?
 
     init(
-        byteCount: UInt64?, pipeline: ImportPipeline, meter: ProgressMeter,
+        byteCount: UInt64?, pipeline: ImportPipeline,
         makeReader: @escaping () throws -> FormReader
     ) throws {
         self.byteCount = byteCount
         self.makeReader = makeReader
         self.pipeline = pipeline
-        self.meter = meter
         reader = try makeReader()
         readers = try WorkerPool(name: "read", threadCount: 1)
     }
@@ -86,7 +84,6 @@ final class UploadBody: SourceBody, @unchecked Sendable {
             takenCount += 1
             defer { position = end }
             guard end > start else { continue }
-            meter.byteCount = Int(end)
             var buffer = piece.buffer
             if position < start { buffer.dropFirst(Int(start - position)) }
             return buffer
@@ -136,8 +133,7 @@ final class UploadBody: SourceBody, @unchecked Sendable {
     }
 
     func abandon() async {
-        // What comes from there may let its reader wait for ever.
-        if byteCount == nil { StandardInput.giveUp() }
+        reader.cancel()
         await drain()
         await pipeline.abandon()
     }

@@ -1,4 +1,5 @@
 import Importer
+import Multiformats
 
 /// Runs uploads, a few at once. After one has failed, no other begins; those that have begun go on to
 /// their end.
@@ -6,6 +7,7 @@ struct UploadQueue {
     let uploads: [SourceUpload]
     let jobs: Int
     let style: AddOutputStyle
+    let replicaWarning: ReplicaWarning
 
     private typealias Ended = (index: Int, result: Result<SourceUpload.Outcome, any Error>)
 
@@ -14,6 +16,7 @@ struct UploadQueue {
     /// - Throws: What failed first; the others are told.
     func run(_ report: ([WalkOmissions]) -> Bool) async throws -> Bool {
         var isPartial = false
+        var added: [CID] = []
         var failures: [any Error] = []
         var roots = OrderedRoots(count: uploads.count, style: style)
         try await withThrowingTaskGroup(of: Ended.self) { group in
@@ -24,6 +27,7 @@ struct UploadQueue {
                 switch result {
                 case .success(let outcome):
                     try roots.add(outcome.root, at: index)
+                    added.append(outcome.root.cid)
                     if report(outcome.omissions) { isPartial = true }
                 case .failure(let error): failures.append(error)
                 }
@@ -34,6 +38,8 @@ struct UploadQueue {
             }
         }
         try roots.close()
+        try Console.shared.flush()
+        await replicaWarning.show(for: added)
         guard let first = failures.first else { return isPartial }
         for error in failures.dropFirst() {
             if let message = CommandOutcome(error).message {
@@ -86,6 +92,6 @@ private struct OrderedRoots {
     }
 
     private func print(_ root: ImportedEntry) throws {
-        try Console.shared.print(EntryLog.line(root, style))
+        try Console.shared.printLines(EntryLog.line(root, style))
     }
 }

@@ -1,0 +1,30 @@
+import ImportPipeline
+import Importer
+import PosixIO
+
+/// Threads, buffers and scratch space for imports.
+struct ImportWorkshop {
+    private let workers: WorkerPool
+    private let slabs: SlabPool
+    let scratch: DiskScratch
+
+    init() throws {
+        let count = ProcessorCount.available
+        // The one thread that reads and cuts comes first: once it waits, so do all others.
+        workers = try WorkerPool(name: "hash", threadCount: count, niceness: 5)
+        slabs = SlabPool(spareCount: 2 + count)
+        scratch = Self.makeScratch()
+    }
+
+    static func makeScratch() -> DiskScratch {
+        // Not /tmp, which may be memory: what spills is what was too much for that.
+        DiskScratch(directory: environment("TMPDIR") ?? "/var/tmp")
+    }
+
+    func makePipeline(
+        _ options: ImportOptions, sink: any BlockSink
+    ) throws -> ImportPipeline {
+        try ImportPipeline(
+            options: options, sink: sink, scratch: scratch, workers: workers, slabs: slabs)
+    }
+}
