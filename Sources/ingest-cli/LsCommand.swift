@@ -15,14 +15,16 @@ struct LsCommand: AsyncParsableCommand {
               ingest-cli ls photos/2025
             """)
 
-    @Argument(help: ArgumentHelp("What to list.", valueName: "CID[/path]"))
-    var content: String
+    @Argument(
+        help: ArgumentHelp("CID or dataset name, with an optional path.", valueName: "root[/path]"))
+    var content: RawArgument
 
+    @OptionGroup var rootOptions: RootOptions
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func run() async throws {
-        let path = try ContentPath(content)
         try await service.withClient { client in
+            let path = try await ContentPath(content, owner: rootOptions.owner, client)
             var blocks = BlockPrefetch(client)
             do {
                 try await list(path, &blocks)
@@ -34,18 +36,7 @@ struct LsCommand: AsyncParsableCommand {
     }
 
     private func list(_ path: ContentPath, _ blocks: inout BlockPrefetch) async throws {
-        var resolver = PathResolver(root: path.root, path: path.names)
-        var terminal: CID?
-        while terminal == nil {
-            switch try resolver.next() {
-            case .needBlock(let cid):
-                let block = try await blocks.block(cid, soon: [])
-                try block.withUnsafeBytes { try resolver.supply($0, for: cid) }
-            case .resolved(let resolution):
-                terminal = resolution.terminal
-            }
-        }
-        guard let terminal else { return }
+        let terminal = try await path.terminal { try await blocks.block($0, soon: []) }
         let block = try await blocks.block(terminal, soon: [])
         let node = try block.withUnsafeBytes { try UnixFSNode(cid: terminal, block: $0) }
         guard node.isDirectory else {
@@ -76,6 +67,6 @@ struct LsCommand: AsyncParsableCommand {
                 Array("\(cid) \(byteCount) ".utf8) + Console.shared.shown(name)
                 + [UInt8(ascii: "\n")]
         }
-        try Console.shared.print(line)
+        try Console.shared.printLines(line)
     }
 }

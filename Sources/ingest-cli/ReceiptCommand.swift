@@ -1,7 +1,7 @@
 import ArgumentParser
 import IngestAPI
+import IngestClient
 import Multiformats
-import PosixIO
 import ShardPlanner
 
 struct ReceiptCommand: AsyncParsableCommand {
@@ -16,9 +16,11 @@ struct ReceiptCommand: AsyncParsableCommand {
         subcommands: [Get.self, Verify.self])
 
     @discardableResult
-    fileprivate static func check(_ text: [UInt8]) throws -> RootReceipt {
+    fileprivate static func check(_ bytes: [UInt8]) throws -> RootReceipt {
         do {
-            let receipt = try RootReceipt(parsing: String(decoding: text, as: UTF8.self))
+            // Signatures cover the canonical text, which editors and mail do not preserve.
+            let text = try TextFile.lines(bytes).map { $0.text + "\n" }.joined()
+            let receipt = try RootReceipt(parsing: text)
             try receipt.check()
             return receipt
         } catch {
@@ -31,13 +33,17 @@ struct ReceiptCommand: AsyncParsableCommand {
             commandName: "get",
             abstract: "Print a signed receipt that lists a root's shards and their peers.")
 
-        @Argument(help: "The root.")
+        @Argument(help: "Root CID or dataset name.")
         var root: String
 
+        @OptionGroup var rootOptions: RootOptions
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            let text = try await service.withClient { try await $0.receipt(root) }
+            let text = try await service.withClient { client in
+                let cid = try await client.resolveRoot(root, owner: rootOptions.owner)
+                return try await client.receipt(cid.description)
+            }
             // What cannot be checked is of no use to anybody later.
             try ReceiptCommand.check(text)
             try Console.shared.print(text)
@@ -53,15 +59,15 @@ struct ReceiptCommand: AsyncParsableCommand {
                 signatures of the listed peers count.
                 """)
 
-        @Argument(help: "File with the receipt.")
-        var file: String
+        @Argument(help: "Receipt file; - for standard input.", completion: .file())
+        var file: RawArgument
 
         @Option(name: .customLong("peer"), help: "ID of a trusted peer. Repeatable.")
         var known: [String] = []
 
         func run() async throws {
             let receipt = try ReceiptCommand.check(
-                try FileSystem.loadFile(file, byteLimit: 64 << 20))
+                try TypedFile(file, byteLimit: 128 << 20).bytes)
             let trusted = try known.map { try PeerID($0) }
             let counted = receipt.peers.indices.filter {
                 trusted.isEmpty || trusted.contains(receipt.peers[$0])

@@ -21,7 +21,7 @@ struct VerifyCommand: AsyncParsableCommand {
               ingest-cli verify --all --sample 100
             """)
 
-    @Argument(help: "The root.")
+    @Argument(help: "Root CID or dataset name.")
     var root: String?
 
     @Flag(help: "Verify all pinned roots.")
@@ -36,6 +36,7 @@ struct VerifyCommand: AsyncParsableCommand {
     @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
     var progress: Bool?
 
+    @OptionGroup var rootOptions: RootOptions
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     private struct Report: Encodable {
@@ -53,16 +54,27 @@ struct VerifyCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        guard all else { return try await verify(root ?? "") }
+        try await service.withClient { client in
+            guard let root else { return try await verifyAll(client) }
+            let path = try await ContentPath(
+                RawArgument(argument: root), owner: rootOptions.owner, client)
+            guard path.names.isEmpty else {
+                throw CommandOutcome(
+                    .local, "'\(root)' is not a root; specify a CID or dataset name without a path")
+            }
+            try await verify(path.root, client)
+        }
+    }
+
+    private func verifyAll(_ client: ServiceClient) async throws {
         var failed: [String] = []
         var count = 0
         var next: String?
         repeat {
-            let after = next
-            let page = try await service.withClient { try await $0.pins(after: after) }
+            let page = try await client.pins(after: next)
             for pin in page.values {
                 do {
-                    try await verify(pin.cid)
+                    try await verify(try CID(pin.cid), client)
                 } catch  where CommandOutcome(error).code == .verificationFailed {
                     let message = CommandOutcome(error).message ?? pin.cid
                     Console.shared.printError("ingest-cli: \(message)")
@@ -87,34 +99,32 @@ struct VerifyCommand: AsyncParsableCommand {
         if !service.isJSON { try Console.shared.printLine("\(count) roots, all complete") }
     }
 
-    private func verify(_ root: String) async throws {
-        let path = try ContentPath(root)
-        guard path.names.isEmpty else {
-            throw CommandOutcome(.local, "'\(root)' is not a root; give a CID without a path")
-        }
-        let report = try await service.withClient { client in
-            var table = try await client.shardTable(path.root.description)
-            var blocks = Blocks(client: client)
-            if let from { blocks.peer = try Self.restrict(&table, to: from) }
-            if let sample { return try await readSome(sample, of: table, blocks) }
-            if from != nil { return try await readEach(path.root, table, blocks) }
-            let meter = ProgressMeter()
-            let total = table.shards.reduce(0) { $0 + Int(clamping: $1.payloadBytes) }
-            return try await ProgressBar(isWanted: progress).showing(meter, totalByteCount: total) {
-                do {
-                    return try await readAll(path.root, client, meter)
-                } catch  where Self.isAboutContent(error) {
-                    Console.shared.printError(
-                        "ingest-cli: the download failed verification; checking each block individually"
-                    )
-                    let report = try await readEach(path.root, table, blocks)
-                    if report.ok { return try await readAgain(path.root, client, meter) }
-                    // A root that was removed meanwhile is refused here: it has lost nothing.
-                    _ = try await client.shardTable(report.root)
-                    return report
-                }
+    private func makeReport(_ root: CID, _ client: ServiceClient) async throws -> Report {
+        var table = try await client.shardTable(root.description)
+        var blocks = Blocks(client: client)
+        if let from { blocks.peer = try Self.restrict(&table, to: from) }
+        if let sample { return try await readSome(sample, of: table, blocks) }
+        if from != nil { return try await readEach(root, table, blocks) }
+        let meter = ProgressMeter()
+        let total = table.shards.reduce(0) { $0 + Int(clamping: $1.payloadBytes) }
+        return try await ProgressBar(isWanted: progress).showing(meter, totalByteCount: total) {
+            do {
+                return try await readAll(root, client, meter)
+            } catch  where Self.isAboutContent(error) {
+                Console.shared.printError(
+                    "ingest-cli: the download failed verification; checking each block individually"
+                )
+                let report = try await readEach(root, table, blocks)
+                if report.ok { return try await readAgain(root, client, meter) }
+                // A root that was removed meanwhile is refused here: it has lost nothing.
+                _ = try await client.shardTable(report.root)
+                return report
             }
         }
+    }
+
+    private func verify(_ root: CID, _ client: ServiceClient) async throws {
+        let report = try await makeReport(root, client)
         try print(report)
         if !report.ok {
             let remedy =
@@ -155,11 +165,11 @@ struct VerifyCommand: AsyncParsableCommand {
         _ root: CID, _ client: ServiceClient, _ meter: ProgressMeter
     ) async throws -> Report {
         let workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
-        let workshop = try ImportWorkshop()
         let stream = try await client.openArchive(root, path: [], listsDuplicates: false)
         var archive = VerifiedArchive(stream, workers: workers, meter: meter)
         var completeness = try CARImport(
-            roots: [root], scratch: workshop.scratch, seed: UInt64.random(in: 0...UInt64.max))
+            roots: [root], scratch: ImportWorkshop.makeScratch(),
+            seed: UInt64.random(in: 0...UInt64.max))
         var report = Report(root: root.description, ok: true)
         while let section = try await archive.next() {
             let addition = try section.block.withUnsafeBytes {

@@ -1,32 +1,72 @@
+import Importer
+import IngestAPI
+import IngestClient
 import Multiformats
 
-/// What a command line names: a CID and perhaps a path below it, with or without `/ipfs/` before.
+/// A root and an optional path below it. The root is a CID, optionally after `/ipfs/`, or a name.
 struct ContentPath {
     let root: CID
     let names: [[UInt8]]
+    /// The default name for a download: the last component of the argument.
+    let lastName: [UInt8]
 
-    init(_ text: String) throws {
-        // Not by characters: a slash before a combining mark is none.
-        var parts = text.utf8.split(separator: UInt8(ascii: "/")).map(Substring.init)[...]
-        if text.utf8.starts(with: "ipfs://".utf8) { parts = parts.dropFirst() }
-        if text.utf8.starts(with: "/ipfs/".utf8) || parts.first == "ipfs" {
-            parts = parts.dropFirst()
-        }
-        guard let first = parts.first else {
-            throw CommandOutcome(.local, "'\(text)' names nothing; give a CID, or CID/path")
-        }
-        do {
-            root = try CID(String(first))
-        } catch {
-            throw CommandOutcome(
-                .local, "'\(first)' is not a CID: \(error); check it for typing errors")
-        }
-        names = parts.dropFirst().map { Array($0.utf8) }
-        guard names.allSatisfy({ $0 != [0x2e] && $0 != [0x2e, 0x2e] }) else {
-            throw CommandOutcome(.local, "'\(text)' contains '.' or '..'; give the plain path")
-        }
+    init(_ argument: RawArgument, owner: String?, _ client: ServiceClient) async throws {
+        try await self.init(argument) { try await client.resolveRoot($0, owner: owner) }
     }
 
-    /// What the content is called where nobody says otherwise.
-    var lastName: [UInt8] { names.last ?? Array(root.description.utf8) }
+    /// A dataset name may contain slashes; the shortest prefix that names a dataset is the root.
+    init(_ argument: RawArgument, resolve: (String) async throws -> CID) async throws {
+        let slash = UInt8(ascii: "/")
+        let scheme = ["ipfs://", "/ipfs/", "ipfs/"].first { argument.bytes.starts(with: $0.utf8) }
+        let text = argument.bytes.dropFirst(scheme?.utf8.count ?? 0)
+        let parts = text.split(separator: slash)
+        guard let last = parts.last else {
+            throw CommandOutcome(.local, "'\(argument)' has no root; specify a CID or dataset name")
+        }
+        guard parts.allSatisfy({ PathSafety.isComponent(Array($0)) }) else {
+            throw CommandOutcome(.local, "'\(argument)' must not contain '.' or '..' components")
+        }
+        let found = try await Self.findRoot(in: text, parts, resolve)
+        root = found.root
+        names = parts.dropFirst(found.partCount).map { Array($0) }
+        lastName = Array(last)
+    }
+
+    private static func findRoot(
+        in text: ArraySlice<UInt8>, _ parts: [ArraySlice<UInt8>],
+        _ resolve: (String) async throws -> CID
+    ) async throws -> (root: CID, partCount: Int) {
+        let first = String(decoding: parts[0], as: UTF8.self)
+        // Text that is not a CID is a name.
+        if let cid = try? CID(first) { return (cid, 1) }
+        for (index, part) in parts.enumerated() {
+            guard let name = String(validating: text[..<part.endIndex], as: UTF8.self),
+                name.utf8.count <= PinParameters.maximumNameByteCount
+            else { break }
+            do {
+                let root = try await resolve(name)
+                return (root, index + 1)
+            } catch ClientError.refused(let document) where [400, 404].contains(document.status) {
+                continue
+            }
+        }
+        throw CommandOutcome(
+            .local,
+            "'\(first)' is not a CID or the name of a dataset; list datasets with ingest-cli pin ls"
+        )
+    }
+
+    /// Follows the path from the root.
+    func terminal(load: (CID) async throws -> [UInt8]) async throws -> CID {
+        var resolver = PathResolver(root: root, path: names)
+        while true {
+            switch try resolver.next() {
+            case .needBlock(let cid):
+                let block = try await load(cid)
+                try block.withUnsafeBytes { try resolver.supply($0, for: cid) }
+            case .resolved(let resolution):
+                return resolution.terminal
+            }
+        }
+    }
 }

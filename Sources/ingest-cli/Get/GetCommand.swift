@@ -1,120 +1,95 @@
 import ArgumentParser
-import Glibc
-import Importer
 import IngestAPI
 import IngestClient
 import Multiformats
-import PosixIO
 
 struct GetCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "get",
-        abstract: "Gets a file or directory, every block verified.",
+        abstract: "Download a file, directory or CAR, verifying every block.",
         discussion: """
-            What is complete gets its name last; what is not is removed again. Into a directory \
-            that exists, entries are added; nothing in it is replaced.
+            Files get their final names only when the download is complete; a failed download is \
+            removed. If the destination is an existing directory, entries are added to it. Existing \
+            files are never overwritten.
+
+            Examples:
+              ingest-cli get photos -o restored
+              ingest-cli get photos/2025/cover.jpg
+              ingest-cli get --format car photos -o photos.car
             """)
 
-    @Argument(help: ArgumentHelp("What to get.", valueName: "CID[/path]"))
-    var content: String
+    @Argument(
+        help: ArgumentHelp("CID or dataset name, with an optional path.", valueName: "root[/path]"))
+    var content: RawArgument
 
     @Option(
         name: .shortAndLong,
-        help: "Where to put it; - writes a file to standard output. Default: its name, or its CID.",
+        help: ArgumentHelp(
+            "Destination path; - for standard output. Default: the argument's last component, "
+                + "plus .car for a CAR."),
         completion: .file())
-    var output: String?
+    var output: RawArgument?
+
+    @Option(help: "Save files and directories (unixfs) or one CAR file (car).")
+    var format = AddCommand.Format.unixfs
 
     @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
     var progress: Bool?
 
+    @OptionGroup var rootOptions: RootOptions
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
+    private var writesToStandardOutput: Bool { output?.isStandardStream == true }
+
+    func validate() throws {
+        if format == .car, writesToStandardOutput, Console.shared.outputIsTerminal {
+            throw ValidationError("a CAR is binary; redirect standard output or use -o FILE")
+        }
+    }
+
     func run() async throws {
-        let path = try ContentPath(content)
         try await service.withClient { client in
+            let path = try await ContentPath(content, owner: rootOptions.owner, client)
             let meter = ProgressMeter()
             try await ProgressBar(isWanted: progress).showing(meter, totalByteCount: nil) {
-                try await get(path, client, meter)
+                switch format {
+                case .unixfs: try await getFiles(path, client, meter)
+                case .car: try await getArchive(path, client, meter)
+                }
             }
         }
     }
 
-    private func get(
+    private func getFiles(
         _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter
     ) async throws {
-        let workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
-        let stream = try await client.openArchive(
-            path.root, path: path.names, listsDuplicates: true)
-        let source = BlockSource(
-            VerifiedArchive(stream, workers: workers, meter: meter), client)
-        let cid = try await Self.resolve(path, source)
-        let block = try await source.block(cid)
-        let restorer = TreeRestorer(source)
-        if output == "-" {
-            return try await restorer.stream(cid, block) { try Console.shared.print(Array($0)) }
-        }
-        let saved = try await save(cid, block, path, restorer)
-        if service.isJSON {
-            struct Saved: Encodable {
-                var cid, path: String
-                var files, bytes: Int
-            }
-            try Console.shared.printLine(
-                JSONBody.encode(
-                    Saved(
-                        cid: cid.description, path: saved, files: restorer.fileCount,
-                        bytes: restorer.byteCount)))
-        } else {
-            Console.shared.printError("saved \(saved)")
-        }
+        let download = try await Download(path, client, meter)
+        if writesToStandardOutput { return try await download.print() }
+        let saved = try await download.save(to: output, defaultName: path.lastName)
+        let restorer = download.restorer
+        try report(download.cid, saved, files: restorer.fileCount, bytes: restorer.byteCount)
     }
 
-    private static func resolve(_ path: ContentPath, _ source: BlockSource) async throws -> CID {
-        var resolver = PathResolver(root: path.root, path: path.names)
-        while true {
-            switch try resolver.next() {
-            case .needBlock(let cid):
-                let block = try await source.block(cid)
-                try block.withUnsafeBytes { try resolver.supply($0, for: cid) }
-            case .resolved(let resolution):
-                return resolution.terminal
-            }
+    private func getArchive(
+        _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter
+    ) async throws {
+        let cid = try await path.terminal { try await client.loadVerifiedBlock($0) }
+        let export = ArchiveExport(root: cid, client: client, meter: meter)
+        if writesToStandardOutput {
+            return try await export.stream { try Console.shared.print($0) }
         }
+        let destination = try Destination(output, defaultName: path.lastName + Array(".car".utf8))
+        let byteCount = try await export.save(to: destination)
+        try report(cid, destination.path, files: 1, bytes: byteCount)
     }
 
-    // MARK: Where it goes
-
-    /// - Returns: The path it has now.
-    private func save(
-        _ cid: CID, _ block: [UInt8], _ path: ContentPath, _ restorer: TreeRestorer
-    ) async throws -> String {
-        let isDirectory = try block.withUnsafeBytes { try UnixFSNode(cid: cid, block: $0) }
-            .isDirectory
-        let target = output ?? "./" + String(decoding: path.lastName, as: UTF8.self)
-        if try FileSystem.loadStatus(target)?.kind == .directory {
-            let directory = try Directory(target)
-            if isDirectory {
-                try await restorer.restoreEntries(cid, block, into: directory)
-                return target
-            }
-            try await restorer.restore(cid, block, as: path.lastName, in: directory)
-            return "\(target)/\(String(decoding: path.lastName, as: UTF8.self))"
+    private func report(_ cid: CID, _ path: RawArgument, files: Int, bytes: Int) throws {
+        struct Saved: Encodable {
+            var cid, path: String
+            var files, bytes: Int
         }
-        let (parent, name) = Self.split(target)
-        guard PathSafety.isComponent(name) else {
-            throw CommandOutcome(
-                .local, "'\(target)' has no name to give to what is saved; add one")
-        }
-        try await restorer.restore(cid, block, as: name, in: try Directory(parent))
-        return target
-    }
-
-    private static func split(_ target: String) -> (parent: String, name: [UInt8]) {
-        let separator = UInt8(ascii: "/")
-        var text = target.utf8[...]
-        while text.count > 1, text.last == separator { text.removeLast() }
-        guard let slash = text.lastIndex(of: separator) else { return (".", Array(text)) }
-        let parent = slash == text.startIndex ? "/" : String(Substring(text[..<slash]))
-        return (parent, Array(text[text.index(after: slash)...]))
+        guard service.isJSON else { return Console.shared.printError("saved \(path)") }
+        let saved = Saved(cid: "\(cid)", path: "\(path)", files: files, bytes: bytes)
+        try Console.shared.printLine(JSONBody.encode(saved))
     }
 }

@@ -84,8 +84,7 @@ final class TreeRestorer {
         _ way: [[UInt8]], _ name: [UInt8], in directory: Directory
     ) throws -> [UInt8] {
         try directory.checkIsFree(name)
-        let temporary = Array(
-            ".ingest-\(String(UInt64.random(in: 0...UInt64.max), radix: 16)).partial".utf8)
+        let temporary = Destination.temporaryName()
         arrivals.append(Arrival(way: way, temporary: temporary, name: name))
         return temporary
     }
@@ -191,7 +190,7 @@ final class TreeRestorer {
         }
     }
 
-    private static func node(_ cid: CID, _ block: [UInt8]) throws -> UnixFSNode {
+    static func node(_ cid: CID, _ block: [UInt8]) throws -> UnixFSNode {
         do {
             return try block.withUnsafeBytes { try UnixFSNode(cid: cid, block: $0) }
         } catch {

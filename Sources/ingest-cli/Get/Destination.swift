@@ -1,0 +1,38 @@
+import PosixIO
+
+/// Where a download is saved.
+struct Destination {
+    let parent: Directory
+    let name: [UInt8]
+    let path: RawArgument
+    /// The path of `parent` when the requested output is a directory that already exists.
+    let existingDirectory: RawArgument?
+
+    init(_ output: RawArgument?, defaultName: [UInt8]) throws {
+        let slash = UInt8(ascii: "/")
+        let target = output ?? RawArgument(bytes: Array("./".utf8) + defaultName)
+        let current = Directory.current
+        if try current.loadStatus(target.bytes, followingLinks: true)?.kind == .directory {
+            parent = try current.openDirectory(target.bytes, followingLinks: true)
+            name = defaultName
+            path = RawArgument(bytes: target.bytes + [slash] + defaultName)
+            existingDirectory = target
+            return
+        }
+        guard let last = target.bytes.split(separator: slash).last,
+            PathSafety.isComponent(Array(last))
+        else { throw CommandOutcome(.local, "the output path '\(target)' has no file name") }
+        let parentPath =
+            last.startIndex == 0
+            ? Array(".".utf8) : Array(target.bytes.prefix(max(1, last.startIndex - 1)))
+        parent = try current.openDirectory(parentPath, followingLinks: true)
+        name = Array(last)
+        path = target
+        existingDirectory = nil
+    }
+
+    /// A name for an entry that is not complete yet.
+    static func temporaryName() -> [UInt8] {
+        Array(".ingest-\(String(UInt64.random(in: 0...UInt64.max), radix: 16)).partial".utf8)
+    }
+}

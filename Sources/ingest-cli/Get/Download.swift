@@ -1,0 +1,48 @@
+import Importer
+import IngestClient
+import Multiformats
+import PosixIO
+
+/// A file or directory whose first block has arrived.
+struct Download {
+    let cid: CID
+    let restorer: TreeRestorer
+    private let block: [UInt8]
+
+    init(_ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter) async throws {
+        let workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
+        let stream = try await client.openArchive(
+            path.root, path: path.names, listsDuplicates: true)
+        let source = BlockSource(VerifiedArchive(stream, workers: workers, meter: meter), client)
+        cid = try await path.terminal { try await source.block($0) }
+        block = try await source.block(cid)
+        restorer = TreeRestorer(source)
+    }
+
+    /// Writes a file to standard output. On a terminal, control characters are escaped.
+    func print() async throws {
+        if try TreeRestorer.node(cid, block).isDirectory {
+            throw CommandOutcome(
+                .local,
+                "\(cid) is a directory; list it with ingest-cli ls or save it with ingest-cli get")
+        }
+        var filter = Console.shared.outputIsTerminal ? TerminalFilter() : nil
+        try await restorer.stream(cid, block) { bytes in
+            try Console.shared.print(filter?.escape(Array(bytes)) ?? Array(bytes))
+        }
+        if let filter { try Console.shared.print(filter.remainder) }
+    }
+
+    /// - Returns: The path of the saved file or directory.
+    func save(to output: RawArgument?, defaultName: [UInt8]) async throws -> RawArgument {
+        let destination = try Destination(output, defaultName: defaultName)
+        if let existing = destination.existingDirectory,
+            try TreeRestorer.node(cid, block).isDirectory
+        {
+            try await restorer.restoreEntries(cid, block, into: destination.parent)
+            return existing
+        }
+        try await restorer.restore(cid, block, as: destination.name, in: destination.parent)
+        return destination.path
+    }
+}
