@@ -27,6 +27,11 @@ def an_upload_outlives_the_upgrade_of_the_package(bench):
     former, current = (
         run(str(REPOSITORY / 'Scripts' / 'package'), str(bench.directory), *version, env=built).split()[-1]
         for version in (['0.0.1'], []))
+    contents = run('dpkg-deb', '--contents', current).split()
+    for program in 'ingestd', 'ingest-cli':
+        for path in (f'man/man1/{program}.1.gz', f'bash-completion/completions/{program}',
+                     f'zsh/vendor-completions/_{program}', f'fish/vendor_completions.d/{program}.fish'):
+            expect('./usr/share/' + path in contents, 'the package lacks %s', path)
     try:
         run('dpkg', '-i', former)
         if shutil.which('systemd-analyze'):
