@@ -7,10 +7,19 @@ struct IngestCommand: AsyncParsableCommand {
         discussion: """
             Exit codes: 0 success, 1 local or network failure, 2 rejected by the service, 3 incomplete \
             or unhealthy, 4 verification failed, 5 no space, 6 source changed, 130 interrupted.
+
+            Sizes are written like 500MiB or 1.5TB, and durations like 90s, 1h30m or 7d. \
+            Connections to an https:// service honour HTTPS_PROXY and NO_PROXY.
+
+            Examples:
+              ingest-cli add --name photos ./photos
+              ingest-cli shards photos
+              ingest-cli get photos -o restored
             """,
         version: Version.text,
         subcommands: [
-            AddCommand.self, GetCommand.self, LsCommand.self, ShardsCommand.self, PinCommand.self,
+            AddCommand.self, GetCommand.self, CatCommand.self, LsCommand.self, ShardsCommand.self,
+            PinCommand.self,
             StatusCommand.self, UploadsCommand.self, PeersCommand.self, VerifyCommand.self,
             ScrubCommand.self, ReceiptCommand.self, RebalanceCommand.self, ReadOnlyCommand.self,
             TokensCommand.self, HealthCommand.self, DoctorCommand.self, VersionCommand.self,
