@@ -31,7 +31,7 @@ extension PinsetState {
         }
         if peers.keys.sorted() != sortedPeers { findings.append("sorted peers differ from peers") }
         for peer in Set(reserved.keys).union(copies.keys).sorted() where peers[peer] == nil {
-            findings.append("peer \(peer) has shards or reservations but is no member")
+            findings.append("peer \(peer) has shards or reservations but is not a member")
         }
         for record in members {
             let held = copies[record.peer] ?? (0, 0)
@@ -61,11 +61,11 @@ extension PinsetState {
             }
         }
         for cid in Set(uses.keys).subtracting(shards.keys).sorted() {
-            findings.append("shard \(cid) is used but not there")
+            findings.append("shard \(cid) is referenced but missing")
         }
         for (cid, shard) in shards {
             let expected = uses[cid] ?? []
-            if expected.isEmpty { findings.append("shard \(cid) is used by nobody") }
+            if expected.isEmpty { findings.append("shard \(cid) is unreferenced") }
             if Set(shard.uses) != expected || shard.uses.count != expected.count {
                 findings.append("shard \(cid) has the wrong list of uses")
             }
@@ -74,21 +74,21 @@ extension PinsetState {
             }
             let holders = shard.copies.map(\.peer)
             if holders != Set(holders).sorted() {
-                findings.append("shard \(cid) has copies out of order or twice on a peer")
+                findings.append("shard \(cid) has unsorted or duplicate replicas")
             }
             for copy in shard.copies {
                 let range = (copy.generation + 1)...max(copy.generation + 1, lastGeneration)
                 if let next = copy.replacementGeneration, !range.contains(next) {
-                    findings.append("a damaged copy of \(cid) has no later generation")
+                    findings.append("a corrupt replica of \(cid) has no later generation")
                 }
             }
             for holder in holders where shardsOnPeer[holder]?.contains(cid) != true {
-                findings.append("shard \(cid) is not among those of its peer \(holder)")
+                findings.append("shard \(cid) is missing from the index of peer \(holder)")
             }
         }
         let listed = shardsOnPeer.values.reduce(0) { $0 + $1.count }
         if listed != shards.reduce(0, { $0 + $1.value.copies.count }) {
-            findings.append("a peer lists a shard that has no copy on it")
+            findings.append("a peer lists a shard that has no replica on it")
         }
         return findings.sorted()
     }
@@ -106,13 +106,13 @@ extension PinsetState {
         }
         let ended = uploads.values.filter { !$0.isOpen }
         if Set(endedUploads) != Set(ended.map(\.id)) || endedUploads.count != ended.count {
-            findings.append("the list of ended uploads differs from the uploads")
+            findings.append("the list of finished uploads differs from the uploads")
         }
         for (id, manifest) in manifests where uploads[id]?.isOpen != true {
             guard let root = manifest.root,
                 roots[root]?.upload == id || removedRoots[id]?.record.root == root
             else {
-                findings.append("ended upload \(id) still has shards")
+                findings.append("finished upload \(id) still has shards")
                 continue
             }
             let isSealed = manifest.entries.allSatisfy {
@@ -138,7 +138,8 @@ extension PinsetState {
                 findings.append("root \(root.root) has \(cids.count) of \(root.shardCount) shards")
             }
             if (try? ListNode.root(of: cids)) != root.clusterDAG {  // too many links: not equal
-                findings.append("root \(root.root) has another cluster DAG than its shards")
+                findings.append(
+                    "root \(root.root) has a cluster DAG that does not match its shards")
             }
             if rootsOfClusterDAG[root.clusterDAG]?.contains(root.root) != true {
                 findings.append("root \(root.root) is not found by its cluster DAG")
@@ -160,7 +161,7 @@ extension PinsetState {
                 }
                 let copy = shards[cid]?.copy(on: peer)
                 if let copy, copy.generation < record.generation {
-                    findings.append("the copy of \(cid) on \(peer) is older than its drop")
+                    findings.append("the replica of \(cid) on \(peer) is older than its drop")
                 }
             }
         }

@@ -36,24 +36,42 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .requestTooOld(let proposer, let from):
-            "the request was made at log index \(proposer), requests are remembered from \(from) "
-                + "on, so it may have been applied before; look whether it was, then ask again"
-        case .alreadyApplied(let index): "log index \(index) has been applied before"
-        case .unknownPeer(let peer): "peer \(peer) is not a member; let it join first"
+            "the request dates from log index \(proposer), but outcomes are only kept from index "
+                + "\(from); check whether it took effect before retrying"
+        case .alreadyApplied(let index): "log index \(index) was already applied"
+        case .unknownPeer(let peer): "peer \(peer) is not a member of the cluster"
         case .storageDiffers(let peer, let known, let given):
-            "peer \(peer) is known with storage \(known), this is \(given); put the right data "
-                + "directory back, or give the old one up with --replace-storage"
+            "peer \(peer) is registered with storage \(known), but this is storage \(given); restore "
+                + "the original data directory, or discard its replicas with --replace-storage"
         case .peerHoldsShards(let peer, let copies, let reserved):
             "peer \(peer) still has shards (\(copies)) or reserved bytes (\(reserved)); drain it "
-                + "first, or accept the loss of its copies"
+                + "first, or accept the loss of its replicas"
         case .noSpace, .tooLittleRoom, .noSpaceToExtend: spaceDescription
         case .uploadExists, .unknownUpload, .uploadEnded, .uploadRenewed: uploadDescription
         case .receiptFromStranger, .receiptTwice, .receiptOutdated, .receiptSize, .tooFewReceipts:
             receiptDescription
         case .notPinned(let cid): "\(cid) is not a pinned root"
-        case .badArgument(let reason): reason
+        case .badArgument(let reason): Self.displayText(ofStored: reason)
         default: shardDescription
         }
+    }
+
+    /// The reason of a `badArgument` is stored with the outcome and covered by the state digest, so
+    /// released reasons keep their spelling in the state and are only reworded for display.
+    private static func displayText(ofStored reason: String) -> String {
+        let rewordings: KeyValuePairs = [
+            "makes no sense": "is invalid",
+            "are not negative": "must not be negative",
+            "no other copy of shard": "no other replica of shard",
+            "is good; this one may still help": "is intact; the corrupt one is kept for repair",
+            "needs all the copies that it has": "has no surplus replica",
+            "a shard has at least": "a shard must have at least",
+            ", there were only": ", but the latest generation is",
+            "a token has a scope, and": "a token needs a scope and",
+            "already; make another one": "with the same ID; create another token",
+            "and no more fit; take some back": "which is the limit; revoke unused tokens",
+        ]
+        return rewordings.reduce(reason) { $0.replacing($1.key, with: $1.value) }
     }
 
     private var spaceDescription: String {
@@ -65,7 +83,7 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
                 neededByteCount: needed, copies: copies, freeByteCount: free
             ).description
         case .noSpaceToExtend(let peer, let needed, let free):
-            "peer \(peer) has \(free) bytes free, the shard needs \(needed) more; free some "
+            "peer \(peer) has \(free) bytes free, but the shard needs \(needed) more; free some "
                 + "space, or move the shard to other peers"
         default: preconditionFailure("no refusal for space")
         }
@@ -73,12 +91,12 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
 
     private var uploadDescription: String {
         switch self {
-        case .uploadExists(let id): "upload \(id) exists already; take another ID"
-        case .unknownUpload(let id): "upload \(id) is not known; it may have ended long ago"
+        case .uploadExists(let id): "upload \(id) already exists; use a different ID"
+        case .unknownUpload(let id): "upload \(id) was not found; its record may have expired"
         case .uploadEnded(let id, let committed):
-            "upload \(id) has ended: it was \(committed ? "committed" : "aborted"); open a new one"
+            "upload \(id) was already \(committed ? "committed" : "aborted"); start a new upload"
         case .uploadRenewed(let id, let renewals):
-            "upload \(id) was renewed, \(renewals) times by now, and goes on"
+            "upload \(id) is still in progress (renewed \(renewals) times)"
         default: preconditionFailure("no refusal for an upload")
         }
     }
@@ -86,15 +104,15 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
     private var receiptDescription: String {
         switch self {
         case .receiptFromStranger(let peer):
-            "peer \(peer) was not chosen for this shard; send it to the peers of its allocation"
-        case .receiptTwice(let peer): "peer \(peer) gave two receipts"
+            "peer \(peer) is not allocated to this shard; send the shard to its allocated peers"
+        case .receiptTwice(let peer): "peer \(peer) returned more than one receipt"
         case .receiptOutdated(let peer, let generation, let dropped):
-            "the receipt of peer \(peer) is of generation \(generation), the shard was dropped "
-                + "there as \(dropped) since; send it again"
+            "the receipt from peer \(peer) has generation \(generation), but that replica was "
+                + "deleted at generation \(dropped); resend the shard"
         case .receiptSize(let peer, let count, let expected):
-            "peer \(peer) stored \(count) bytes of a shard of \(expected); send it again"
+            "peer \(peer) stored \(count) of the shard's \(expected) bytes; resend the shard"
         case .tooFewReceipts(let found, let required):
-            "copies on disk: \(found) of \(required) needed; send the shard to more peers"
+            "only \(found) of \(required) required replicas are stored; send the shard to more peers"
         default: preconditionFailure("no refusal for a receipt")
         }
     }
@@ -102,23 +120,23 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
     private var shardDescription: String {
         switch self {
         case .shardNumber(let given, let expected):
-            "shard \(given) cannot be reserved, the next one is \(expected)"
+            "shard \(given) cannot be reserved; the next shard number is \(expected)"
         case .unknownShard(let id, let number):
             "upload \(id) has no shard \(number); reserve it first"
         case .shardAlreadySealed(let id, let number):
-            "shard \(number) of upload \(id) is sealed already"
+            "shard \(number) of upload \(id) is already sealed"
         case .shardInUpload(let cid, let number):
             "shard \(cid) is already number \(number) of the same upload"
         case .shardLargerThanReserved(let file, let reserved):
-            "the shard has \(file) bytes, \(reserved) are reserved; extend the reservation first"
+            "the shard has \(file) bytes, but only \(reserved) are reserved; extend the reservation first"
         case .shardDiffers(let cid):
-            "shard \(cid) is known with other counts of blocks, bytes or levels"
+            "shard \(cid) already exists with a different block count, size or depth"
         case .uploadIncomplete(let number, let count):
             "shard \(number) of \(count) is not sealed; seal it before the commit"
         case .tooManyShards(let sealed, let count):
-            "\(sealed) shards are sealed, the commit names \(count)"
+            "\(sealed) shards are sealed, but the commit lists \(count)"
         case .tooFewCopies(let number, let found, let required):
-            "copies left of shard \(number): \(found) of \(required) needed; upload again"
+            "shard \(number) has only \(found) of \(required) required replicas; repeat the upload"
         case .clusterDAGDiffers(let computed, let given):
             "the cluster DAG of these shards is \(computed), not \(given)"
         default: preconditionFailure("no refusal for a shard")

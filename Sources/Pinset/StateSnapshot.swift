@@ -18,12 +18,12 @@ package enum SnapshotError: Error, Equatable, Sendable, CustomStringConvertible 
             "the snapshot has format version \(found), this program reads up to \(newest); "
                 + "upgrade this peer"
         case .cut(let rowCount):
-            "the snapshot ends after \(rowCount) rows without its last line; export it again"
+            "the snapshot is truncated after \(rowCount) rows; export it again"
         case .damaged(let digest, let expected):
-            "the snapshot's rows have digest \(digest), its last line says \(expected); export "
+            "the snapshot's rows have digest \(digest), but its trailer records \(expected); export "
                 + "it again"
-        case .badState(let error): "the snapshot's rows make no state: \(error)"
-        case .unsound(let finding): "the snapshot contradicts itself: \(finding)"
+        case .badState(let error): "the snapshot's rows are invalid: \(error)"
+        case .unsound(let finding): "the snapshot is inconsistent: \(finding)"
         }
     }
 }
@@ -118,7 +118,7 @@ package struct StateSnapshotReader {
     /// Takes the next line, without its line feed.
     package mutating func add(_ text: [UInt8]) throws(SnapshotError) {
         lineCount += 1
-        guard end == nil else { throw malformed("behind the end") }
+        guard end == nil else { throw malformed("data after the trailer") }
         guard let value = DAGJSONParser.parse(text) else { throw malformed("not DAG-JSON") }
         if lineCount == 1 {
             try checkHead(value)
@@ -147,7 +147,7 @@ package struct StateSnapshotReader {
     private func checkHead(_ value: CBOR) throws(SnapshotError) {
         guard value["format"]?.stringValue == StateSnapshot.formatName,
             let version = value["version"]?.unsignedValue
-        else { throw malformed("not the head of a state snapshot") }
+        else { throw malformed("not the header of a state snapshot") }
         guard version <= PinsetState.formatVersion else {
             throw .newerVersion(found: version, newest: PinsetState.formatVersion)
         }
@@ -165,7 +165,7 @@ package struct StateSnapshotReader {
     private func end(_ value: CBOR) throws(SnapshotError) -> (rowCount: Int, digest: String) {
         guard let count = value["rows"]?.unsignedValue.flatMap(Int.init(exactly:)),
             let digest = value["digest"]?.stringValue
-        else { throw malformed("neither a row nor the end") }
+        else { throw malformed("neither a row nor the trailer") }
         return (count, digest)
     }
 

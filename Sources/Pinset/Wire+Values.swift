@@ -14,7 +14,7 @@ extension Bool: WireValue {
     var wire: CBOR { .bool(self) }
 
     init(wire: CBOR) throws(WireError) {
-        guard let value = wire.boolValue else { throw .badValue(what: "a truth value") }
+        guard let value = wire.boolValue else { throw .badValue(what: "a boolean") }
         self = value
     }
 }
@@ -23,7 +23,7 @@ extension String: WireValue {
     var wire: CBOR { .string(self) }
 
     init(wire: CBOR) throws(WireError) {
-        guard let value = wire.stringValue else { throw .badValue(what: "a text") }
+        guard let value = wire.stringValue else { throw .badValue(what: "a string") }
         self = value
     }
 }
@@ -33,7 +33,7 @@ extension ClusterMode: WireValue {
 
     init(wire: CBOR) throws(WireError) {
         guard let mode = ClusterMode(rawValue: try Int(wire: wire)) else {
-            throw .badValue(what: "a mode of the cluster")
+            throw .badValue(what: "a cluster mode")
         }
         self = mode
     }

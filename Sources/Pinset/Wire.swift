@@ -21,7 +21,7 @@ package enum WireError: Error, Equatable, Sendable, CustomStringConvertible {
             "\(what) number \(tag) does not exist in this format version"
         case .missingField(let what, let field): "\(what) has no field \"\(field)\""
         case .unknownField(let what, let field): "\(what) has an unknown field \"\(field)\""
-        case .badValue(let what): "\(what) has a value of the wrong kind or range"
+        case .badValue(let what): "\(what) has a value of the wrong type or out of range"
         }
     }
 }

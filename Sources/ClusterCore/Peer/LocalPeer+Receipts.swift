@@ -42,7 +42,9 @@ extension LocalPeer {
                         }
                     signatures.append(signature)
                 } catch let error as PeerError {
-                    log.warning("a receipt lacks a peer", metadata: ["error": "\(error)"])
+                    log.warning(
+                        "peer did not sign the receipt; omitting it",
+                        metadata: ["error": "\(error)"])
                     excluded.insert(member.peer)
                     break
                 }
@@ -83,7 +85,7 @@ package struct ReceiptIncomplete: Error, CustomStringConvertible {
     let silent: [PeerID]
 
     package var description: String {
-        "no peer that answers has a good copy of shard \(shard); ingest-cli shards tells who had one"
+        "no reachable peer has an intact replica of shard \(shard); run `ingest-cli shards` to list its holders"
     }
 }
 
@@ -92,6 +94,6 @@ package struct ReceiptRefused: Error, CustomStringConvertible {
     let root: CID
 
     package var description: String {
-        "what is to be signed of root \(root) is not what this peer has; ask again"
+        "the receipt for root \(root) does not match this peer's state or disk; retry the request"
     }
 }

@@ -12,13 +12,13 @@ package enum Expiry: Equatable, Sendable {
         let at = try reader.text("expire-at")
         let span = try reader.text("expire-in")
         if at != nil && span != nil {
-            throw .contradiction("expire-at", "expire-in", advice: "give one of them")
+            throw .contradiction("expire-at", "expire-in", advice: "specify only one")
         }
         if let at {
             guard let time = WallTime(at) else {
                 throw .invalid(
                     name: "expire-at", value: at,
-                    expected: "a time as in RFC 3339, such as 2030-01-31T12:00:00Z")
+                    expected: "an RFC 3339 timestamp, such as 2030-01-31T12:00:00Z")
             }
             // ipfs-cluster's client sends Go's zero time for "never".
             if time == .zero { return nil }
@@ -34,7 +34,7 @@ package enum Expiry: Equatable, Sendable {
         else {
             throw .invalid(
                 name: "expire-in", value: span,
-                expected: "a span of at least one second, such as 72h or 1h30m")
+                expected: "a duration of at least one second, such as 7d or 1h30m")
         }
         self = .after(duration)
     }

@@ -51,7 +51,7 @@ package struct PinParameters: Equatable, Sendable {
         name = try Self.name(&reader)
         replication = try ReplicationFactors(&reader)
         shardByteLimit =
-            try reader.number("shard-size", in: 1...Int.max) ?? Self.defaultShardByteLimit
+            try reader.size("shard-size", in: 1...Int.max) ?? Self.defaultShardByteLimit
         userAllocations = try Self.userAllocations(&reader)
         expiry = try Expiry(&reader, now: now)
         metadata = try Self.metadata(&reader)
@@ -91,7 +91,7 @@ package struct PinParameters: Equatable, Sendable {
         let names = [try reader.text("name"), try reader.text("pin-name")].compactMap { $0 }
         guard let name = names.first else { return "" }
         guard names.count == 1 || names[0] == names[1] else {
-            throw .contradiction("name", "pin-name", advice: "give one of them")
+            throw .contradiction("name", "pin-name", advice: "specify only one")
         }
         guard name.utf8.count <= maximumNameByteCount, !name.utf8.contains(where: isControl) else {
             throw .invalid(
@@ -116,7 +116,7 @@ package struct PinParameters: Equatable, Sendable {
                 // The reason is the same for every text that is no peer ID: it is none.
                 throw .invalid(
                     name: "user-allocations", value: text,
-                    expected: "peer IDs such as 12D3KooW… between commas")
+                    expected: "comma-separated peer IDs such as 12D3KooW…")
             }
             guard !peers.contains(peer) else {
                 throw .invalid(
@@ -141,7 +141,7 @@ package struct PinParameters: Equatable, Sendable {
         guard byteCount <= maximumMetadataByteCount else {
             throw .invalid(
                 name: "meta-…", value: "\(byteCount) bytes",
-                expected: "at most \(maximumMetadataByteCount) bytes of keys and values together")
+                expected: "at most \(maximumMetadataByteCount) bytes of keys and values in total")
         }
         return metadata
     }
@@ -151,7 +151,7 @@ package struct PinParameters: Equatable, Sendable {
         let origins = try reader.list("origins")
         guard origins.count <= maximumOriginCount else {
             throw .invalid(
-                name: "origins", value: "\(origins.count) of them",
+                name: "origins", value: "\(origins.count) origins",
                 expected: "at most \(maximumOriginCount)")
         }
         for origin in origins
@@ -186,7 +186,9 @@ package struct ReplicationFactors: Equatable, Sendable {
         guard minimum != Self.everywhere, maximum != Self.everywhere, minimum < maximum else {
             throw .contradiction(
                 "replication-min=\(minimum)", "replication-max=\(maximum)",
-                advice: "the minimum may not be above the maximum, and -1 (every peer) is for both")
+                advice:
+                    "the minimum must not exceed the maximum, and -1 (every peer) must be set for both"
+            )
         }
     }
 

@@ -39,7 +39,7 @@ final class AddRequest: @unchecked Sendable {
         nonisolated(unsafe) let (content, session) = (content, session)
         Task {
             await content.abandon()
-            await session.abort(reason: "the client went away before the answer began")
+            await session.abort(reason: "the client disconnected before the response started")
         }
     }
 
@@ -73,7 +73,7 @@ final class AddRequest: @unchecked Sendable {
     private var gone: (any Error)? {
         session.isLive
             ? nil
-            : Problem(.uploadGone, "upload \(session.id) was aborted while its bytes came")
+            : Problem(.uploadGone, "upload \(session.id) was aborted during the transfer")
     }
 
     /// Gives the upload up, unless that has been done.

@@ -18,12 +18,12 @@ enum ArchiveContentError: Error, CustomStringConvertible {
         case .severalArchives:
             "the form has more than one file; with format=car send one archive per request"
         case .noArchive: "the form has no file; with format=car send one CAR archive"
-        case .notAFile: "with format=car the form holds one file, not a directory or symlink"
+        case .notAFile: "with format=car the form must contain one file, not a directory or symlink"
         case .severalRoots(let count):
-            "the archive names \(count) roots; an upload has one root, so send an archive for each"
+            "the archive lists \(count) roots; an upload has one root, so send an archive for each"
         case .wrongHash(let cid, let offset):
-            "the block at byte \(offset) of the archive does not match its CID \(cid); make the "
-                + "archive again"
+            "the block at byte \(offset) of the archive does not match its CID \(cid); recreate the "
+                + "archive"
         }
     }
 }

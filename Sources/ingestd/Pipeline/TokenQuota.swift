@@ -24,9 +24,9 @@ struct TokenQuota: Sendable {
         guard payloadByteCount > allowance else { return }
         throw Problem(
             .quotaExceeded,
-            "what comes with this token may take \(ByteCountText.text(byteCount)), and the upload has more "
-                + "than the \(ByteCountText.text(allowance)) that are left beside pins and other open uploads; remove some (ingest-cli pin ls, "
-                + "ingest-cli uploads), or ask for more"
+            "token quota of \(ByteCountText.text(byteCount)) exceeded: its pins and open uploads leave "
+                + "\(ByteCountText.text(allowance)) for this upload; remove pins (ingest-cli pin ls), "
+                + "abort uploads (ingest-cli uploads) or request a larger quota"
         )
     }
 }

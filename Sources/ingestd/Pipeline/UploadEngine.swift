@@ -103,12 +103,13 @@ final class UploadEngine: @unchecked Sendable {
         guard length >= offset else {
             throw Problem(
                 .lengthMismatch,
-                "\(offset) bytes of the upload are here, and now it was said to have \(length)")
+                "the declared upload length \(length) is less than the \(offset) bytes already received"
+            )
         }
         guard self.length == nil || self.length == length else {
             throw Problem(
                 .lengthMismatch,
-                "the upload was said to have \(self.length ?? 0) bytes, and now \(length)")
+                "the declared upload length changed from \(self.length ?? 0) to \(length) bytes")
         }
         self.length = length
     }
@@ -136,7 +137,7 @@ final class UploadEngine: @unchecked Sendable {
             takenByteCount += piece.readableBytes
             if let length, takenByteCount > length {
                 throw Problem(
-                    .lengthMismatch, "the upload was said to have \(length) bytes, and more came")
+                    .lengthMismatch, "the upload exceeds its declared length of \(length) bytes")
             }
             try await content.prepare()
             try await content.take(piece)
@@ -153,7 +154,7 @@ final class UploadEngine: @unchecked Sendable {
         if takenByteCount > offset || length != savedLength { try await checkpoint() }
         guard interruption == nil, isWhole else {
             throw UploadInterrupted(
-                offset: offset, cause: interruption.map { "\($0)" } ?? "it ended early")
+                offset: offset, cause: interruption.map { "\($0)" } ?? "unexpected end of data")
         }
     }
 
@@ -165,7 +166,7 @@ final class UploadEngine: @unchecked Sendable {
         // A client whose source breaks off may end its body as if that were all, as curl does.
         if let length, offset < length {
             throw UploadInterrupted(
-                offset: offset, cause: "the upload was said to have \(length) bytes")
+                offset: offset, cause: "the declared length is \(length) bytes")
         }
         let root = try await content.finish()
         try Self.check(root.cid, is: wanted)
@@ -176,7 +177,7 @@ final class UploadEngine: @unchecked Sendable {
         } catch {
             // The upload is complete all the same; a long journal tells its length as well.
             log.error(
-                "the journal of a complete upload could not be shortened",
+                "cannot truncate the journal of a completed upload",
                 metadata: ["upload": "\(session.id)", "error": "\(error)"])
         }
         return root
@@ -187,8 +188,8 @@ final class UploadEngine: @unchecked Sendable {
         guard let wanted, wanted.asV1 != root.asV1 else { return }
         throw Problem(
             .contentChanged,
-            "what came makes \(root), and \(wanted) was expected: it was changed on the way, or at its source "
-                + "between two attempts")
+            "the received data has root \(root), but \(wanted) was expected; it changed in transit, "
+                + "or the source changed between attempts")
     }
 
     /// Leaves the upload to another engine.
@@ -224,6 +225,6 @@ struct UploadInterrupted: Error, CustomStringConvertible {
     let cause: String
 
     var description: String {
-        "the request's body was cut (\(cause)); go on with the upload from byte \(offset)"
+        "the request body was truncated (\(cause)); resume the upload from byte \(offset)"
     }
 }

@@ -12,8 +12,8 @@ extension UploadMaker {
         guard client != nil, !(await peer.catchUp(within: Self.logPatience)) else { return }
         throw Problem(
             .unavailable,
-            "nothing can be written through this peer now: the cluster's log (etcd) does not answer it, "
-                + "so peers cannot agree; reads go on; try again, or another peer",
+            "this peer cannot accept writes: the replicated log (etcd) is unreachable or has no "
+                + "quorum; reads still work; retry later or use another peer",
             retryAfterSeconds: 5)
     }
 
@@ -27,7 +27,7 @@ extension UploadMaker {
         guard count < Self.openLimit else {
             throw Problem(
                 .tooManyUploads,
-                "\(count) uploads are open, which is the limit; end some, or wait until they are given up",
+                "\(count) uploads are open, which is the limit; abort unused uploads or wait until they expire",
                 retryAfterSeconds: 60)
         }
     }

@@ -117,7 +117,7 @@ struct UploadMaker: Sendable {
         guard peer.journals.uploads.contains(id) else {
             throw Problem(
                 .conflict,
-                "upload \(id) is a single request, which cannot be gone on with; GET tells how it is doing"
+                "upload \(id) is a single request and cannot be resumed; use GET for its status"
             )
         }
         return try await peer.workers.run { [path = peer.journals.path(of: id)] in
@@ -200,8 +200,8 @@ struct UploadMaker: Sendable {
         guard known.isSame(as: opening) else {
             throw Problem(
                 .conflict,
-                "upload \(id), which this Idempotency-Key has opened, has another name, length or boundary, or other "
-                    + "options; use a key of its own for each upload")
+                "this Idempotency-Key belongs to upload \(id), which has a different name, length, "
+                    + "boundary or options; use a unique key for each upload")
         }
     }
 
@@ -240,7 +240,8 @@ struct UploadMaker: Sendable {
     /// - Throws: What has become of the upload otherwise.
     private func checkIsOpen(_ id: UploadID) async throws {
         guard let record = try await record(of: id) else {
-            throw Problem(.uploadNotFound, "there is no upload \(id), or it ended long ago")
+            throw Problem(
+                .uploadNotFound, "upload \(id) was not found; its record may have expired")
         }
         switch record.phase {
         case .committed(let root, _):
@@ -252,7 +253,8 @@ struct UploadMaker: Sendable {
         guard record.options.coordinator == peer.id else {
             throw Problem(
                 .unavailable,
-                "peer \(record.options.coordinator) takes upload \(id) in; send its requests there")
+                "peer \(record.options.coordinator) coordinates upload \(id); send the request to that peer"
+            )
         }
     }
 

@@ -103,8 +103,8 @@ actor UploadResource {
             if let length = length ?? engine.length, byteCount ?? 0 > length - offset {
                 throw Problem(
                     .lengthMismatch,
-                    "the upload was said to have \(length) bytes; \(offset) are here, and this would bring "
-                        + "\(byteCount ?? 0)")
+                    "the declared upload length is \(length) bytes, but \(offset) were already received "
+                        + "and this request adds \(byteCount ?? 0)")
             }
             if let length { try engine.announce(length: length) }
             sender.accept()
@@ -222,11 +222,13 @@ actor UploadResource {
         do {
             return try await load()
         } catch  where Self.isLost(after: error) {
-            let reason = "what is needed to go on is lost: \(Problem(error).message)"
-            maker.log.error("an upload ends", metadata: ["upload": "\(id)", "error": "\(reason)"])
+            let reason = "the data needed to resume is lost: \(Problem(error).message)"
+            maker.log.error(
+                "cannot resume upload; aborting it",
+                metadata: ["upload": "\(id)", "error": "\(reason)"])
             try await maker.abort(id, reason: reason)
             try await maker.forget(id)
-            throw Problem(.uploadGone, "\(reason); send it again")
+            throw Problem(.uploadGone, "\(reason); restart the upload")
         }
     }
 
@@ -258,7 +260,7 @@ actor UploadResource {
             try await maker.forget(id)
         } catch {
             maker.log.error(
-                "the journal of an upload could not be removed; a restart does it",
+                "cannot remove an upload journal; it will be removed at the next start",
                 metadata: ["upload": "\(id)", "error": "\(error)"])
         }
     }

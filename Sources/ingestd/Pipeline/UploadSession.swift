@@ -396,7 +396,7 @@ final class UploadSession: BlockSink {
         if let number = try await peer.strandedShard(of: id, shardCount: shardCount) {
             throw Problem(
                 .unavailable,
-                "all peers that have shard \(number) of this upload are lost; start one of them, or send the upload again",
+                "all peers that hold shard \(number) of this upload are lost; start one of them, or repeat the upload",
                 retryAfterSeconds: 30)
         }
         let list = shardLinks.finish()
@@ -427,19 +427,21 @@ final class UploadSession: BlockSink {
             for error in damage { log.error("\(error)") }
         } catch {
             // It is committed, whatever happens now. The reconciler sees to it again.
-            log.error("blocks cannot be read yet", metadata: ["error": "\(error)"])
+            log.error(
+                "cannot index the committed blocks; retrying in the background",
+                metadata: ["error": "\(error)"])
         }
         await releaseClaims()
         await removeStaging()
         peer.uploadEnded(id)
         log.notice(
-            "an upload is complete",
+            "upload complete",
             metadata: ["upload": "\(id)", "root": "\(root)", "bytes": "\(contentByteCount)"])
     }
 
     /// Gives up: nothing of the upload stays in the state or on disk.
     func abort(reason: String) async {
-        log.notice("an upload is given up", metadata: ["upload": "\(id)", "reason": "\(reason)"])
+        log.notice("upload aborted", metadata: ["upload": "\(id)", "reason": "\(reason)"])
         await shard?.writer.abandon()
         shard = nil
         await stopSealing()
@@ -449,7 +451,7 @@ final class UploadSession: BlockSink {
             try await peer.perform(.abortUpload(id, reason: reason))
         } catch {
             log.warning(
-                "the end of an upload did not get into the log; it is tried again",
+                "cannot record the aborted upload in the log; retrying in the background",
                 metadata: ["upload": "\(id)", "error": "\(error)"])
         }
         // Only the state knows when the copies are of no more use.
@@ -505,7 +507,7 @@ final class UploadSession: BlockSink {
                 try await peer.releaseClaim(copy)
             } catch {
                 log.error(
-                    "a shard file could not be removed; a restart does it",
+                    "cannot remove a shard file; it will be removed at the next start",
                     metadata: ["shard": "\(copy.shard)", "error": "\(error)"])
             }
         }
@@ -519,7 +521,7 @@ final class UploadSession: BlockSink {
             }
         } catch {
             log.error(
-                "staging could not be removed; a restart does it",
+                "cannot remove staging files; they will be removed at the next start",
                 metadata: ["upload": "\(id)", "error": "\(error)"])
         }
     }
@@ -557,10 +559,9 @@ enum UploadSessionError: CodedError {
     var description: String {
         switch self {
         case .notReserved(let shard):
-            "the cluster's state has no shard \(shard) of the upload, which its journal has"
+            "shard \(shard) is in the upload journal but not in the cluster state"
         case .notTheSame(let shard):
-            "bytes that were sent again are not those that were sent before: shard \(shard) came out "
-                + "differently"
+            "the resent data differs from the data sent earlier: shard \(shard) has a different CID"
         }
     }
 

@@ -33,7 +33,7 @@ final class UploadSlots: Sendable {
         guard isGranted else {
             throw Problem(
                 .tooManyUploads,
-                "\(limit) uploads are under way, which is the limit; try again later or raise "
+                "\(limit) uploads are in progress, which is the limit; retry later or raise "
                     + "api.max-uploads", retryAfterSeconds: 5)
         }
         return UploadSlot(slots: self, upload: upload)
