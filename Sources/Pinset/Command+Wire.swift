@@ -6,8 +6,8 @@ import ShardPlanner
 /// The version comes first, so that a program can refuse what it cannot know. Numbers are never
 /// used again for another command.
 extension Command {
-    /// The newest format this program reads and the one it writes.
-    package static let formatVersion: UInt64 = 1
+    /// The newest format this program reads. Each command is written in its `requiredVersion`.
+    package static let formatVersion = UInt64(ClusterVersion.newest)
 
     /// The number of each command.
     enum Number: UInt64 {
@@ -31,6 +31,8 @@ extension Command {
         case expirePins = 33
         case removeRoot = 34
         case restoreRoot = 35
+        case updatePin = 36
+        case releaseReplacedLayouts = 37
         case confirmDropped = 48
         case markDamaged = 49
         case markWhole = 50
@@ -39,13 +41,15 @@ extension Command {
         case setMode = 64
         case addToken = 65
         case removeToken = 66
+        case activateVersion = 67
+        case resetTime = 68
     }
 
     /// The one canonical encoding.
     package var encoded: [UInt8] {
         let (number, fields) = numbered
         return CBOR.array([
-            .unsigned(Self.formatVersion), .unsigned(number.rawValue), fields.wire,
+            requiredVersion.wire, .unsigned(number.rawValue), fields.wire,
         ]).encoded
     }
 
@@ -60,7 +64,7 @@ extension Command {
         guard version <= Self.formatVersion else {
             throw .newerVersion(what: "command", found: version, newest: Self.formatVersion)
         }
-        guard version == Self.formatVersion, items.count == 3, let tag = items[1].unsignedValue
+        guard items.count == 3, let tag = items[1].unsignedValue
         else { throw .badValue(what: "command") }
         guard let number = Number(rawValue: tag) else {
             throw .unknownTag(what: "command", tag: tag)
@@ -81,6 +85,14 @@ extension Command {
             let root: CID = try fields.take("root")
             self = .removeRoot(root, until: try fields.take("until"))
         case .restoreRoot: self = .restoreRoot(try fields.take("root"))
+        case .updatePin:
+            self = .updatePin(
+                try fields.take("root"), try fields.take("change"), by: try fields.take("caller"))
+        case .releaseReplacedLayouts: self = .releaseReplacedLayouts(try fields.take("root"))
+        case .activateVersion:
+            self = .activateVersion(
+                try fields.takeCount("version"), members: try fields.take("members"))
+        case .resetTime: self = .resetTime(to: try fields.take("to"))
         case .setMode:
             let mode: ClusterMode = try fields.take("mode")
             self = .setMode(mode, isOn: try fields.take("on"))
@@ -92,6 +104,7 @@ extension Command {
                 digest: try TokenRecord.checked(digest: try fields.takeBytes("digest")))
         }
         try fields.finish()
+        guard version == requiredVersion else { throw .badValue(what: "command") }
     }
 
     // MARK: - Writing
@@ -154,6 +167,21 @@ extension Command {
         case .restoreRoot(let root):
             number = .restoreRoot
             fields.put("root", root)
+        case .updatePin(let root, let change, let caller):
+            number = .updatePin
+            fields.put("root", root)
+            fields.put("change", change)
+            fields.put("caller", caller)
+        case .releaseReplacedLayouts(let root):
+            number = .releaseReplacedLayouts
+            fields.put("root", root)
+        case .activateVersion(let version, let members):
+            number = .activateVersion
+            fields.put("version", version)
+            fields.put("members", members)
+        case .resetTime(let time):
+            number = .resetTime
+            fields.put("to", time)
         case .unpin(let root):
             number = .unpin
             fields.put("root", root)
@@ -323,6 +351,7 @@ extension UploadCommit {
         fields.put("clusterDAG", clusterDAG)
         fields.put("shards", shardCount)
         fields.put("content", contentByteCount)
+        fields.put("intent", optional: intent)
     }
 
     fileprivate init(from fields: inout FieldReader) throws(WireError) {
@@ -330,5 +359,6 @@ extension UploadCommit {
         clusterDAG = try fields.take("clusterDAG")
         shardCount = try fields.takeCount("shards")
         contentByteCount = try fields.takeCount("content")
+        intent = try fields.takeOptional("intent")
     }
 }

@@ -48,6 +48,10 @@ package enum Command: Equatable, Sendable {
     case removeRoot(CID, until: LogTime)
     /// Brings back a root that was removed.
     case restoreRoot(CID)
+    /// Changes the options of a pin in place.
+    case updatePin(CID, PinChange, by: PinCaller)
+    /// Releases the earlier shard layouts of a root that its current layout has made redundant.
+    case releaseReplacedLayouts(CID)
 
     // Copies
 
@@ -70,6 +74,10 @@ package enum Command: Equatable, Sendable {
     case addToken(TokenRecord)
     /// Takes it back.
     case removeToken(digest: [UInt8])
+    /// Raises the cluster version, provided that `members` (ascending) are still all the members.
+    case activateVersion(Int, members: [PeerID])
+    /// Moves the cluster time back after a fast clock advanced it.
+    case resetTime(to: LogTime)
 }
 
 /// What an operator turns on and off for all peers.

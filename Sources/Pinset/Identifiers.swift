@@ -18,7 +18,7 @@ package struct LogIndex: RawRepresentable, Hashable, Comparable, Sendable, Custo
 }
 
 /// A proposer's clock as recorded in the log: the only notion of time in the state, never decisive
-/// for safety. The state's own log time does not run backwards.
+/// for safety. The state's own log time moves backwards only through `resetTime`.
 package struct LogTime: Hashable, Comparable, Sendable, CustomStringConvertible {
     package let millisecondsSinceEpoch: UInt64
 

@@ -61,7 +61,7 @@ package struct SealedShard: Equatable, Sendable {
 /// A root that is visible now.
 package struct CommittedUpload: Equatable, Sendable {
     package var root: CID
-    /// It was pinned before and its former shards are released.
+    /// The root was already pinned.
     package var replaced: Bool
 }
 

@@ -35,6 +35,8 @@ package struct PinRecord: Equatable, Sendable {
     package var origins: [String]
     /// The root that it belongs to.
     package var root: CID
+    /// The shard size limit of the root; `nil` for a single shard of any size.
+    package var shardLimitByteCount: Int?
 }
 
 /// A place in the list of all pins, which is ordered by root; each root has its meta pin, its

@@ -108,10 +108,21 @@ extension PinsetState {
         if Set(endedUploads) != Set(ended.map(\.id)) || endedUploads.count != ended.count {
             findings.append("the list of finished uploads differs from the uploads")
         }
+        var rootOfLayout: [UploadID: CID] = [:]
+        for root in Array(roots.values) + removedRoots.values.map(\.record) {
+            for upload in root.uploads {
+                rootOfLayout[upload] = root.root
+                if manifests[upload]?.policy != root.options.policy {
+                    findings.append("root \(root.root) has a layout with a different policy")
+                }
+            }
+            for layout in root.retained
+            where manifests[layout.upload]?.entries.count != layout.shardCount {
+                findings.append("root \(root.root) has an incomplete retained layout")
+            }
+        }
         for (id, manifest) in manifests where uploads[id]?.isOpen != true {
-            guard let root = manifest.root,
-                roots[root]?.upload == id || removedRoots[id]?.record.root == root
-            else {
+            guard let root = manifest.root, rootOfLayout[id] == root else {
                 findings.append("finished upload \(id) still has shards")
                 continue
             }

@@ -6,16 +6,18 @@ extension PinsetState {
     /// Pins of the given types in order, at most `limit` of them.
     ///
     /// - Parameters:
+    ///   - name: Selects as in `versions(named:owner:)`. A selection is listed newest first.
+    ///   - owner: Likewise.
     ///   - after: The last pin already seen; it need not exist any more.
     ///   - limit: At least 1.
     package func pins(
-        of types: Set<PinType> = Set(PinType.allCases), after: PinCursor? = nil, limit: Int = .max
+        of types: Set<PinType> = Set(PinType.allCases), named name: String? = nil,
+        owner: String? = nil, after: PinCursor? = nil, limit: Int = .max
     ) -> PinPage {
         precondition(limit >= 1, "a page has room for a pin")
         var page = PinPage(pins: [], next: nil)
-        let start = after.map { cursor in sortedRoots.partitionPoint { $0 < cursor.root } } ?? 0
         var last: PinCursor?
-        for cid in sortedRoots[start...] {
+        for cid in listedRoots(named: name, owner: owner, from: after?.root) {
             guard let root = roots[cid] else { continue }
             var position = after.map { $0.root == cid ? $0.position + 1 : 0 } ?? 0
             while position < root.shardCount + 2 {
@@ -32,6 +34,18 @@ extension PinsetState {
             }
         }
         return page
+    }
+
+    private func listedRoots(named name: String?, owner: String?, from first: CID?) -> ArraySlice<
+        CID
+    > {
+        guard name == nil, owner == nil else {
+            let selected = versions(named: name, owner: owner).map(\.root)
+            // If the cursor's root is gone, repeat entries rather than skip some.
+            return selected[(selected.firstIndex { $0 == first } ?? 0)...]
+        }
+        let start = first.map { first in sortedRoots.partitionPoint { $0 < first } } ?? 0
+        return sortedRoots[start...]
     }
 
     /// The pins of one CID: a root's meta pin, a cluster DAG's pins, or a shard's in each root
@@ -86,7 +100,8 @@ extension PinsetState {
             userAllocations: root.options.policy.userAllocations, reference: nil,
             shardByteCount: 0, mode: root.options.mode, timestamp: root.pinnedAt,
             expireAt: root.options.expireAt, metadata: root.options.metadata,
-            origins: root.options.origins, root: root.root)
+            origins: root.options.origins, root: root.root,
+            shardLimitByteCount: root.options.shardLimitByteCount)
         switch position {
         case 0:
             pin.reference = root.clusterDAG

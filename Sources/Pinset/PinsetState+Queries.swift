@@ -88,7 +88,10 @@ extension PinsetState {
         }
         let counts = open.compactMap { progress(of: $0)?.sealedPayloadByteCount }
         return roots.values.reduce(into: counts.reduce(into: 0) { $0.addClamping($1) }) {
-            if $1.options.metadata[key] == value { $0.addClamping($1.payloadByteCount) }
+            for layout in $1.permanentLayouts
+            where (layout.chargedToken ?? $1.options.metadata[key]) == value {
+                $0.addClamping(layout.payloadByteCount)
+            }
         }
     }
 
@@ -164,10 +167,7 @@ extension PinsetState {
 
     /// The shards of a visible root in order; `nil` when it is not pinned.
     package func shards(ofRoot cid: CID) -> [ShardRecord]? {
-        guard let root = root(cid), let manifest = manifests[root.upload] else { return nil }
-        return manifest.entries.compactMap { entry in
-            if case .sealed(let cid) = entry { shards[cid] } else { nil }
-        }
+        root(cid).map { shards(ofUpload: $0.upload) }
     }
 
     /// What peers can sign for of a root: the good copies that they have.
@@ -202,10 +202,11 @@ extension PinsetState {
 
     /// Roots that nobody could read whole if this peer were away: they need a shard of which no other peer
     /// that is up has a good copy. Ascending.
-    package func roots(unreadableWithout peer: PeerID) -> [CID] {
+    package func roots(unreadableWithout peer: PeerID, offline: Set<PeerID> = []) -> [CID] {
         let last = (shardsOnPeer[peer] ?? []).filter { cid in
             shards[cid]?.copies.contains {
                 $0.peer != peer && $0.isGood && peers[$0.peer]?.isUp == true
+                    && !offline.contains($0.peer)
             } == false
         }
         return Set(last.flatMap { roots(ofShard: $0) }).sorted()

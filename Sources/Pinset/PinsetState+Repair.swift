@@ -142,8 +142,9 @@ extension PinsetState {
 
     /// Whether a shard has more copies that count than it wants.
     package func hasSurplus(_ shard: ShardRecord) -> Bool {
+        if hasMisplacedSurplus(shard) { return true }
         // Most have no copy more than they want, which is seen at once.
-        shard.replicationMax >= 0 && shard.copies.count > shard.replicationMax
+        return shard.replicationMax >= 0 && shard.copies.count > shard.replicationMax
             && goodHolders(of: shard).count > shard.replicationMax
     }
 
@@ -247,7 +248,7 @@ extension PinsetState {
         }
     }
 
-    private func peersThatCount(without lost: Set<PeerID>) -> Set<PeerID> {
+    func peersThatCount(without lost: Set<PeerID>) -> Set<PeerID> {
         Set(peers.values.filter { !$0.isDraining && !lost.contains($0.peer) }.map(\.peer))
     }
 
@@ -256,7 +257,7 @@ extension PinsetState {
     /// - Parameters:
     ///   - counted: Peers whose copies count.
     ///   - former: One that is to be no member any more.
-    private func isShort(
+    func isShort(
         _ shard: ShardRecord, among counted: Set<PeerID>, leaving former: PeerID? = nil
     ) -> Bool {
         let good = shard.copies.count { $0.isGood && counted.contains($0.peer) }

@@ -58,11 +58,12 @@ extension PinsetState {
         _ header: CBOR, _ requestEntries: [RequestMemory.Entry]
     ) throws(WireError) {
         let format = header["format"]?.unsignedValue ?? 0
-        guard format <= Self.formatVersion else {
-            throw .newerVersion(what: "state", found: format, newest: Self.formatVersion)
+        guard format <= ClusterVersion.newest else {
+            throw .newerVersion(what: "state", found: format, newest: UInt64(ClusterVersion.newest))
         }
         var fields = try FieldReader(header, "header row")
-        guard try fields.takeCount("format") == Int(Self.formatVersion) else {
+        clusterVersion = try fields.takeCount("format")
+        guard clusterVersion >= ClusterVersion.first else {
             throw .badValue(what: "header row.format")
         }
         appliedIndex = try fields.take("applied")
@@ -97,14 +98,16 @@ extension PinsetState {
             manifests[upload.id] = Manifest(policy: upload.options.policy)
         }
         for root in Array(roots.values) + removedRoots.values.map(\.record) {
-            guard manifests[root.upload] == nil else {
-                throw .badValue(what: "root row: an upload with two roots")
+            for upload in root.uploads {
+                guard manifests[upload] == nil else {
+                    throw .badValue(what: "root row: an upload with two roots")
+                }
+                manifests[upload] = Manifest(policy: root.options.policy, root: root.root)
             }
-            manifests[root.upload] = Manifest(policy: root.options.policy, root: root.root)
         }
         for (id, numbered) in entries {
             guard manifests[id] != nil else {
-                throw .badValue(what: "upload shard row of no upload")
+                throw .badValue(what: "upload shard row without an upload")
             }
             for number in 0..<numbered.count {
                 guard let entry = numbered[number] else {

@@ -64,25 +64,24 @@ extension PinsetState {
         guard let root = roots.removeValue(forKey: cid) else { return nil }
         dirty.roots.append(cid)
         sortedRoots.remove(at: sortedRoots.partitionPoint { $0 < cid })
-        removeClusterDAG(root)
+        removeFromIndexes(root)
         return root
     }
 
     private mutating func remove(_ ended: [CID]) -> UnpinnedRoots {
-        release(ended.compactMap { take($0)?.upload })
+        release(ended.compactMap { take($0) })
     }
 
     private mutating func drop(_ removed: [UploadID]) -> UnpinnedRoots {
-        for upload in removed { removedRoots[upload] = nil }
         dirty.removedRoots += removed
-        return release(removed)
+        return release(removed.compactMap { removedRoots.removeValue(forKey: $0)?.record })
     }
 
-    private mutating func release(_ uploads: [UploadID]) -> UnpinnedRoots {
-        var removed = UnpinnedRoots(rootCount: 0, droppedShardCount: 0, droppedByteCount: 0)
-        for upload in uploads {
+    private mutating func release(_ records: [RootRecord]) -> UnpinnedRoots {
+        var removed = UnpinnedRoots(
+            rootCount: records.count, droppedShardCount: 0, droppedByteCount: 0)
+        for upload in records.flatMap(\.uploads) {
             let dropped = releaseManifest(upload)
-            removed.rootCount += 1
             removed.droppedShardCount += dropped.shardCount
             removed.droppedByteCount += dropped.byteCount
         }
@@ -96,9 +95,15 @@ extension PinsetState {
         }
         let others = rootsOfClusterDAG[clusterDAG] ?? []
         rootsOfClusterDAG[clusterDAG] = (others + [root]).sorted()
+        if let name = roots[root]?.options.name, !name.isEmpty {
+            rootsByName[name, default: []].insert(root)
+        }
     }
 
-    mutating func removeClusterDAG(_ root: RootRecord) {
+    mutating func removeFromIndexes(_ root: RootRecord) {
+        let name = root.options.name
+        rootsByName[name]?.remove(root.root)
+        if rootsByName[name]?.isEmpty == true { rootsByName[name] = nil }
         let others = (rootsOfClusterDAG[root.clusterDAG] ?? []).filter { $0 != root.root }
         rootsOfClusterDAG[root.clusterDAG] = others.isEmpty ? nil : others
     }

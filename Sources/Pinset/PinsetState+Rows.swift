@@ -73,7 +73,7 @@ extension PinsetState {
 
     private var headerRow: StateRow {
         var fields = FieldWriter()
-        fields.put("format", Int(Self.formatVersion))
+        fields.put("format", clusterVersion)
         fields.put("applied", appliedIndex)
         fields.put("time", logTime)
         fields.put("rules", rulesVersion)

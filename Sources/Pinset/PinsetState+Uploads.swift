@@ -25,6 +25,24 @@ extension PinsetState {
     }
 
     mutating func commitUpload(_ id: UploadID, _ commit: UploadCommit) throws(Refusal) -> Outcome {
+        var pin = try rootRecord(id, commit)
+        let previous = roots[commit.root]
+        if clusterVersion >= 2 {
+            pin.addedIndex = appliedIndex
+            if let previous { pin = try merging(pin, into: previous, intent: commit.intent) }
+        } else if let previous {
+            // Version 1 replaces everything but a later expiry.
+            pin.options.expireAt = UploadOptions.later(
+                previous.options.expireAt, pin.options.expireAt)
+        }
+        releaseReservations(id, from: commit.shardCount)
+        end(id, .committed(root: commit.root, at: logTime))
+        store(pin)
+        return .committed(CommittedUpload(root: commit.root, replaced: previous != nil))
+    }
+
+    /// Validates a commit and returns the pin that it creates if the root is new.
+    func rootRecord(_ id: UploadID, _ commit: UploadCommit) throws(Refusal) -> RootRecord {
         let upload = try openRecord(id)
         guard commit.shardCount >= 0, commit.contentByteCount >= 0 else {
             throw .badArgument("the counts of a commit are not negative")
@@ -34,26 +52,13 @@ extension PinsetState {
             throw .badArgument("root \(commit.root) needs at least one shard")
         }
         let content = try completeContent(id, commit)
-        releaseReservations(id, from: commit.shardCount)
-        let former = roots[commit.root]
-        var options = upload.options.pinned(at: logTime)
-        if let former {
-            removeClusterDAG(former)
-            // Another upload of it may have ended a moment ago, after which nobody looked.
-            options.expireAt = UploadOptions.later(former.options.expireAt, options.expireAt)
-        }
-        roots[commit.root] = RootRecord(
-            root: commit.root, options: options,
+        return RootRecord(
+            root: commit.root, options: upload.options.pinned(at: logTime),
             clusterDAG: commit.clusterDAG, upload: id,
             shardCount: commit.shardCount, blockCount: content.blockCount,
             payloadByteCount: content.payloadByteCount,
-            contentByteCount: commit.contentByteCount, pinnedAt: logTime)
-        dirty.roots.append(commit.root)
-        addRoot(commit.root, clusterDAG: commit.clusterDAG)
-        manifests[id]?.root = commit.root
-        end(id, .committed(root: commit.root, at: logTime))
-        if let former { _ = releaseManifest(former.upload) }
-        return .committed(CommittedUpload(root: commit.root, replaced: former != nil))
+            contentByteCount: commit.contentByteCount, pinnedAt: logTime,
+            hasOnlyReachableBlocks: commit.intent?.hasOnlyReachableBlocks ?? false)
     }
 
     @discardableResult

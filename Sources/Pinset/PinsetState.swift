@@ -8,13 +8,15 @@ import ShardPlanner
 /// applies commands to the one copy it has and answers queries from it: a second copy kept across
 /// an `apply` makes that `apply` copy them.
 package struct PinsetState: Sendable {
-    /// The newest format of rows and snapshots this program reads and the one it writes.
+    /// The format of snapshot files. The format of their rows is `clusterVersion`.
     package static let formatVersion: UInt64 = 1
 
     /// The last command applied.
     package internal(set) var appliedIndex = LogIndex.beforeFirst
     /// The latest time a proposer wrote into the log.
     package internal(set) var logTime = LogTime.zero
+    /// The formats and rules in force; never decreases.
+    package internal(set) var clusterVersion = ClusterVersion.first
     /// The placement rules in force.
     package internal(set) var rulesVersion = AllocationRules.version
     package internal(set) var modes: Set<ClusterMode> = []
@@ -42,6 +44,8 @@ package struct PinsetState: Sendable {
     var sortedRoots: [CID] = []
     /// Roots of each cluster DAG, ascending.
     var rootsOfClusterDAG: [CID: [CID]] = [:]
+    /// Omits unnamed roots.
+    var rootsByName: [String: Set<CID>] = [:]
     var shardsOnPeer: [PeerID: Set<CID>] = [:]
     var openUploads: Set<UploadID> = []
     /// Ended uploads in the order they ended.
@@ -99,6 +103,7 @@ package struct PinsetState: Sendable {
 
     private mutating func perform(_ command: Command) -> Outcome {
         do {
+            try checkVersion(of: command)
             switch command {
             case .joinPeer(let join): return try joinPeer(join)
             case .setCapacity(let peer, let byteCount):
@@ -127,6 +132,12 @@ package struct PinsetState: Sendable {
             case .expirePins(let time): return expirePins(at: time)
             case .removeRoot(let root, let end): return try removeRoot(root, until: end)
             case .restoreRoot(let root): return try restoreRoot(root)
+            case .updatePin(let root, let change, let caller):
+                return try updatePin(root, change, by: caller)
+            case .releaseReplacedLayouts(let root): return releaseReplacedLayouts(root)
+            case .activateVersion(let version, let members):
+                return try activateVersion(version, members: members)
+            case .resetTime(let time): return resetTime(to: time)
             case .confirmDropped(let peer, let shard, let generation):
                 return try confirmDropped(peer, shard: shard, generation: generation)
             case .markDamaged(let peer, let shard, let generation):

@@ -239,6 +239,12 @@ extension RootRecord {
         fields.put("payload", payloadByteCount)
         fields.put("content", contentByteCount)
         fields.put("pinnedAt", pinnedAt)
+        fields.put("addedIndex", optional: addedIndex)
+        fields.put("shared", flag: isShared)
+        fields.put("otherNames", flag: hasOtherNames)
+        fields.put("onlyReachable", flag: hasOnlyReachableBlocks)
+        fields.put("charged", optional: chargedToken)
+        fields.put("retained", optional: retained.isEmpty ? nil : retained)
         return fields.wire
     }
 
@@ -253,6 +259,12 @@ extension RootRecord {
         payloadByteCount = try fields.takeCount("payload")
         contentByteCount = try fields.takeCount("content")
         pinnedAt = try fields.take("pinnedAt")
+        addedIndex = try fields.takeOptional("addedIndex")
+        isShared = try fields.takeOptional("shared") ?? false
+        hasOtherNames = try fields.takeOptional("otherNames") ?? false
+        hasOnlyReachableBlocks = try fields.takeOptional("onlyReachable") ?? false
+        chargedToken = try fields.takeOptional("charged")
+        retained = try fields.takeOptional("retained") ?? []
         try fields.finish()
     }
 }
@@ -310,5 +322,31 @@ extension RequestMemory.Entry {
         else { throw .badValue(what: "request row") }
         _ = try Outcome(wire: Wire.decode(outcome))
         self.init(logIndex: logIndex, requestID: requestID, outcome: outcome)
+    }
+}
+
+extension ShardLayout: WireValue {
+    var wire: CBOR {
+        var fields = FieldWriter()
+        fields.put("upload", upload)
+        fields.put("clusterDAG", clusterDAG)
+        fields.put("shards", shardCount)
+        fields.put("blocks", blockCount)
+        fields.put("payload", payloadByteCount)
+        fields.put("onlyReachable", hasOnlyReachableBlocks)
+        fields.put("charged", optional: chargedToken)
+        return fields.wire
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var fields = try FieldReader(wire, "shard layout")
+        upload = try fields.take("upload")
+        clusterDAG = try fields.take("clusterDAG")
+        shardCount = try fields.takeCount("shards")
+        blockCount = try fields.takeCount("blocks")
+        payloadByteCount = try fields.takeCount("payload")
+        hasOnlyReachableBlocks = try fields.take("onlyReachable")
+        chargedToken = try fields.takeOptional("charged")
+        try fields.finish()
     }
 }

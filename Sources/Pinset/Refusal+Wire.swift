@@ -24,6 +24,9 @@ extension Refusal {
         case .notPinned(let cid): [13.wire, cid.wire]
         case .badArgument(let reason): [14.wire, reason.wire]
         case .clusterDAGDiffers(let computed, let given): [15.wire, computed.wire, given.wire]
+        case .lifetimeNeedsAdmin(let root): [30.wire, root.wire]
+        case .notSoleOwner(let root): [31.wire, root.wire]
+        case .tooFewEligiblePeers(let found, let required): [32.wire, found.wire, required.wire]
         default: shardWireItems
         }
     }
@@ -76,6 +79,10 @@ extension Refusal {
         case 16...21: self = try Self.shardRefusal(number, &arguments)
         case 22...26: self = try Self.receiptRefusal(number, &arguments)
         case 27...29: self = try Self.commitRefusal(number, &arguments)
+        case 30: self = .lifetimeNeedsAdmin(try arguments.take())
+        case 31: self = .notSoleOwner(try arguments.take())
+        case 32:
+            self = .tooFewEligiblePeers(found: try arguments.take(), required: try arguments.take())
         default: throw .badValue(what: "refusal")
         }
     }

@@ -32,6 +32,9 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
     case clusterDAGDiffers(computed: CID, given: CID)
     case notPinned(CID)
     case badArgument(String)
+    case lifetimeNeedsAdmin(CID)
+    case notSoleOwner(CID)
+    case tooFewEligiblePeers(found: Int, required: Int)
 
     package var description: String {
         switch self {
@@ -52,6 +55,14 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
             receiptDescription
         case .notPinned(let cid): "\(cid) is not a pinned root"
         case .badArgument(let reason): Self.displayText(ofStored: reason)
+        case .lifetimeNeedsAdmin(let root):
+            "only an admin token can shorten the lifetime of \(root)"
+        case .notSoleOwner(let root):
+            "this token is not the sole owner of \(root), so it can only add replicas or "
+                + "extend the lifetime; use an admin token for other changes"
+        case .tooFewEligiblePeers(let found, let required):
+            "\(required) replicas need \(required) peers, but this pin can use only \(found); "
+                + "add peers, extend its allocations or lower the replication factor"
         default: shardDescription
         }
     }

@@ -14,6 +14,23 @@ package struct RootRecord: Equatable, Sendable {
     /// Bytes of file content below the root, as the coordinator counted them.
     package var contentByteCount: Int
     package var pinnedAt: LogTime
+
+    // The remaining fields keep their defaults until cluster version 2.
+
+    /// The latest add by the owner or an admin.
+    package var addedIndex: LogIndex?
+    /// A token other than the owner has added the root.
+    package var isShared = false
+    /// The root has been added under more than one name.
+    package var hasOtherNames = false
+    /// See `ShardLayout`.
+    var hasOnlyReachableBlocks = false
+    var chargedToken: String?
+    /// Layouts of other uploads of this root that hold additional blocks or replicas.
+    package var retained: [ShardLayout] = []
+
+    /// The ID of the token that first added the root.
+    package var owner: String? { options.metadata[PinMetadata.ownerKey] }
 }
 
 /// A root that was removed and can be brought back.
@@ -32,6 +49,8 @@ package struct UploadCommit: Equatable, Sendable {
     package var shardCount: Int
     /// Bytes of file content, for display.
     package var contentByteCount: Int
+    /// `nil` before cluster version 2.
+    package var intent: AddIntent?
 
     package init(root: CID, clusterDAG: CID, shardCount: Int, contentByteCount: Int) {
         self.root = root

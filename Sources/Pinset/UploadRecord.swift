@@ -14,6 +14,9 @@ package struct PinMetadata: Equatable, Sendable {
         package let value: String
     }
 
+    /// The entry with the ID of an upload's token, which makes that token the owner of a new pin.
+    package static let ownerKey = "token"
+
     package let entries: [Entry]
 
     package init(_ values: [String: String] = [:]) {

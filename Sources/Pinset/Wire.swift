@@ -44,6 +44,11 @@ struct FieldWriter {
         if let value { put(key, value) }
     }
 
+    /// Writes the field only if it is true.
+    mutating func put(_ key: String, flag: Bool) {
+        if flag { put(key, true) }
+    }
+
     mutating func put(_ key: String, bytes: [UInt8]) {
         entries.append(CBOR.Entry(key, .bytes(bytes)))
     }

@@ -1,0 +1,43 @@
+import Multiformats
+
+/// Versions of the replicated state's formats and rules (RFC 0015).
+package enum ClusterVersion {
+    /// The version of an empty state, and of peers that advertise none.
+    package static let first = 1
+    /// The highest version that this program supports.
+    package static let newest = 2
+}
+
+extension Command {
+    /// The lowest cluster version whose peers can decode this command.
+    package var requiredVersion: Int {
+        switch self {
+        case .activateVersion(let version, _): max(2, version)
+        case .updatePin, .releaseReplacedLayouts, .resetTime: 2
+        case .commitUpload(_, let commit) where commit.intent != nil: 2
+        default: ClusterVersion.first
+        }
+    }
+}
+
+extension PinsetState {
+    /// - Parameter members: The members whose support the proposer checked, ascending.
+    mutating func activateVersion(_ version: Int, members: [PeerID]) throws(Refusal) -> Outcome {
+        guard version > clusterVersion else { return .done }
+        guard version <= ClusterVersion.newest else {
+            throw .badArgument("cluster version \(version) is not supported")
+        }
+        guard members == sortedPeers else {
+            throw .badArgument("the membership changed before version \(version) was activated")
+        }
+        clusterVersion = version
+        return .done
+    }
+
+    func checkVersion(of command: Command) throws(Refusal) {
+        if case .activateVersion = command { return }
+        guard command.requiredVersion <= clusterVersion else {
+            throw .badArgument("the command requires cluster version \(command.requiredVersion)")
+        }
+    }
+}

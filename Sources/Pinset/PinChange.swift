@@ -1,0 +1,110 @@
+import Multiformats
+import ShardPlanner
+
+/// The author of an add or update. Without access control every caller is an admin.
+package struct PinCaller: Equatable, Sendable {
+    /// The ID of the caller's token.
+    package var token: String?
+    package var isAdmin: Bool
+
+    package init(token: String?, isAdmin: Bool) {
+        self.token = token
+        self.isAdmin = isAdmin
+    }
+}
+
+/// What a merge needs to know about an upload in addition to its `UploadOptions`.
+package struct AddIntent: Equatable, Sendable {
+    package var isAdmin: Bool
+    /// Whether the request specified the factor; otherwise the upload used a default.
+    package var setsReplicationMin: Bool
+    package var setsReplicationMax: Bool
+    /// False for a CAR that contains blocks which its root does not link to.
+    package var hasOnlyReachableBlocks: Bool
+
+    package init(
+        isAdmin: Bool, setsReplicationMin: Bool, setsReplicationMax: Bool,
+        hasOnlyReachableBlocks: Bool = false
+    ) {
+        self.isAdmin = isAdmin
+        self.setsReplicationMin = setsReplicationMin
+        self.setsReplicationMax = setsReplicationMax
+        self.hasOnlyReachableBlocks = hasOnlyReachableBlocks
+    }
+}
+
+/// The options that an add or update specifies; `nil` keeps the pin's value.
+package struct PinChange: Equatable, Sendable {
+    package enum Expiry: Equatable, Sendable {
+        case never
+        case at(LogTime)
+    }
+
+    /// Limit on the keys and values that a pin accumulates, in bytes.
+    static let metadataByteLimit = 16 << 10
+
+    package var name: String?
+    package var replicationMin: Int?
+    package var replicationMax: Int?
+    /// An empty list allows all peers.
+    package var allocations: [PeerID]?
+    package var expiry: Expiry?
+    package var origins: [String]?
+    /// Entries to add or replace. The owner entry is ignored.
+    package var metadata = PinMetadata()
+    package var removedMetadataKeys: [String] = []
+
+    package init() {}
+
+    /// The options with this change applied, regardless of permissions.
+    func applied(to current: UploadOptions, peerCount: Int) throws(Refusal) -> UploadOptions {
+        var options = current
+        options.name = name ?? current.name
+        options.origins = origins ?? current.origins
+        options.policy = try policy(replacing: current.policy, peerCount: peerCount)
+        options.metadata = try mergedMetadata(current.metadata)
+        switch expiry {
+        case .never: options.expireAt = nil
+        case .at(let time): options.expireAt = time
+        case nil: break
+        }
+        return options
+    }
+
+    /// An omitted factor moves only as far as the specified one forces it to.
+    private func policy(
+        replacing current: AllocationPolicy, peerCount: Int
+    ) throws(Refusal) -> AllocationPolicy {
+        let everywhere = AllocationPolicy.everywhere
+        let oldMin = current.isEverywhere ? max(1, peerCount) : current.replicationMin
+        let oldMax = current.isEverywhere ? max(1, peerCount) : current.replicationMax
+        let factors: (Int, Int) =
+            switch (replicationMin, replicationMax) {
+            case (nil, nil): (current.replicationMin, current.replicationMax)
+            case (let low?, let high?): (low, high)
+            case (let low?, nil): (low, low == everywhere ? low : max(low, oldMax))
+            case (nil, let high?): (high == everywhere ? high : min(high, oldMin), high)
+            }
+        do {
+            return try AllocationPolicy(
+                replicationMin: factors.0, replicationMax: factors.1,
+                userAllocations: allocations ?? current.userAllocations)
+        } catch {
+            throw .badArgument("replication factors \(factors.0) to \(factors.1) are invalid")
+        }
+    }
+
+    private func mergedMetadata(_ current: PinMetadata) throws(Refusal) -> PinMetadata {
+        var values = current.dictionary
+        for key in removedMetadataKeys { values[key] = nil }
+        for entry in metadata.entries { values[entry.key] = entry.value }
+        values[PinMetadata.ownerKey] = current[PinMetadata.ownerKey]
+        let byteCount = values.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
+        guard byteCount <= Self.metadataByteLimit else {
+            throw .badArgument(
+                "the pin's metadata would grow to \(byteCount) bytes, the limit is "
+                    + "\(Self.metadataByteLimit); remove entries with `ingest-cli pin update`")
+        }
+        return PinMetadata(values)
+    }
+}

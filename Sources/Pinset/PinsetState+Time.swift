@@ -1,0 +1,27 @@
+extension PinsetState {
+    /// Moves the cluster time back after a fast clock advanced it, together with the timestamps
+    /// of past events. Deadlines never move, so nothing expires earlier.
+    mutating func resetTime(to time: LogTime) -> Outcome {
+        guard time < logTime else { return .done }
+        logTime = time
+        for root in allRoots where root.pinnedAt > time {
+            roots[root.root]?.pinnedAt = time
+            dirty.roots.append(root.root)
+        }
+        for member in members {
+            guard case .down(let since) = member.status, since > time else { continue }
+            updatePeer(member.peer) { $0.status = .down(since: time) }
+        }
+        for var upload in uploads.values.filter({ ($0.endedAt ?? $0.openedAt) > time }) {
+            upload.openedAt = min(upload.openedAt, time)
+            switch upload.phase {
+            case .open: break
+            case .committed(let root, _): upload.phase = .committed(root: root, at: time)
+            case .aborted(let reason, _): upload.phase = .aborted(reason: reason, at: time)
+            }
+            uploads[upload.id] = upload
+            dirty.uploads.append(upload.id)
+        }
+        return .done
+    }
+}
