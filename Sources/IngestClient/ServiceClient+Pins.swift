@@ -1,0 +1,79 @@
+import IngestAPI
+import Multiformats
+import NIOHTTP1
+
+/// Calls on pins. A root is a CID or a pin name; `owner` selects among the owners of a name.
+extension ServiceClient {
+    /// The CID that `text` spells, without a request, or else the newest pin with that name.
+    package func resolveRoot(_ text: String, owner: String?) async throws -> CID {
+        // Text that is not a CID is a name.
+        if let cid = try? CID(text) { return cid }
+        return try CID(try await allocation(text, owner: owner).cid)
+    }
+
+    /// One page of pinned roots and the cursor of the next. A selection is listed newest first.
+    package func pins(
+        named name: String?, owner: String?, after: String?
+    ) async throws -> (values: [GlobalPinInfo], next: String?) {
+        try await page(
+            APIPath.pins,
+            Self.items(["limit": "1000", "name": name, "owner": owner, "after": after]))
+    }
+
+    /// Removed roots that can still be restored.
+    package func removedPins(named name: String?, owner: String?) async throws -> [PinDocument] {
+        let query = Self.items([
+            "filter": PinState.unpinning.rawValue, "name": name, "owner": owner,
+        ])
+        return try await page(APIPath.allocations, query).values
+    }
+
+    package func allocation(_ root: String, owner: String?) async throws -> PinDocument {
+        try await get(
+            APIPath.allocation(of: try Self.component(root)), Self.items(["owner": owner]))
+    }
+
+    /// - Parameter changes: The parameters of `PinUpdateParameters`.
+    package func updatePin(
+        _ root: String, owner: String?, changes: [QueryItem]
+    ) async throws -> PinDocument {
+        let query = Self.items(["update": "true", "owner": owner]) + changes
+        return try decoded(try await call(request(.POST, try Self.pinPath(root), query)).bytes)
+    }
+
+    /// - Parameter duration: How long the root can be restored, e.g. `24h`; `nil` deletes it now.
+    /// - Returns: The removed pin, which expires when its shards are deleted.
+    package func removePin(
+        _ root: String, owner: String?, keepingFor duration: String?
+    ) async throws -> PinDocument {
+        let query = Self.items(["keep-for": duration, "owner": owner])
+        return try decoded(try await call(request(.DELETE, try Self.pinPath(root), query)).bytes)
+    }
+
+    /// - Returns: The pin, and whether the service reported that there was nothing to restore.
+    package func restorePin(
+        _ root: String, owner: String?
+    ) async throws -> (pin: PinDocument, isUnchanged: Bool) {
+        let (bytes, headers) = try await call(
+            request(.POST, try Self.pinPath(root), Self.items(["owner": owner])))
+        return (try decoded(bytes), headers.first(name: "X-Pin-Restored") == "false")
+    }
+
+    /// Uses the `ipfs/` form, because `/pins/recover` would shadow a pin with that name.
+    private static func pinPath(_ root: String) throws -> String {
+        APIPath.pin(of: "ipfs/" + (try component(root)))
+    }
+
+    private static func component(_ root: String) throws -> String {
+        // An empty component would address a different route.
+        guard !root.isEmpty else {
+            throw ClientError.refused(
+                ErrorDocument(.badCID, "the root is empty; specify a CID or a pin name"))
+        }
+        return escaped(root)
+    }
+
+    private static func items(_ values: KeyValuePairs<String, String?>) -> [QueryItem] {
+        values.compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
+    }
+}
