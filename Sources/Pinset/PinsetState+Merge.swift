@@ -127,11 +127,11 @@ extension RootRecord {
         layouts.removeAll { $0.clusterDAG == new.clusterDAG }
         if asCurrent {
             options.shardLimitByteCount = added.options.shardLimitByteCount
-            options.coordinator = added.options.coordinator
             contentByteCount = added.contentByteCount
         }
         layouts.insert(new, at: asCurrent || new.clusterDAG == clusterDAG ? 0 : layouts.count)
         layout = layouts.removeFirst()
         retained = layouts
+        if upload == added.upload { options.coordinator = added.options.coordinator }
     }
 }

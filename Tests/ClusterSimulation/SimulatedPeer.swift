@@ -210,10 +210,19 @@ final class SimulatedPeer {
                     isReady = true
                     leaveIfRemoved()
                     sayUp()
+                    activateVersion()
                     look()
                 }
             }
         }
+    }
+
+    /// Waits for the first pin, so that a run covers both versions and the switch between them.
+    private func activateVersion() {
+        guard state.clusterVersion < ClusterVersion.newest, state.rootCount > 0 else { return }
+        let members = state.members.map(\.peer)
+        // After a refusal, the next peer that starts retries.
+        perform(.activateVersion(ClusterVersion.newest, members: members)) { _ in }
     }
 
     private func leaveIfRemoved() {

@@ -317,6 +317,12 @@ final class SimulatedSession {
     }
 
     private func commit(_ commit: UploadCommit) {
+        var commit = commit
+        if peer.state.clusterVersion >= 2 {
+            commit.intent = AddIntent(
+                isAdmin: true, setsReplicationMin: true, setsReplicationMax: true,
+                hasOnlyReachableBlocks: true)
+        }
         peer.performPersistently(.commitUpload(id, commit)) { [self] outcome in
             guard !isOver else { return }
             if case .tooFewCopies(_, found: 0, _) = outcome?.refusal { return end(.gone) }

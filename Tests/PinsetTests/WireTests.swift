@@ -71,11 +71,11 @@ struct WireTests {
 
     @Test func newerFormatsAreRefusedByName() throws {
         var bytes = Command.unpin(Names.cid("r")).encoded
-        bytes[1] = 2
+        bytes[1] = 3
         let error = #expect(throws: WireError.self) { try Command(decoding: bytes) }
         #expect(
             error?.description
-                == "command has format version 2, this program reads up to 1; upgrade this peer")
+                == "command has format version 3, this program reads up to 2; upgrade this peer")
 
         let lines = snapshot(WireSamples.state)
         let head = Array(#"{"format":"ingestd-state","version":2}"#.utf8)
@@ -95,7 +95,8 @@ struct WireTests {
                 }
                 return StateRow(table: .header, key: row.key, value: CBOR.map(changed).encoded)
             }
-            #expect(throws: WireError.newerVersion(what: what, found: 9, newest: 1)) {
+            let newest: UInt64 = field == "format" ? 2 : 1
+            #expect(throws: WireError.newerVersion(what: what, found: 9, newest: newest)) {
                 try PinsetState(rows: newer)
             }
         }
