@@ -1,12 +1,10 @@
 import Pinset
 
-/// Ends what ends with time: pins that expire, and the memory of uploads that ended long ago.
+/// Proposes the periodic commands: version activation, time correction, expiry and cleanup.
 ///
-/// Nothing in the state ends by a clock, so a peer has to say that it is time, by its own clock. One
-/// peer does it for all, the first that is up.
+/// The state never reads a clock, so a peer has to propose these. The first peer that is up does
+/// so for the cluster.
 package struct Housekeeper: Sendable {
-    /// Time between two looks; most that a pin outlives its time.
-    private static let interval = Duration.seconds(15)
     /// How long clients may ask what became of an upload, in milliseconds.
     private static let uploadMemory: UInt64 = 7 * 24 * 3600 * 1000
     /// Of how many uploads at most: each takes about 1 KiB of every peer's memory.
@@ -18,46 +16,72 @@ package struct Housekeeper: Sendable {
         self.peer = peer
     }
 
-    /// Looks until the task is cancelled.
+    /// Runs until the task is cancelled.
     package func run() async throws {
         while true {
             do {
-                try await look(at: .wallClock())
+                try await runOnce()
             } catch let error as CancellationError {
                 throw error
             } catch {
-                peer.log.warning(
-                    "expired pins and old uploads stay for now; it is tried again",
-                    metadata: ["error": "\(error)"])
+                peer.log.warning("housekeeping failed; retrying", metadata: ["error": "\(error)"])
             }
-            try await Task.sleep(for: Self.interval)
+            try await Task.sleep(for: peer.timers.housekeeping)
         }
     }
 
-    private func look(at time: LogTime) async throws {
+    private func runOnce() async throws {
+        let local = peer.localTime()
+        // Every peer checks this, because the first one may be the one with the wrong clock.
+        try await peer.synchronizeClusterTime()
+        guard try await peer.driver.read(.plain, { $0.firstPeerUp }) == peer.id else { return }
+        try await peer.activateVersion()
+        try await releaseReplacedLayouts()
+        try await expirePins(dueBy: local.earliest)
+        try await forgetUploads(at: local.earliest)
+    }
+
+    private func releaseReplacedLayouts() async throws {
+        let roots = try await peer.driver.read { state in
+            state.modes.contains(.readOnly) ? [] : state.rootsWithReplacedLayouts
+        }
+        for root in roots {
+            try await peer.perform(.releaseReplacedLayouts(root))
+            try await peer.recordRoot(root)
+        }
+    }
+
+    private func expirePins(dueBy local: LogTime) async throws {
+        guard try await hasPins(expiringBy: local) else { return }
+        guard let agreed = try await peer.majorityTime()?.earliest else {
+            peer.log.error("postponing pin expiry: cannot read the clocks of a majority of peers")
+            return
+        }
+        if local.isFarAhead(of: agreed) {
+            peer.log.error(
+                "the local clock is ahead of the other peers; expiring pins by their time")
+        }
+        let time = min(local, agreed)
+        guard try await hasPins(expiringBy: time),
+            case .unpinned(let removed) = try await peer.perform(.expirePins(at: time))
+        else { return }
+        peer.log.notice(
+            "pins have expired",
+            metadata: [
+                "roots": "\(removed.rootCount)", "shards": "\(removed.droppedShardCount)",
+                "bytes": "\(removed.droppedByteCount)",
+            ])
+    }
+
+    private func hasPins(expiringBy time: LogTime) async throws -> Bool {
+        try await peer.driver.read { !$0.modes.contains(.readOnly) && $0.hasPins(expiringBy: time) }
+    }
+
+    private func forgetUploads(at time: LogTime) async throws {
         let now = time.millisecondsSinceEpoch
         let past = LogTime(millisecondsSinceEpoch: now - min(now, Self.uploadMemory))
-        let (mustExpire, end) = try await peer.driver.read { [id = peer.id] state in
-            guard state.firstPeerUp == id else { return (false, LogTime?.none) }
-            return (
-                !state.modes.contains(.readOnly) && state.hasPins(expiringBy: time),
-                state.endOfUploadsToForget(
-                    endedBefore: past, keeping: Self.rememberedUploadCount)
-            )
-        }
-        if mustExpire, await peer.isAhead(at: time) {
-            peer.log.error(
-                "nothing expires while the clock of this machine is ahead of the other peers'; set it right"
-            )
-        } else if mustExpire,
-            case .unpinned(let removed) = try await peer.perform(.expirePins(at: time))
-        {
-            peer.log.notice(
-                "pins have expired",
-                metadata: [
-                    "roots": "\(removed.rootCount)", "shards": "\(removed.droppedShardCount)",
-                    "bytes": "\(removed.droppedByteCount)",
-                ])
+        let end = try await peer.driver.read {
+            $0.endOfUploadsToForget(endedBefore: past, keeping: Self.rememberedUploadCount)
         }
         if let end { try await peer.perform(.forgetEndedUploads(endedBefore: end)) }
     }
