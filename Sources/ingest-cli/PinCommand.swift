@@ -3,103 +3,53 @@ import IngestAPI
 
 struct PinCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "pin", abstract: "Lists and removes what is kept, and brings it back.",
-        subcommands: [List.self, Remove.self, Restore.self])
+        commandName: "pin", abstract: "List, update, remove and restore pins.",
+        discussion: """
+            A root is a CID or a pin name. Pins with the same name and owner are versions of one \
+            dataset, and the name refers to the one that was added last.
 
-    struct List: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "ls", abstract: "Lists all roots, or shows one pin.")
-
-        @Argument(help: "The pin to show.")
-        var cid: String?
-
-        @Flag(help: "List what was removed and can be brought back.")
-        var removed = false
-
-        @OptionGroup(title: "Service options") var service: ServiceOptions
-
-        func run() async throws {
-            try await service.withClient { client in
-                if let cid {
-                    let pin = try await client.allocation(cid)
-                    return service.isJSON
-                        ? try Console.shared.printLine(JSONBody.encode(pin)) : try Self.print(pin)
-                }
-                if removed { return try printRemoved(try await client.removedPins()) }
-                var next: String?
-                repeat {
-                    let page = try await client.pins(after: next)
-                    for pin in page.values { try print(pin) }
-                    next = page.next
-                } while next != nil
-            }
-        }
-
-        private func printRemoved(_ pins: [PinDocument]) throws {
-            for pin in pins {
-                let end = pin.expireAt.map { "goes \($0)" } ?? ""
-                try Console.shared.printLine(
-                    service.isJSON
-                        ? JSONBody.encode(pin) : Array("\(pin.cid)  \(end)  \(pin.name)".utf8))
-            }
-        }
-
-        private func print(_ pin: GlobalPinInfo) throws {
-            if service.isJSON { return try Console.shared.printLine(JSONBody.encode(pin)) }
-            let name = pin.name.isEmpty ? "" : "  \(pin.name)"
-            try Console.shared.printLine("\(pin.cid)  \(pin.created)\(name)")
-        }
-
-        private static func print(_ pin: PinDocument) throws {
-            let rows: [(String, String?)] = [
-                ("cid", pin.cid),
-                ("type", pin.type.rawValue),
-                ("name", pin.name.isEmpty ? nil : pin.name),
-                ("copies", "\(pin.replicationFactorMin) to \(pin.replicationFactorMax)"),
-                ("peers", pin.allocations.isEmpty ? nil : pin.allocations.joined(separator: " ")),
-                ("shard size", "\(pin.shardSize)"),
-                ("reference", pin.reference),
-                ("created", "\(pin.timestamp)"),
-                ("expires", pin.expireAt.map { "\($0)" }),
-            ]
-            let metadata = pin.metadata.sorted { $0.key < $1.key }.map { ("meta \($0)", $1) }
-            for (label, value) in rows + metadata {
-                guard let value else { continue }
-                let blanks = String(repeating: " ", count: max(1, 12 - label.count))
-                try Console.shared.printLine(label + blanks + value)
-            }
-        }
-    }
+            Examples:
+              ingest-cli pin ls --name photos
+              ingest-cli pin update photos --rmin 2 --rmax 2
+            """,
+        subcommands: [List.self, Update.self, Remove.self, Restore.self])
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "rm",
-            abstract: "Removes roots; shards that no other root needs go with them.",
-            discussion:
-                "Until they go, `pin restore` brings a root back. Their space is free afterwards.")
+            abstract: "Remove pins and delete the shards that no other pin uses.",
+            discussion: """
+                Shards are deleted after --keep-for; until then, `pin restore` undoes the removal. \
+                A name removes only its newest version.
 
-        @Argument(help: "The roots.")
-        var cids: [String]
+                Examples:
+                  ingest-cli pin rm photos
+                  ingest-cli pin rm --now photos
+                """)
 
-        @Option(help: "How long their shards stay, such as 30m.")
+        @Argument(help: "Root CIDs or pin names.")
+        var roots: [String]
+
+        @Option(help: "How long to keep the shards, e.g. 30m or 7d.")
         var keepFor = "24h"
 
-        @Flag(help: "Let the shards go at once, also of roots that were removed before.")
+        @Flag(help: "Delete the shards immediately, even if the pin was removed earlier.")
         var now = false
 
+        @OptionGroup var rootOptions: RootOptions
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
             try await service.withClient { client in
-                for cid in cids {
-                    let pin = try await client.removePin(cid, keepingFor: now ? nil : keepFor)
-                    let text =
-                        now
-                        ? ""
-                        : "; until \(pin.expireAt.map { "\($0)" } ?? "") `pin restore` brings it back"
+                for root in roots {
+                    let pin = try await client.removePin(
+                        root, owner: rootOptions.owner, keepingFor: now ? nil : keepFor)
+                    var text = "removed \(pin.cid)"
+                    if !now, let end = pin.expireAt {
+                        text += "; `pin restore` can undo this until \(end)"
+                    }
                     try Console.shared.printLine(
-                        service.isJSON
-                            ? JSONBody.encode(pin) : Array("removed \(pin.cid)\(text)".utf8))
+                        service.isJSON ? JSONBody.encode(pin) : Array(text.utf8))
                 }
             }
         }
@@ -107,21 +57,31 @@ struct PinCommand: AsyncParsableCommand {
 
     struct Restore: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "restore",
-            abstract: "Brings back roots that were removed, while their shards are there.")
+            commandName: "restore", abstract: "Restore removed pins whose shards are still stored.",
+            discussion: """
+                A name restores its newest removed version.
 
-        @Argument(help: "The roots.")
-        var cids: [String]
+                Examples:
+                  ingest-cli pin ls --removed
+                  ingest-cli pin restore photos
+                """)
 
+        @Argument(help: "Root CIDs or pin names.")
+        var roots: [String]
+
+        @OptionGroup var rootOptions: RootOptions
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
             try await service.withClient { client in
-                for cid in cids {
-                    let pin = try await client.addPin(cid)
+                for root in roots {
+                    let (pin, isUnchanged) = try await client.restorePin(
+                        root, owner: rootOptions.owner)
+                    let text =
+                        isUnchanged
+                        ? "\(pin.cid) is already pinned; nothing to restore" : "restored \(pin.cid)"
                     try Console.shared.printLine(
-                        service.isJSON
-                            ? JSONBody.encode(pin) : Array("brought back \(pin.cid)".utf8))
+                        service.isJSON ? JSONBody.encode(pin) : Array(text.utf8))
                 }
             }
         }

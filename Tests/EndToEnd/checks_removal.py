@@ -61,7 +61,7 @@ def an_upload_that_ends_does_not_end_what_is_pinned_for_longer(bench):
         expect(add(daemon.api, content, expire_in='2h').root == root, 'a later end is refused')
         expect(add(daemon.api, content).root == root, 'no end is refused')
         told = add(daemon.api, content, expire_in='1s').error
-        expect(told and told['code'] == 409 and 'for good' in told['message'], 'the answer is %s', told)
+        expect(told and told['code'] == 409 and 'permanently' in told['message'], 'the answer is %s', told)
         expect(daemon.pins()[root]['expire_at'][:4] == '0001', 'it has an end')
         daemon.expect_agreement()
 

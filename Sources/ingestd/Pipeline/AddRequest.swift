@@ -57,8 +57,7 @@ final class AddRequest: @unchecked Sendable {
                 if lines.isReady { return false }
             }
             let root = try await content.finish()
-            try await session.commit(
-                root: root.cid, contentByteCount: Int(content.contentByteCount))
+            try await session.commit(root: root.cid, of: content)
             isOver = true
             lines.closeWith(root)
             return true
@@ -97,6 +96,12 @@ protocol UploadContent: AnyObject {
     func abandon() async
     /// Bytes of files so far.
     var contentByteCount: UInt64 { get }
+    /// Whether blocks were stored that the root does not link to; valid after `finish`.
+    var hasUnreachableBlocks: Bool { get }
+}
+
+extension UploadContent {
+    var hasUnreachableBlocks: Bool { false }
 }
 
 /// How far the files of an upload have come, for the lines of its answer.

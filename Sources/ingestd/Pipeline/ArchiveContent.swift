@@ -90,6 +90,8 @@ final class ArchiveImport {
         return entry
     }
 
+    var hasUnreachableBlocks: Bool { completeness?.hasUnreachableBlocks ?? false }
+
     // MARK: Going on elsewhere
 
     var state: CARReader.State { reader.state }
@@ -145,6 +147,7 @@ final class ArchiveContent: UploadContent {
     }
 
     var contentByteCount: UInt64 { archive.byteCount }
+    var hasUnreachableBlocks: Bool { archive.hasUnreachableBlocks }
 
     func prepare() {}
 
@@ -186,6 +189,7 @@ final class RawArchiveContent: ResumableContent {
     init(archive: ArchiveImport) { self.archive = archive }
 
     var contentByteCount: UInt64 { archive.byteCount }
+    var hasUnreachableBlocks: Bool { archive.hasUnreachableBlocks }
 
     func prepare() {}
 

@@ -5,7 +5,7 @@ import ShardPlanner
 /// How much of what came with a token may be stored at once.
 struct TokenQuota: Sendable {
     /// Names the token in the metadata of pins that came with it.
-    static let metadataKey = "token"
+    static let metadataKey = PinMetadata.ownerKey
 
     /// The token's ID.
     let token: String

@@ -170,8 +170,7 @@ final class UploadEngine: @unchecked Sendable {
         }
         let root = try await content.finish()
         try Self.check(root.cid, is: wanted)
-        try await session.commit(
-            root: root.cid, contentByteCount: Int(content.contentByteCount))
+        try await session.commit(root: root.cid, of: content)
         do {
             try await workers.run { [journal, offset] in try journal.close(offset: offset) }
         } catch {

@@ -48,6 +48,23 @@ struct UploadMaker: Sendable {
             origins: pin.origins, expectedByteCount: expectedByteCount)
     }
 
+    /// How the upload merges with an existing pin of its root.
+    func intent(_ parameters: AddParameters) async throws -> AddIntent {
+        let pin = parameters.pin
+        return AddIntent(
+            isAdmin: try await isAdmin(pin.metadata[PinMetadata.ownerKey]),
+            setsReplicationMin: pin.replication.minimum != 0,
+            setsReplicationMax: pin.replication.maximum != 0)
+    }
+
+    private func isAdmin(_ id: String?) async throws -> Bool {
+        guard let access else { return true }
+        guard let id else { return false }
+        var token = access.file.token(id: id)
+        if token == nil { token = try await peer.driver.read { $0.token(id: id) } }
+        return token.map { $0.scopes.contains(.admin) && $0.removedAt == nil } ?? false
+    }
+
     /// What holds for an upload by the token that it came with.
     func quota(_ options: UploadOptions) async throws -> TokenQuota? {
         guard let token = options.metadata[TokenQuota.metadataKey] else { return nil }
@@ -268,6 +285,7 @@ struct UploadMaker: Sendable {
         let options = try known ?? options(parameters, expectedByteCount: opening.length)
         let session = try await UploadSession(
             peer: peer, client: client, id: id, options: options, quota: try await quota(options),
+            intent: try await intent(parameters),
             isResumable: true, isResumed: isResumed, log: log, report: { _, _ in })
         do {
             return UploadEngine(

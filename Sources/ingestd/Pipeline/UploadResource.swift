@@ -186,7 +186,7 @@ actor UploadResource {
     private static let lastingFaults: Set<ErrorCode> = [
         .badMultipart, .badCAR, .badPath, .severalRoots, .emptyUpload, .blockTooLarge,
         .pathConflict, .lengthMismatch, .contentChanged, .pinnedLonger, .badParameter,
-        .uploadGone,
+        .uploadGone, .upgradeRequired,
     ]
 
     var isInMemory: Bool { isBusy || engine != nil }

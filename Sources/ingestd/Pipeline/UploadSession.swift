@@ -71,6 +71,7 @@ final class UploadSession: BlockSink {
     /// File bytes still expected, for a reservation that is no larger than the upload.
     private var expectedByteCount: Int?
     private let quota: TokenQuota?
+    private let intent: AddIntent?
     /// Bytes of blocks that the quota leaves, as of the newest shard.
     private var allowance = Int.max
     private(set) var shardCount = 0
@@ -87,7 +88,8 @@ final class UploadSession: BlockSink {
     /// - Throws: `Refusal.noSpace` and its like as `CommandRefused` when what is expected cannot fit.
     init(
         peer: LocalPeer, client: PeerClient?, id: UploadID, options: UploadOptions,
-        quota: TokenQuota?, isResumable: Bool = false, isResumed: Bool = false, log: Logger,
+        quota: TokenQuota?, intent: AddIntent? = nil, isResumable: Bool = false,
+        isResumed: Bool = false, log: Logger,
         report: @escaping (ImportedEntry, [PeerID]) throws -> Void
     ) async throws {
         self.peer = peer
@@ -98,6 +100,7 @@ final class UploadSession: BlockSink {
         self.isResumable = isResumable
         self.isResumed = isResumed
         self.quota = quota
+        self.intent = intent
         expectedByteCount = options.expectedByteCount
         packer = ShardPacker(limit: options.shardLimitByteCount)
         // The system's generator: an uploader must not foresee how the table is laid out.
@@ -387,7 +390,7 @@ final class UploadSession: BlockSink {
     var isLive: Bool { peer.isLive(id) }
 
     /// Seals what is open and makes the root visible.
-    func commit(root: CID, contentByteCount: Int) async throws {
+    func commit(root: CID, of content: any UploadContent) async throws {
         try await closeShard()
         while !sealing.isEmpty { try await finishOldestSealing() }
         // Others may have stored something since the last shard began.
@@ -401,16 +404,22 @@ final class UploadSession: BlockSink {
         }
         let list = shardLinks.finish()
         let sealed = (0..<shardCount).compactMap { self.sealed[$0] }
-        let commit = UploadCommit(
+        let contentByteCount = Int(content.contentByteCount)
+        var commit = UploadCommit(
             root: root, clusterDAG: list.root, shardCount: shardCount,
             contentByteCount: contentByteCount)
+        commit.intent = intent
+        commit.intent?.hasOnlyReachableBlocks = !content.hasUnreachableBlocks
+        let check = CommitCheck(peer: peer, upload: id)
+        commit = try await check.compatibleForm(of: commit)
+        try await peer.synchronizeClusterTime()
         let (options, shards) = try await peer.driver.read { [id, shardCount] state in
             (
                 state.upload(id)?.options.pinned(at: .wallClock()),
                 (0..<shardCount).compactMap { state.sealedShard(id, number: $0)?.description }
             )
         }
-        if let end = options?.expireAt { try await check(end, of: root) }
+        if let end = options?.expireAt { try await check.checkExpiry(end, of: root) }
         // One that somebody has ended has none; it is refused below, and the refusal tells how.
         if let options, shards.count == shardCount {
             try await peer.roots.write(
@@ -420,6 +429,14 @@ final class UploadSession: BlockSink {
                     shards: zip(shards, sealed).map { .init($0, generation: $1.generation) }))
         }
         try await peer.settle(.commitUpload(id, commit))
+        do {
+            try await peer.recordRoot(root)
+        } catch {
+            // The commit stands, and the record written before it already protects the shards.
+            log.error(
+                "cannot update the root record; retrying in the background",
+                metadata: ["root": "\(root)", "error": "\(error)"])
+        }
         do {
             let damage = try await peer.workers.run { [store = peer.store] in
                 try store.makeReadable(sealed)
@@ -458,28 +475,6 @@ final class UploadSession: BlockSink {
         for (number, copy) in claims { peer.leave(copy, of: id, number: number) }
         claims = [:]
         peer.uploadEnded(id)
-    }
-
-    /// - Throws: When the pin would have ended already, or another one end earlier: whoever may upload could
-    ///   otherwise remove what others have pinned.
-    private func check(_ end: LogTime, of root: CID) async throws {
-        guard end > .wallClock() else {
-            throw Problem(
-                .badParameter,
-                "expire-at has passed while the upload was under way; send it again with a later time, or with "
-                    + "expire-in, which counts from the end of the upload")
-        }
-        // Another peer may have pinned it a moment ago. Without the log, the commit waits.
-        _ = await peer.catchUp(within: .seconds(2))
-        let pin = try await peer.driver.read { $0.root(root) }
-        guard let pin, pin.options.expireAt.map({ $0 > end }) ?? true else { return }
-        func text(_ time: LogTime) -> String {
-            "\(WallTime(milliseconds: time.millisecondsSinceEpoch))"
-        }
-        throw Problem(
-            .pinnedLonger,
-            "\(root) is pinned already, \(pin.options.expireAt.map { "until \(text($0))" } ?? "for good"), and would go at "
-                + "\(text(end)) with this upload; leave expire-in out, or remove the pin first")
     }
 
     /// Leaves the upload to a later session, or to another process.

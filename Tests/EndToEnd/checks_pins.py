@@ -1,0 +1,156 @@
+"""Pin merge, update and names, the cluster version gate, and clock jumps."""
+import base64
+import datetime
+import glob
+import hashlib
+import json
+import time
+
+from catalog import mark
+from client import REFUSED, Client
+from cluster import Cluster, copies
+from daemon import CheckSkipped, eventually, expect
+from forms import Entry, add
+from wire import API
+
+
+def upload(api, content, **options):
+    added = add(api, [Entry('f', content)], **options)
+    expect(added.root, 'the upload failed: %s', added)
+    return added.root
+
+
+def holders(cluster):
+    return {peer.id for peer in cluster.peers if peer.shard_paths}
+
+
+def names_select_the_newest_version(bench):
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        first, second, _ = (upload(daemon.api, content, name='a/b c') for content in (b'A', b'B', b'A'))
+        rows = [line.split() for line in client.run('pin', 'ls', '--name', 'a/b c')[0].splitlines()[1:]]
+        expect([row[0] for row in rows] == [first, second] and 'healthy' in rows[0], 'pin ls shows %s', rows)
+        response = daemon.api.get('/ipfs/a%2Fb%20c')
+        expect(response.body == b'A' and 'no-cache' in response.headers['cache-control'], '%s', response)
+        for route in 'pins', 'allocations', 'shards', 'receipts':
+            expect(first.encode() in daemon.api.get(f'/{route}/a%2Fb%20c').body, '/%s ignores names', route)
+        expect('shard size  104857600' in client.run('pin', 'ls', 'a/b c')[0], 'the shard size is wrong')
+        expect('nothing to restore' in client.run('pin', 'restore', first)[0], 'a pinned root was restored')
+        client.run('pin', 'rm', 'a/b c')
+        expect(client.run('pin', 'restore', 'a/b c')[0] == f'restored {first}\n', 'the wrong version was restored')
+        client.run('pin', 'rm', 'a/b c')
+        client.run('pin', 'rm', '--now', 'a/b c')
+        expect(list(daemon.pins()) == [second], 'the previous version was removed')
+        expect('no pin is named' in client.run('pin', 'ls', 'missing', status=REFUSED)[1], 'unclear error')
+
+
+def only_the_owner_or_an_admin_changes_a_pin(bench):
+    tokens = bench.directory / 'tokens'
+    tokens.write_text(f'{"r" * 32} admin\n{"a" * 32} ingest\n{"b" * 32} ingest\n')
+    tokens.chmod(0o600)
+    headers = {letter: [('Authorization', 'Bearer ' + letter * 32)] for letter in 'rab'}
+    with bench.daemon(environment={'INGESTD_API_TOKEN_FILE': str(tokens)}, headers=headers['r']) as daemon:
+        alice, bob = (API(daemon.api.host, daemon.api.port, headers[letter]) for letter in 'ab')
+        root = upload(alice, b'A', name='data', meta_team='north')
+        before = daemon.pins()[root]
+        upload(bob, b'A', name='other', meta_team='south')
+        expect(daemon.pins()[root] == before, 'another token changed the pin: %s', daemon.pins())
+        for api, target, status in (
+                (bob, f'{root}?update=true&name=x', 403), (bob, 'data?update=true', 400),
+                (alice, 'data?update=true&expire-in=1h', 403), (daemon.api, 'data?update=true&meta-token=x', 400),
+                (daemon.api, 'data?update=true&unset=size', 400), (daemon.api, 'data?unset=name', 400),
+                (daemon.api, 'data?update=true&name=x&unset=name', 400), (daemon.api, 'data?name=x', 409)):
+            response = api.request('POST', '/pins/' + target)
+            expect(response.status == status, '%s: %s', target, response)
+        upload(daemon.api, b'A', meta_site='lab')
+        upload(bob, b'B', name='data')
+        client, owner = Client(bench, daemon.api), before['metadata']['token']
+        expect('--owner' in client.run('pin', 'ls', 'data', status=REFUSED)[1], 'an ambiguous name was resolved')
+        pin = json.loads(client.run(
+            'pin', 'update', 'data', '--owner', owner, '--name', 'new', '--unset-metadata', 'team', '--enc', 'json')[0])
+        expect((pin['cid'], pin['name'], pin['metadata']) == (root, 'new', {'token': owner, 'site': 'lab'}), '%s', pin)
+
+
+def car_pieces_with_one_root_keep_their_blocks(bench):
+    header = b'\xa2\x65roots\x81\xd8\x2a\x45\x00\x01\x55\x00\x00\x67version\x01'  # The root is bafkqaaa.
+    blocks = {b'\x01\x55\x12\x20' + hashlib.sha256(block).digest(): block for block in (b'one', b'two')}
+    with bench.daemon() as daemon:
+        for cid, block in blocks.items():
+            archive = b''.join(bytes([len(section)]) + section for section in (header, cid + block))
+            root = upload(daemon.api, archive, format='car')
+        daemon.restart()
+        for cid, block in blocks.items():
+            daemon.expect_reads('b' + base64.b32encode(cid).decode().lower().rstrip('='), block)
+        daemon.unpin(root)
+        daemon.expect_empty()
+
+
+def replicas_follow_updates_and_survive_a_plain_add(bench):
+    with Cluster(bench, peers=2) as cluster:
+        first, second = cluster.peers
+        client = Client(bench, second.api)
+        root = upload(first.api, b'A', name='data', user_allocations=first.id)
+        client.run('pin', 'update', 'data', '--allocations', second.id)
+        eventually(lambda: holders(cluster) == {second.id}, 'the replica did not move')
+        client.run('pin', 'update', 'data', '--no-allocations', '--rmin', 2, '--rmax', 2)
+        eventually(lambda: len(holders(cluster)) == 2, 'no replica was added')
+        upload(first.api, b'A')
+        expect(first.pins()[root]['replication_factor_min'] == 2, 'a plain add lowered the replication')
+        upload(first.api, b'A', **copies(1))
+        eventually(lambda: len(holders(cluster)) == 1, 'an explicit factor was ignored')
+
+
+def one_peer_holds_back_the_cluster_version(bench):
+    setting = 'INGESTD_CLUSTER_MAX_VERSION'
+    with Cluster(bench, peers=2, environment={setting: '1'}) as cluster:
+        first, second = cluster.peers
+        del first.environment[setting]
+        first.restart()
+        root = upload(first.api, b'A', name='data')
+        upload(first.api, b'A', name='data')
+        error = add(first.api, [Entry('f', b'A')]).error
+        expect(error and error['code'] == 409 and second.id in error['message'], 'a plain add returned %s', error)
+        client = Client(bench, first.api)
+        message = client.run('pin', 'update', 'data', '--name', 'new', status=REFUSED)[1]
+        expect(second.id in message and first.id not in message, 'the wrong peers are named: %s', message)
+        del second.environment[setting]
+        second.restart()
+        client.run('pin', 'update', 'data', '--name', 'new')
+        upload(first.api, b'A')
+        expect(second.pins()[root]['name'] == 'new', 'the pin is %s', second.pins())
+
+
+@mark('ci')
+def a_clock_jump_neither_freezes_time_nor_expires_pins(bench):
+    libraries = glob.glob('/usr/lib/*/faketime/libfaketimeMT.so.1')
+    if not libraries:
+        raise CheckSkipped('libfaketime is not installed')
+    offset = bench.directory / 'offset'
+    offset.write_text('+0d\n')
+
+    def jump(text):
+        with offset.open('r+') as file:  # Truncating it would expose an empty file.
+            file.write(text)
+
+    with Cluster(bench) as cluster:
+        peer = min(cluster.peers, key=lambda peer: peer.id)  # This one expires pins.
+        peer.environment.update(
+            LD_PRELOAD=libraries[0], FAKETIME_TIMESTAMP_FILE=str(offset), FAKETIME_NO_CACHE='1',
+            FAKETIME_DONT_FAKE_MONOTONIC='1', FAKETIME_FORCE_MONOTONIC_FIX='0')
+        peer.restart()
+        kept = upload(peer.api, b'A', expire_in='1h', user_allocations=peer.id)
+        jump('+5d')
+        upload(peer.api, b'B', user_allocations=peer.id)
+        eventually(lambda: any('has been reset' in line for one in cluster.peers for line in one.log), 'no reset')
+        jump('+0d')
+        brief = upload(peer.api, b'C', expire_in='1s', user_allocations=peer.id)
+        eventually(lambda: brief not in peer.pins(), 'the cluster time is frozen')
+        expect(kept in peer.pins(), 'a pin expired early')
+        for pin in peer.pins().values():
+            expect(datetime.datetime.fromisoformat(pin['timestamp']).timestamp() < time.time() + 60, '%s', pin)
+
+
+CHECKS = [
+    names_select_the_newest_version, only_the_owner_or_an_admin_changes_a_pin,
+    car_pieces_with_one_root_keep_their_blocks, replicas_follow_updates_and_survive_a_plain_add,
+    one_peer_holds_back_the_cluster_version, a_clock_jump_neither_freezes_time_nor_expires_pins]
