@@ -103,7 +103,7 @@ struct Daemon: Sendable {
                 dataDirectory: directory, limitByteCount: configuration.capacityByteCount,
                 headroomByteCount: configuration.headroomByteCount,
                 etcd: cluster?.managed?.settings.space),
-            timers: configuration.timers, log: log)
+            timers: configuration.timers, maxVersion: configuration.maxVersion, log: log)
         // A process that was killed may have made directories without coming to this.
         try FileSystem.synchronizeDirectory(directory)
         scrubber = try Scrubber(

@@ -88,6 +88,8 @@ package struct LifeSign: Equatable, Sendable {
     package var address = ""
     /// Free bytes of its disk that it keeps out of what it lends; `nil` where it does not say.
     package var headroomByteCount: Int?
+    /// The highest cluster version that it accepts; `nil` for a release that advertises none.
+    package var version: Int?
 }
 
 /// A command on its way into the log.

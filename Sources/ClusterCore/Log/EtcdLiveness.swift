@@ -69,6 +69,9 @@ struct EtcdLiveness: Sendable {
             let text = Array("\(byteCount)".utf8)
             puts.append(.put(keys.headroom(of: peer), value: text, lease: lease))
         }
+        if let version = sign.version {
+            puts.append(.put(keys.version(of: peer), value: Array("\(version)".utf8), lease: lease))
+        }
         let first = try await client.transact(
             if: [.isAbsent(key)], then: puts, otherwise: [.range(EtcdRange(.one(key)))],
             timeout: limits.answerTimeout)

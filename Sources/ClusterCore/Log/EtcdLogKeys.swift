@@ -36,6 +36,11 @@ struct EtcdLogKeys: Sendable {
 
     private static let headroomEnd = Array("/headroom".utf8)
 
+    /// Its value is the highest cluster version that the peer accepts, in decimal.
+    func version(of peer: PeerID) -> [UInt8] { life(of: peer) + Self.versionEnd }
+
+    private static let versionEnd = Array("/version".utf8)
+
     /// What keys of live peers say. Those of other forms, which a newer program may have, say nothing.
     func lifeSigns(in keyValues: [EtcdKeyValue]) -> [PeerID: LifeSign] {
         var signs: [PeerID: LifeSign] = [:]
@@ -47,6 +52,11 @@ struct EtcdLogKeys: Sendable {
             if let peer = peer(name) {
                 let address = keyValue.value.dropFirst(ProcessNonce.byteCount)
                 signs[peer, default: LifeSign()].address = String(decoding: address, as: UTF8.self)
+            } else if name.suffix(Self.versionEnd.count).elementsEqual(Self.versionEnd),
+                let peer = peer(name.dropLast(Self.versionEnd.count))
+            {
+                signs[peer, default: LifeSign()].version = Int(
+                    String(decoding: keyValue.value, as: UTF8.self))
             } else if name.suffix(Self.headroomEnd.count).elementsEqual(Self.headroomEnd),
                 let peer = peer(name.dropLast(Self.headroomEnd.count))
             {

@@ -11,7 +11,8 @@ extension LocalPeer {
     func stayAlive(at place: PeerPlace, _ held: OneShot<Void>) async throws {
         let sign = LifeSign(
             address: place.addresses.first ?? "",
-            headroomByteCount: try await workers.run { [capacity] in try capacity.loadHeadroom() })
+            headroomByteCount: try await workers.run { [capacity] in try capacity.loadHeadroom() },
+            version: maxVersion)
         signs.withLock { $0[id] = sign }
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask {
@@ -58,18 +59,6 @@ extension LocalPeer {
                 log.warning("waiting for the log", metadata: ["cause": "\(error)"])
             }
         }
-    }
-
-    /// Whether the clock here is ahead of those of most peers that answer: what ends by it would end too early.
-    func isAhead(at time: LogTime) async -> Bool {
-        guard let client else { return false }
-        var answers: [Bool] = []
-        for (peer, sign) in lifeSigns where peer != id {
-            if let info = try? await client.clusterInfo(at: sign.address) {
-                answers.append(info.isBehind(time))
-            }
-        }
-        return answers.count { $0 } * 2 > answers.count
     }
 
     /// Why this peer cannot call others that are up; the log, by which they are, may be reached in another way.

@@ -27,6 +27,9 @@ package final class LocalPeer: Sendable {
     /// How long a peer is down until it counts as lost.
     let gracePeriod: Duration
     package let timers: Timers
+    /// The highest cluster version that this peer advertises.
+    let maxVersion: Int
+    let clockFilter = Mutex(ClockJumpFilter())
     private let live: LiveUploads
     let signs = Mutex<[PeerID: LifeSign]>([:])
     let currentPhase = Mutex(PeerPhase.starting)
@@ -42,7 +45,7 @@ package final class LocalPeer: Sendable {
     let installed = Mutex<[Spool.Name: Int]>([:])
     /// Who tells the state what can be lent, or takes some of it for the spool.
     let capacityTurns = Turns()
-    let log: Logger
+    package let log: Logger
 
     package var id: PeerID { identity.peer }
 
@@ -58,7 +61,8 @@ package final class LocalPeer: Sendable {
         store: ShardStore, roots: RootRecords, received: ReceivedShards,
         journals: UploadJournals, snapshots: SnapshotFiles, client: PeerClient?,
         keptCommandCount: Int, gracePeriod: Duration, workers: WorkerPool,
-        scratch: any ScratchSpace, capacity: CapacityGauge, timers: Timers = Timers(), log: Logger
+        scratch: any ScratchSpace, capacity: CapacityGauge, timers: Timers = Timers(),
+        maxVersion: Int = ClusterVersion.newest, log: Logger
     ) {
         self.identity = identity
         self.storageID = storageID
@@ -77,6 +81,7 @@ package final class LocalPeer: Sendable {
         self.scratch = scratch
         self.capacity = capacity
         self.timers = timers
+        self.maxVersion = maxVersion
         self.log = log
         live = LiveUploads()
         reconciler = Reconciler(
@@ -276,6 +281,7 @@ package final class LocalPeer: Sendable {
         try await driver.catchUp(logger: log)
         try await checkState()
         try await join(at: place)
+        try await activateVersionAtStart()
         let resumable = try await openJournals()
         for upload in resumable { live.insert(upload) }
         // Other uploads cannot go on in another process.

@@ -213,7 +213,7 @@ package final class Repairer: Sendable {
         return true
     }
 
-    /// Makes the next moves of a balance that is asked for. The copy that a shard has too many then ends as any
+    /// Makes the next moves for changed allocations or rebalancing. The copy that a shard has too many then ends as any
     /// other does.
     ///
     /// - Parameter arrived: Moves whose copies are made, while those that they are to replace may still be there.
@@ -226,9 +226,11 @@ package final class Repairer: Sendable {
             let (leaving, next) = try await peer.driver.read {
                 [id = peer.id] state -> ([CopyMove], (CopyMove, ShardRecord)?) in
                 let leaving = made.filter { state.isLeaving($0) }
-                guard state.modes.contains(.balancing),
+                let relocation = state.relocation(by: id, skipping: skipped)
+                guard relocation != nil || state.modes.contains(.balancing),
                     state.shardsToCopy(from: id, lost: lost, skipping: skipped, limit: 1).isEmpty,
-                    let move = state.moveToMake(by: id, after: leaving, skipping: skipped),
+                    let move = relocation
+                        ?? state.moveToMake(by: id, after: leaving, skipping: skipped),
                     let shard = state.shard(move.shard)
                 else { return (leaving, nil) }
                 return (leaving, (move, shard))
@@ -236,7 +238,8 @@ package final class Repairer: Sendable {
             arrived = leaving
             guard let (move, shard) = next else { return }
             let policy = try AllocationPolicy(
-                replicationMax: shard.replicationMax + 1, userAllocations: [move.to])
+                replicationMax: max(shard.replicationMax, shard.copies.count) + 1,
+                userAllocations: [move.to])
             if try await copy(shard, policy, &failed, bytesPerSecond) { arrived.append(move) }
         }
     }

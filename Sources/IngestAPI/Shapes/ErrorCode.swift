@@ -52,6 +52,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
     case contentChanged = "content-changed"
     /// The upload would let a pin end earlier.
     case pinnedLonger = "pinned-longer"
+    case upgradeRequired = "upgrade-required"
     case protocolVersion = "protocol-version"
 
     // The service cannot
@@ -78,7 +79,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .methodNotAllowed: 405
         case .notAcceptable: 406
         case .pathConflict, .conflict, .tooFewPeers, .offsetMismatch, .uploadComplete,
-            .contentChanged, .pinnedLonger:
+            .contentChanged, .pinnedLonger, .upgradeRequired:
             409
         case .uploadGone: 410
         case .preconditionFailed, .protocolVersion: 412
@@ -154,6 +155,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .uploadGone: "The upload was aborted"
         case .uploadComplete: "The upload is complete"
         case .contentChanged: "The content changed during the upload"
+        case .upgradeRequired: "A newer cluster version is required"
         case .pinnedLonger: "The root is already pinned with a longer lifetime"
         case .protocolVersion: "The protocol version is not supported"
         case .internalError: "The service failed"

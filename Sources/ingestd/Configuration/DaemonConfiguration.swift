@@ -1,5 +1,6 @@
 import ClusterCore
 import Logging
+import Pinset
 
 /// Why the daemon cannot be configured as asked.
 enum ConfigurationError: Error, CustomStringConvertible {
@@ -72,6 +73,7 @@ struct DaemonConfiguration: Sendable {
     var cluster: ClusterConfiguration?
     var machineName: String
     var timers: Timers
+    var maxVersion: Int
 
     init(
         dataDirectory: String, _ values: SettingValues, machineName: String
@@ -118,6 +120,10 @@ struct DaemonConfiguration: Sendable {
         self.backups = backupDirectory.isEmpty ? nil : backups
         self.machineName = machineName
         timers = try values.timers()
+        maxVersion =
+            values.text(.maxVersion).isEmpty
+            ? ClusterVersion.newest
+            : try values.integer(.maxVersion, in: ClusterVersion.first...ClusterVersion.newest)
         let (zone, hostTag) = (values.text(.zone), values.text(.hostTag))
         self.zone = zone.isEmpty ? nil : zone
         self.hostTag = hostTag.isEmpty ? nil : hostTag

@@ -132,6 +132,13 @@ struct Setting: Sendable {
             Default replicas per shard for uploads through this peer. With 1, losing a disk loses
             data.
             """)
+    static let maxVersion = Setting(
+        name: "cluster.max-version", defaultValue: "",
+        help: """
+            Highest cluster version that this peer or standalone daemon accepts. Set it to 1
+            before an upgrade to keep a downgrade possible; activation cannot be undone. Empty: the
+            newest version that this release supports.
+            """)
     static let keptCommands = Setting(
         name: "cluster.kept-commands", defaultValue: "10000",
         help: """
@@ -200,7 +207,7 @@ struct Setting: Sendable {
         clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdUser, etcdPasswordFile,
         etcdCompact, etcdClientListen,
         etcdPeerListen, etcdQuota, peerListen, advertise,
-        copies, keptCommands, gracePeriod, repairRate, capacity,
+        copies, maxVersion, keptCommands, gracePeriod, repairRate, capacity,
         headroom, scrubRate, scrubPeriod,
         backupDirectory, backupInterval, backupCount,
         logLevel, logFormat, tracesEndpoint,

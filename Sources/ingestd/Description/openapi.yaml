@@ -201,8 +201,9 @@ paths:
       - name: cid
         in: path
         required: true
-        description: A CID. Under /ipfs/ it may be followed by a path.
+        description: A CID, or a pin name, which refers to its newest version. Under /ipfs/ it may be followed by a path.
         schema: {type: string, examples: [bafkreifzjut3te7nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e]}
+      - &owner {name: owner, in: query, description: 'Owner of the pin name: a token ID, a token name or none', schema: {type: string}}
     get:
       tags: [content]
       operationId: content
@@ -248,6 +249,8 @@ paths:
       summary: List pinned roots with their status on each peer.
       security: [{token: [read]}]
       parameters: &page
+        - {name: name, in: query, description: 'List the versions with this name, newest first', schema: {type: string}}
+        - *owner
         - {name: filter, in: query, description: 'Comma-separated pin types: all, pin, meta-pin, clusterdag-pin, shard-pin', schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 100000}}
         - {name: after, in: query, description: Pagination cursor from the X-Next-After response header, schema: {type: string}}
@@ -268,8 +271,20 @@ paths:
     post:
       tags: [pins]
       operationId: addPin
-      summary: Pin a root that is already stored, or restore a removed root that is still retained. Never fetches external content.
+      summary: Update a pin, or restore a removed root that is still retained. Never fetches external content.
+      description: >-
+        With update=true, the given options and meta-KEY=VALUE entries replace those of the pin. Otherwise they must
+        match the pin, and the X-Pin-Restored response header reports whether a removal was undone.
       security: [{token: [ingest]}]
+      parameters:
+        - {name: update, in: query, schema: {type: boolean, default: false}}
+        - {name: name, in: query, schema: {type: string, maxLength: 255}}
+        - {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
+        - {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
+        - {name: user-allocations, in: query, description: Comma-separated peer IDs, schema: {type: string}}
+        - {name: expire-at, in: query, schema: {type: string, format: date-time}}
+        - {name: expire-in, in: query, description: 'Lifetime from now, e.g. 7d', schema: {type: string}}
+        - {name: unset, in: query, description: 'Options to clear: name, expiry, user-allocations, origins or meta-KEY', schema: {type: array, items: {type: string}}}
       responses:
         "200": &pin
           description: The pin.
@@ -329,7 +344,7 @@ paths:
         4XX: *failure
         5XX: *unable
   /shards/{cid}/why:
-    parameters: *cid
+    parameters: [{name: cid, in: path, required: true, description: A shard CID, schema: {type: string}}]
     get:
       tags: [shards]
       operationId: shardWhy

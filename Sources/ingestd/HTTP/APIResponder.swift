@@ -6,6 +6,7 @@ import IngestAPI
 import Logging
 import Multiformats
 import NIOCore
+import Pinset
 import ShardPlanner
 
 /// Answers every request of the API: finds the route, asks for the token, turns errors into answers.
@@ -70,12 +71,14 @@ struct APIResponder: HTTPResponder {
         do {
             var target = try Self.target(of: request)
             route = try Self.route(request.method, target)
+            var bearer: TokenRecord?
             // Whoever looks whether the service lives is always answered.
             if !route!.scopes.isEmpty {
                 try pages.check(request.head)
                 if let access {
                     let token = try await access.check(
                         request.headers[.authorization], for: route!.scopes)
+                    bearer = token
                     caller = "token \(token.id)"
                     if route!.beginsUpload {
                         target = target.adding(
@@ -85,7 +88,10 @@ struct APIResponder: HTTPResponder {
                 try rates?.take(from: caller)
             }
             try route!.checkAvailability(request.method, in: peer.phase)
-            response = try await respond(to: request, route!, target, context)
+            let resolved = try await RootResolver(peer: peer, token: bearer).resolve(route!, target)
+            response = try await respond(to: request, resolved, target, context, by: bearer)
+            // Unlike a CID, a name can refer to other content later.
+            if resolved != route { response.headers[.cacheControl] = "private, no-cache" }
         } catch {
             response = failure(
                 error, dialect: route == .kuboAdd || route == .kuboVersion ? .kubo : .cluster,
@@ -132,7 +138,8 @@ struct APIResponder: HTTPResponder {
     }
 
     private func respond(
-        to request: Request, _ route: Route, _ target: RequestTarget, _ context: APIContext
+        to request: Request, _ route: Route, _ target: RequestTarget, _ context: APIContext,
+        by token: TokenRecord?
     ) async throws -> Response {
         switch route {
         case .add:
@@ -160,6 +167,10 @@ struct APIResponder: HTTPResponder {
             try await fresh(isAtOnce: false) {
                 try await content.respond(
                     to: request, path: path, target: target, context: context)
+            }
+        case .addPin(let text):
+            try await fresh(isAtOnce: false) {
+                try await state.addPin(text, QueryString.parse(target.query), by: token)
             }
         case .page(let name):
             try PageRoute().respond(to: request, name: name)

@@ -8,12 +8,14 @@ extension HTTPField.Name {
     static let nextPage = HTTPField.Name("X-Next-After")!
 }
 
-/// The query of a list of pins: `filter`, `limit`, `after`, `cids`.
+/// The query of a list of pins: `filter`, `limit`, `after`, `cids`, `name`, `owner`.
 struct ListQuery: Sendable {
     var types: Set<PinType>
     var limit: Int
     var after: PinCursor?
     var cids: [CID]?
+    var name: String?
+    var owner: String?
     /// Only what was removed and can be brought back.
     var isRemoved = false
     private let maximumLimit: Int
@@ -22,6 +24,10 @@ struct ListQuery: Sendable {
         self.types = types
         self.limit = limit
         maximumLimit = limit
+    }
+
+    func page(in state: PinsetState) -> PinPage {
+        state.pins(of: types, named: name, owner: owner, after: after, limit: limit)
     }
 
     mutating func read(_ query: [QueryItem]) throws {
@@ -34,6 +40,8 @@ struct ListQuery: Sendable {
             case "filter" where value == PinState.unpinning.rawValue:
                 (isRemoved, types) = (true, [])
             case "filter": types = try Self.types(value)
+            case "name": name = value
+            case "owner": owner = value
             case "limit":
                 guard let number = Int(value), (1...maximumLimit).contains(number) else {
                     throw Problem(
@@ -53,7 +61,7 @@ struct ListQuery: Sendable {
             case "local", "stream-channels", "stream":
                 break  // sent by ipfs-cluster's clients; one peer answers alike either way
             default:
-                let known = ["filter", "limit", "after", "cids", "local"]
+                let known = ["filter", "limit", "after", "cids", "name", "owner", "local"]
                 let nearest = EditDistance.nearest(to: item.name, among: known) ?? known[0]
                 throw Problem(
                     .badParameter,

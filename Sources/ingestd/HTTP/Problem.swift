@@ -74,6 +74,7 @@ struct Problem: Error, Sendable {
         case let error as PeerError: self.init(.unavailable, "\(error)", retryAfterSeconds: 5)
         case let error as ShardIntakeError: self.init(.conflict, "\(error)")
         case let error as UploadInterrupted: self.init(.bodyCut, "\(error)")
+        case is UpgradeRequired: self.init(.upgradeRequired, "\(error)")
         case is HistoryInUse: self.init(.unavailable, "\(error)", retryAfterSeconds: 1)
         case is StateReplayError: self.init(.notFound, "\(error)")
         case is UploadJournalError, is ImportRecordError:
@@ -127,6 +128,8 @@ struct Problem: Error, Sendable {
             let isPassing = shortfall.counts.down + shortfall.counts.excluded > 0
             self.init(isPassing ? .unavailable : .tooFewPeers, "\(refusal)")
         case .noSpace, .tooLittleRoom, .noSpaceToExtend: self.init(.noSpace, "\(refusal)")
+        case .lifetimeNeedsAdmin, .notSoleOwner: self.init(.forbidden, "\(refusal)")
+        case .tooFewEligiblePeers: self.init(.tooFewPeers, "\(refusal)")
         case .notPinned: self.init(.pinNotFound, "\(refusal)")
         case .unknownUpload: self.init(.uploadNotFound, "\(refusal)")
         case .unknownPeer: self.init(.peerNotFound, "\(refusal)")

@@ -32,7 +32,6 @@ struct StateRoutes: Sendable {
         case .pins: try await pins(QueryString.parse(target.query))
         case .pin(let text), .recoverPin(let text):
             try .json(try await pinInfo(Self.cid(text)))
-        case .addPin(let text): try await addPin(text, QueryString.parse(target.query))
         case .removePin(let text):
             try await removePin(Self.cid(text), QueryString.parse(target.query))
         case .shards: try .lines(try await shardTables())
@@ -54,7 +53,8 @@ struct StateRoutes: Sendable {
         case .stateDigest: try .json(try await stateDigest())
         case .receipt(let text): try await receipt(Self.cid(text))
         case .uploads: try .lines(try await openUploads())
-        case .add, .kuboAdd, .kuboVersion, .joinPeer, .plans, .content, .alive, .ready, .metrics,
+        case .add, .addPin, .kuboAdd, .kuboVersion, .joinPeer, .plans, .content, .alive, .ready,
+            .metrics,
             .openUpload,
             .uploadOffset, .appendToUpload, .abortUpload, .uploadLimits, .page, .description:
             preconditionFailure("answered elsewhere")

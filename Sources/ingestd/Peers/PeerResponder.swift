@@ -42,7 +42,11 @@ struct PeerResponder: HTTPResponder {
         do {
             let caller = try await caller(on: context.channel)
             let target = try RequestTarget(request.head.path ?? "")
-            if request.method == .get, target.path == Self.infoPath { return try .json(info()) }
+            if request.method == .get, target.path == Self.infoPath {
+                var info = self.info()
+                info.stateFormat = UInt64(try await peer.driver.read { $0.clusterVersion })
+                return try .json(info)
+            }
             let readsBlock = request.method == .get && target.path.starts(with: Self.blocksPath)
             let phase = peer.phase
             guard phase == .ready || (phase == .awaitingQuorum && readsBlock) else {
