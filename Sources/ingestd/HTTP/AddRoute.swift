@@ -54,7 +54,8 @@ struct AddRoute: Sendable {
             parameters, expectedByteCount: isCompressed ? nil : length)
         let session = try await UploadSession(
             peer: peer, client: maker.client, id: id, options: pinned,
-            quota: try await maker.quota(pinned), log: log, report: lines.add)
+            quota: try await maker.quota(pinned), intent: try await maker.intent(parameters),
+            log: log, report: lines.add)
         let content: any UploadContent
         let body: UploadBody
         do {
