@@ -5,10 +5,11 @@ import PosixIO
 /// What cannot be made again from shards or by other peers, or only with much work.
 enum Backup {
     /// Secrets among them: copies are for their owner alone.
-    static let files = [
-        PeerIdentity.fileName, StorageID.fileName, "ingestd.yaml", ClusterFile.name,
-        "cluster.secret",
-    ]
+    static let files =
+        [
+            PeerIdentity.fileName, StorageID.fileName, "ingestd.yaml", ClusterFile.name,
+            "cluster.secret",
+        ] + APICredentials.fileNames
 
     /// Copies it to a new folder, which comes as a whole. The daemon may run meanwhile.
     static func save(_ directory: String, to folder: String) throws {
@@ -17,7 +18,7 @@ enum Backup {
         do {
             try FileSystem.makeDirectory(unfinished, permissions: 0o700)
             for name in files { _ = try copy(name, from: directory, to: unfinished) }
-            _ = try copyState(from: directory, to: unfinished)
+            try copyState(from: directory, to: unfinished)
             try FileSystem.synchronizeDirectory(unfinished)
             try FileSystem.rename(unfinished, to: folder)
         } catch {
@@ -29,20 +30,41 @@ enum Backup {
     }
 
     /// Copies a state, which comes as a whole.
-    ///
-    /// - Returns: Whether there is one.
-    static func copyState(from source: String, to target: String) throws -> Bool {
-        guard try FileSystem.loadStatus(DataOption.stateFile(in: source)) != nil else {
-            return false
-        }
+    private static func copyState(from source: String, to target: String) throws {
+        guard try FileSystem.loadStatus(DataOption.stateFile(in: source)) != nil else { return }
         let path = DataOption.stateFile(in: target)
         let unfinished = path + FileSystem.unfinishedSuffix
         // What an attempt that was cut off has left.
-        for suffix in RebuildCommand.suffixes { try FileSystem.removeFile(unfinished + suffix) }
+        try removeDatabase(unfinished)
         try StateStore.copy(from: DataOption.stateFile(in: source), to: unfinished)
         try FileSystem.rename(unfinished, to: path)
         try FileSystem.synchronizeDirectory(target)
-        return true
+    }
+
+    /// Reads the state in `source` through a temporary copy in `directory`, because opening a state
+    /// writes to it.
+    ///
+    /// - Returns: `nil` if there is no state, or only the empty one that a refused start leaves.
+    static func loadState(in source: String, through directory: String) throws -> PinsetState? {
+        let path = DataOption.stateFile(in: source)
+        guard try FileSystem.loadStatus(path) != nil else { return nil }
+        let copy = DataOption.stateFile(in: directory) + FileSystem.unfinishedSuffix
+        try removeDatabase(copy)
+        let loaded = Result<PinsetState, any Error> {
+            try StateStore.copy(from: path, to: copy)
+            let store = try StateStore(path: copy)
+            let state = try store.loadState()
+            try store.close()
+            return state
+        }
+        try removeDatabase(copy)
+        let state = try loaded.get()
+        return state.members.isEmpty ? nil : state
+    }
+
+    /// Removes an SQLite file together with its side files.
+    static func removeDatabase(_ path: String) throws {
+        for suffix in RebuildCommand.suffixes { try FileSystem.removeFile(path + suffix) }
     }
 
     /// - Returns: Whether there is such a file.

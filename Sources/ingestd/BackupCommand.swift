@@ -7,48 +7,58 @@ import PosixIO
 struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup",
-        abstract: "Copies identity, secrets, settings and state of this peer to a new folder.",
+        abstract: "Copy this peer's identity, secrets, settings and state to a new directory.",
         discussion: """
-            The daemon may run meanwhile. Shards are not copied: they are large, and other peers have theirs. \
-            Whoever reads the folder can act as this peer. Files that settings name elsewhere, such as \
-            certificates, are not in it.
+            The daemon may be running. The backup contains no shards. It includes the files \
+            created by `init --tls`, but no other certificate or token files. Keep it private: \
+            anyone who can read it can impersonate this peer.
+
+            Example:
+              ingestd backup --data /var/lib/ingestd /backups/monday
             """)
 
     @OptionGroup var data: DataOption
 
-    @Argument(help: "The folder; it must not be there yet.")
+    @Argument(help: "Backup directory to create. It must not exist.")
     var folder: String
 
     func run() throws {
         guard try FileSystem.loadStatus(folder) == nil else {
-            throw ValidationError("\(folder) is there already; name a new folder for each backup")
+            throw ValidationError("\(folder) already exists; use a new directory for each backup")
         }
         guard try FileSystem.loadStatus("\(data.directory)/\(PeerIdentity.fileName)") != nil else {
             throw DaemonError.noDataDirectory(data.directory)
         }
         try Backup.save(data.directory, to: folder)
-        print("saved in \(folder); to go back to it: ingestd restore --data DIRECTORY \(folder)")
+        print("saved in \(folder); to restore it: ingestd restore --data DIRECTORY \(folder)")
     }
 }
 
 struct RestoreCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "restore",
-        abstract: "Puts back what a backup has and the data directory lacks.",
+        abstract: "Restore the files that a data directory is missing from a backup.",
         discussion: """
-            For a stopped daemon; nothing is overwritten. Where shards and records of roots are left on a machine \
-            that is alone, the state is made from those, which know more than the backup. A peer of a cluster gets \
-            it from the others.
+            Stop the daemon first. Existing files are never overwritten. A cluster peer gets its \
+            state from the other peers when it starts.
+
+            A standalone peer gets the backup's state, updated with any newer root records on \
+            disk. The output lists each pin and token that was recovered, revived or lost. \
+            Tokens return to their state in the backup, including those revoked since. An \
+            elapsed expiry is discarded, so that its data is not deleted at the next start.
+
+            Example:
+              ingestd restore --data /var/lib/ingestd /backups/monday
             """)
 
     @OptionGroup var settings: SettingOptions
 
-    @Argument(help: "The folder that ingestd backup has made.")
+    @Argument(help: "Directory created by `ingestd backup`.")
     var folder: String
 
     @Option(
         help:
-            "HOST:PORT of the peer port of another peer, where the backup knows none that is still there."
+            "Peer address (HOST:PORT) to join, if none of the peers in the backup is reachable."
     )
     var join: String?
 
@@ -62,7 +72,8 @@ struct RestoreCommand: AsyncParsableCommand {
             try PeerIdentity.load(from: directory).peer != saved.peer
         {
             throw ValidationError(
-                "\(directory) is of another peer than the backup; restore into another directory")
+                "\(directory) belongs to a different peer than the backup; restore into another directory"
+            )
         }
         func restore(_ name: String) throws {
             guard try FileSystem.loadStatus("\(directory)/\(name)") == nil,
@@ -78,21 +89,18 @@ struct RestoreCommand: AsyncParsableCommand {
             try file.save(to: directory)
         }
         let configuration = try await settings.load()
-        let isLost =
-            if configuration.cluster == nil {
-                try await hasNoState(settings.data.stateFile)
-            } else {
-                false
-            }
-        let hasRecords = try hasRecords(in: directory)
-        if isLost, !hasRecords, try Backup.copyState(from: folder, to: directory) {
+        if configuration.cluster != nil {
+            print("pins and tokens were not restored: this peer gets them from the cluster")
+        } else if try await hasNoState(settings.data.stateFile) {
+            try await RebuildCommand.rebuild(
+                directory, peer: saved.peer, named: configuration.peerName,
+                backup: try loadBackupState())
             print("restored \(DataOption.stateFileName)")
+        } else {
+            print("kept the existing \(DataOption.stateFileName); pins and tokens are unchanged")
         }
         // Behind the state: a directory with an identity is complete.
         try restore(PeerIdentity.fileName)
-        if isLost, hasRecords {
-            try await RebuildCommand.rebuild(directory, peerName: configuration.peerName)
-        }
         print("start: ingestd --data \(directory)")
     }
 
@@ -105,8 +113,11 @@ struct RestoreCommand: AsyncParsableCommand {
         return isEmpty
     }
 
-    private func hasRecords(in directory: String) throws -> Bool {
-        guard try FileSystem.loadStatus(directory + "/roots") != nil else { return false }
-        return try !Directory(directory + "/roots").loadNames().isEmpty
+    private func loadBackupState() throws -> PinsetState? {
+        do {
+            return try Backup.loadState(in: folder, through: settings.data.directory)
+        } catch {
+            throw RebuildError.badBackup(path: DataOption.stateFile(in: folder), cause: "\(error)")
+        }
     }
 }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterCore
 import Foundation
+import Multiformats
 import Pinset
 import PosixIO
 import Spill
@@ -8,15 +9,18 @@ import Spill
 struct RebuildCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rebuild",
-        abstract:
-            "Makes the state again from shards and records of roots, when state.sqlite is lost.",
+        abstract: "Rebuild a standalone peer's lost state from its root records and shards.",
         discussion: """
-            For a machine that is alone, while the daemon does not run. A state that is there is kept in a \
-            folder beside it. What is forgotten: uploads that were open, what became of ended ones, tokens made with \
-            ingest-cli, and that the service was read-only. Roots that were removed and could still be brought back \
-            are pinned again: look through ingest-cli pin ls. A peer of \
-            a cluster needs none of this: move its state.sqlite away and start it; it gets the state from the log \
-            and the others.
+            Stop the daemon first. An existing state is moved to former-state-N in the data \
+            directory. The output lists each pin that was recovered, revived or lost. An elapsed \
+            expiry is discarded, so that its data is not deleted at the next start.
+
+            Tokens created with `ingest-cli tokens add`, open uploads, the upload history and \
+            read-only mode are lost. If you have a backup, use `ingestd restore`, which keeps \
+            tokens. On a cluster peer, use `ingestd state cleanup`.
+
+            Example:
+              ingestd rebuild --data /var/lib/ingestd
             """)
 
     @OptionGroup var settings: SettingOptions
@@ -28,10 +32,13 @@ struct RebuildCommand: AsyncParsableCommand {
         let configuration = try await settings.load()
         guard configuration.cluster == nil else {
             throw ValidationError(
-                "\(directory) is of a cluster: move its state.sqlite away and start the daemon")
+                "\(directory) belongs to a cluster; run `ingestd state cleanup`, then start the daemon"
+            )
         }
         try Self.checkIsAlone(directory)
-        try await Self.rebuild(directory, peerName: configuration.peerName)
+        try await Self.rebuild(
+            directory, peer: try PeerIdentity.load(from: directory).peer,
+            named: configuration.peerName)
         print("start: ingestd --data \(directory)")
     }
 
@@ -41,34 +48,51 @@ struct RebuildCommand: AsyncParsableCommand {
         where try FileSystem.loadStatus("\(directory)/\(name)") != nil {
             throw ClusterFileError.malformed(
                 path: "\(directory)/\(ClusterFile.name)",
-                finding: "it is gone, and \(name) is there")
+                finding: "the file is missing, but \(name) exists")
         }
     }
 
     /// Tells what it has done. The directory is locked.
-    static func rebuild(_ directory: String, peerName: String) async throws {
+    static func rebuild(
+        _ directory: String, peer: PeerID, named name: String, backup: PinsetState? = nil
+    ) async throws {
         let workers = try WorkerPool(name: "rebuild", threadCount: 1)
         defer { workers.shutDown() }
         let store = try openStore(in: directory, by: workers)
+        let time = LogTime.wallClock()
         let rebuild = try StateRebuild(
             PeerJoin(
-                peer: try PeerIdentity.load(from: directory).peer, name: peerName,
+                peer: peer, name: name,
                 storageID: try StorageID.load(from: directory), capacityByteCount: .max / 2),
             copies: store.copies,
-            roots: try RootRecords(dataDirectory: directory, workers: workers), at: .wallClock())
+            records: try RootRecords(dataDirectory: directory, workers: workers).loadAll(),
+            backup: backup, at: time)
+        let report = RecoveryReport(
+            state: rebuild.state, previous: backup ?? loadPreviousState(in: directory),
+            previousName: backup == nil ? "the previous state" : "the backup",
+            elapsed: rebuild.elapsed, present: Set(store.copies.map(\.shard)), time: time)
         // By the new state, the next start would remove them.
         let unknown = store.copies.filter { rebuild.state.shard($0.shard) == nil }
         if !unknown.isEmpty {
             let folder = try newFolder(in: directory)
             try store.setAside(unknown, in: folder)
             print(
-                "\(unknown.count) shards of which no record of a root knows are in \(folder): add what is missing among the "
-                    + "pins again, then remove that folder")
+                "moved \(unknown.count) shards that no recorded pin uses to \(folder); add any missing "
+                    + "pins again, then delete that directory")
         }
         let former = try await save(rebuild.state, in: directory)
-        print("\(rebuild.rootCount) roots are pinned again")
-        if let former { print("what was left of the former state is in \(former)") }
-        for shard in rebuild.missingShards.sorted() { print("shard \(shard) is not on the disk") }
+        for line in report.lines { print(line) }
+        if let former { print("moved the previous state to \(former)") }
+    }
+
+    /// The state that is being replaced, for the report only: it may be corrupt or outdated.
+    private static func loadPreviousState(in directory: String) -> PinsetState? {
+        do {
+            return try Backup.loadState(in: directory, through: directory)
+        } catch {
+            print("cannot compare with the previous state: \(error)")
+            return nil
+        }
     }
 
     /// The shards of a directory that no daemon uses.
@@ -84,7 +108,7 @@ struct RebuildCommand: AsyncParsableCommand {
     static func save(_ state: PinsetState, in directory: String) async throws -> String? {
         let path = DataOption.stateFile(in: directory)
         let unfinished = path + FileSystem.unfinishedSuffix
-        for suffix in suffixes { try FileSystem.removeFile(unfinished + suffix) }
+        try Backup.removeDatabase(unfinished)
         let store = try StateStore(path: unfinished)
         try store.replace(with: state)
         // The archive begins here.

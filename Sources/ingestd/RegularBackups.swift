@@ -30,7 +30,7 @@ struct RegularBackups: Sendable {
                 throw error
             } catch {
                 log.error(
-                    "no backup was made; it is tried again", metadata: ["error": "\(error)"])
+                    "scheduled backup failed; retrying", metadata: ["error": "\(error)"])
             }
             try await Task.sleep(for: min(Self.pause, settings.interval))
         }

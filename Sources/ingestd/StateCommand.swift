@@ -9,19 +9,25 @@ import PosixIO
 struct StateCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "state",
-        abstract:
-            "Checks the state of a peer, writes it out as text, reads it back, sets it aside.",
+        abstract: "Check, export, import or reset a peer's state.",
+        discussion: """
+            The state holds pins, shard allocations, uploads and tokens.
+
+            Example:
+              ingestd state export --data /var/lib/ingestd state.ndjson
+            """,
         subcommands: [Check.self, Export.self, Verify.self, Import.self, Cleanup.self])
 
     struct Check: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "check",
-            abstract: """
-                Replays the archived commands of a peer that does not run, and checks the state after each.
-                """,
+            abstract: "Replay a stopped peer's archived commands and check the state after each.",
             discussion: """
-                Prints one line of JSON. Exits with 4 when a command broke a rule, or when the archive \
-                does not lead to the state that was saved.
+                Prints one line of JSON. Exits with status 4 if a command violates an invariant, or \
+                if the replay does not produce the saved state.
+
+                Example:
+                  ingestd state check --data /var/lib/ingestd
                 """)
 
         @OptionGroup var data: DataOption
@@ -47,17 +53,22 @@ struct StateCommand: AsyncParsableCommand {
 
     struct Export: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "export", abstract: "Writes the state to a file of JSON lines.",
-            discussion: "The daemon may run meanwhile; it is the state of one moment.")
+            commandName: "export", abstract: "Export the state as JSON lines.",
+            discussion: """
+                The export is a consistent snapshot, even while the daemon is running.
+
+                Example:
+                  ingestd state export --data /var/lib/ingestd state.ndjson
+                """)
 
         @OptionGroup var data: DataOption
 
-        @Argument(help: "The file; it must not be there yet.")
+        @Argument(help: "File to create. It must not exist.")
         var file: String
 
         func run() async throws {
             guard try FileSystem.loadStatus(file) == nil else {
-                throw ValidationError("\(file) is there already; name a new file")
+                throw ValidationError("\(file) already exists; choose a new file name")
             }
             guard try FileSystem.loadStatus(data.stateFile) != nil else {
                 throw DaemonError.noDataDirectory(data.directory)
@@ -75,15 +86,21 @@ struct StateCommand: AsyncParsableCommand {
 
     struct Verify: ParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "verify", abstract: "Checks a file that `state export` has written.")
+            commandName: "verify", abstract: "Verify a file written by `state export`.",
+            discussion: """
+                Prints the log index and the number of roots, shards and peers.
 
-        @Argument(help: "The file.")
+                Example:
+                  ingestd state verify state.ndjson
+                """)
+
+        @Argument(help: "File written by `ingestd state export`.")
         var file: String
 
         func run() throws {
             let state = try StateSnapshot.load(from: file)
             print(
-                "the state at log index \(state.appliedIndex) is whole: \(state.rootCount) roots, "
+                "the state at log index \(state.appliedIndex) is intact: \(state.rootCount) roots, "
                     + "\(state.shardCount) shards, \(state.members.count) peers")
         }
     }
@@ -91,15 +108,19 @@ struct StateCommand: AsyncParsableCommand {
     struct Import: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "import",
-            abstract: "Takes a file that `state export` has written for the state.",
+            abstract: "Replace a standalone peer's state with an exported one.",
             discussion: """
-                For a machine that is alone, while the daemon does not run. The state that is there is kept in a \
-                folder beside it. One that is older than roots which are here is refused: they would be removed.
+                Stop the daemon first. The existing state is moved to former-state-N in the data \
+                directory. An export that predates roots on this disk is rejected, because their \
+                shards would be deleted.
+
+                Example:
+                  ingestd state import --data /var/lib/ingestd state.ndjson
                 """)
 
         @OptionGroup var settings: SettingOptions
 
-        @Argument(help: "The file.")
+        @Argument(help: "File written by `ingestd state export`.")
         var file: String
 
         func run() async throws {
@@ -107,12 +128,13 @@ struct StateCommand: AsyncParsableCommand {
             let lock = try DirectoryLock(directory)
             defer { withExtendedLifetime(lock) {} }
             guard try await settings.load().cluster == nil else {
-                throw ValidationError("\(directory) is of a cluster, whose peers have the state")
+                throw ValidationError(
+                    "\(directory) belongs to a cluster; only a standalone peer can import a state")
             }
             let state = try StateSnapshot.load(from: file)
             let own = try PeerIdentity.load(from: directory).peer
             guard state.peer(own) != nil else {
-                throw ValidationError("\(file) does not know peer \(own), whose directory this is")
+                throw ValidationError("\(file) does not list this directory's peer \(own)")
             }
             let workers = try WorkerPool(name: "import", threadCount: 1)
             defer { workers.shutDown() }
@@ -123,7 +145,7 @@ struct StateCommand: AsyncParsableCommand {
                 throw StateOutdated(path: file, records: missing.map(roots.path))
             }
             let former = try await RebuildCommand.save(state, in: directory)
-            if let former { print("the former state is in \(former)") }
+            if let former { print("moved the previous state to \(former)") }
             print("start: ingestd --data \(directory)")
         }
     }
@@ -132,10 +154,13 @@ struct StateCommand: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "cleanup",
             abstract:
-                "Sets the state of a cluster's peer aside, so that it starts with that of the others.",
+                "Reset a cluster peer's state, so that it fetches the cluster's at the next start.",
             discussion: """
-                While the daemon does not run. Its identity and its shards stay; the state that was there is kept \
-                in a folder beside it. A machine that is alone has nobody to ask: see `ingestd rebuild`.
+                Stop the daemon first. The identity and shards are kept, and the state is moved to \
+                former-state-N in the data directory. On a standalone peer, use `ingestd rebuild`.
+
+                Example:
+                  ingestd state cleanup --data /var/lib/ingestd
                 """)
 
         @OptionGroup var settings: SettingOptions
@@ -147,12 +172,13 @@ struct StateCommand: AsyncParsableCommand {
             guard try await settings.load().cluster != nil else {
                 try RebuildCommand.checkIsAlone(directory)
                 throw ValidationError(
-                    "\(directory) is of a machine that is alone; `ingestd rebuild` makes its state again"
+                    "\(directory) belongs to a standalone peer; use `ingestd rebuild`"
                 )
             }
             let former = try RebuildCommand.setStateAside(in: directory)
             try FileSystem.synchronizeDirectory(directory)
-            print(former.map { "the former state is in \($0)" } ?? "there is no state")
+            print(
+                former.map { "moved the previous state to \($0)" } ?? "there is no state to reset")
             print("start: ingestd --data \(directory)")
         }
     }

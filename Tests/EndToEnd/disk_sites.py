@@ -29,14 +29,14 @@ NOT_REACHED = {
         'StateCommand run: DirectoryLock', 'StateCommand run: DirectoryLock 2', 'StateCommand run: DirectoryLock 3',
         'StateCommand run: removeFile', 'StateCommand run: synchronizeDirectory',
         'RebuildCommand run: DirectoryLock', 'RebuildCommand save: removeFile',
-        'RebuildCommand save: removeFile 2', 'RebuildCommand save: removeTree', 'RebuildCommand save: rename',
+        'RebuildCommand save: removeTree', 'RebuildCommand save: rename',
         'RebuildCommand save: synchronizeDirectory', 'RebuildCommand newFolder: makeDirectory', 'ShardStore setAside: rename',
         'ShardStore setAside: synchronizeDirectory', 'ShardStore setAside: synchronizeDirectory 2',
         'RebuildCommand setStateAside: rename', 'BackupCommand run: makeDirectory', 'BackupCommand run: DirectoryLock'),
     'backups are made by another command, or where they are asked for': (
         'Backup save: removeTree', 'Backup save: makeDirectory', 'Backup save: synchronizeDirectory', 'Backup save: rename',
         'Backup save: removeTree 2', 'Backup save: synchronizeDirectory 2', 'Backup copy: saveFile',
-        'Backup copyState: removeFile', 'Backup copyState: rename', 'Backup copyState: synchronizeDirectory',
+        'Backup removeDatabase: removeFile', 'Backup copyState: rename', 'Backup copyState: synchronizeDirectory',
         'RegularBackups save: makeDirectory', 'RegularBackups save: removeTree', 'RegularBackups save: removeTree 2'),
     'a reading of all shards that takes less than a minute is not noted': ('Scrubber note: saveFile',),
     'only after a change that failed': (

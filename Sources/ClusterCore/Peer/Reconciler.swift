@@ -8,10 +8,14 @@ import Synchronization
 /// Brings the disk of this peer to what the state says it holds. Effects of commands only wake it:
 /// every look starts from the state, so a crash between saving and acting loses nothing.
 package final class Reconciler: Sendable {
+    /// Time between checks for root records that no request has updated.
+    private static let recordInterval = Duration.seconds(2)
+
     private let peer: PeerID
     private let driver: PinsetDriver
     private let store: ShardStore
     private let roots: RootRecords
+    let recorder: RootRecorder
     private let received: ReceivedShards
     private let live: LiveUploads
     private let workers: WorkerPool
@@ -43,6 +47,7 @@ package final class Reconciler: Sendable {
         self.driver = driver
         self.store = store
         self.roots = roots
+        recorder = RootRecorder(peer: peer, driver: driver, roots: roots)
         self.received = received
         self.live = live
         self.workers = workers
@@ -85,6 +90,7 @@ package final class Reconciler: Sendable {
                     try await self.tolerating { try await self.makeReadableIfAnUploadEnded() }
                 }
             }
+            group.addTask { try await self.refreshRootRecords() }
             group.addTask {
                 for await drop in self.gone.stream { try await self.confirm(drop) }
             }
@@ -403,7 +409,8 @@ package final class Reconciler: Sendable {
                 failure = error
             }
         }
-        try await removeRootRecords()
+        // It may write, and a full disk must not prevent the start.
+        try await tolerating { try await recorder.removeUnused() }
         if let failure { throw failure }
     }
 
@@ -416,15 +423,17 @@ package final class Reconciler: Sendable {
         removed.withLock { _ = $0.remove(drop) }
     }
 
-    private func removeRootRecords() async throws {
-        let known = roots.uploads
-        let unneeded = try await driver.read { state in
-            known.filter { upload in
-                // Written before the commit, and of no use once the root has another content.
-                state.upload(upload)?.isOpen != true && !state.hasContent(of: upload)
+    /// Runs apart from the other work, which the first pass over all records would delay.
+    private func refreshRootRecords() async throws {
+        var refreshed: LogIndex?
+        while true {
+            try await tolerating {
+                let applied = driver.position.applied
+                if applied != refreshed { try await recorder.refresh() }
+                refreshed = applied
             }
+            try await Task.sleep(for: Self.recordInterval)
         }
-        for upload in unneeded { try await roots.remove(upload) }
     }
 }
 

@@ -2,102 +2,130 @@ import Multiformats
 import Pinset
 import ShardPlanner
 
-/// Makes the state of a peer that is alone again, from the records of its roots and its shard files.
+/// Rebuilds the state of a standalone peer from its root records, its shard files and, if there is
+/// one, a backup.
 ///
-/// It reads no shard: what is there counts as good until the next reading of all shards.
+/// It reads no shard: a file that exists counts as intact until the next scrub.
 package struct StateRebuild {
     package private(set) var state: PinsetState
-    package private(set) var rootCount = 0
-    /// Shards of roots that are not on the disk; they count as damaged.
-    package private(set) var missingShards: Set<CID> = []
-    private var nextIndex: UInt64 = 1
+    /// Roots whose expiry or restore period had elapsed and was discarded.
+    package let elapsed: Set<CID>
+    private let join: PeerJoin
     private let time: LogTime
+    /// The generations of each shard on disk.
+    private let generations: [CID: [Int]]
 
     /// - Parameters:
-    ///   - join: What the peer says of itself; its capacity is enough for all that is there.
-    ///   - copies: Shard files that are on the disk.
-    /// - Throws: `RebuildError` for a record that cannot be read, and for one that the state refuses.
+    ///   - join: Describes the peer; its capacity must cover all shards.
+    ///   - copies: The shard files on disk.
+    /// - Throws: `RebuildError` if the state refuses a record.
     package init(
-        _ join: PeerJoin, copies: [ShardCopyID], roots: RootRecords, at time: LogTime
+        _ join: PeerJoin, copies: [ShardCopyID], records: [StoredRootRecord],
+        backup: PinsetState? = nil, at time: LogTime
     ) throws {
+        self.join = join
         self.time = time
-        var newest: [CID: Int] = [:]
-        for copy in copies { newest[copy.shard] = max(newest[copy.shard] ?? 0, copy.generation) }
-        let present = Set(copies)
-        let records = try roots.uploads.sorted().map { upload in
-            do {
-                return try roots.load(upload)
-            } catch {
-                throw RebuildError.badRecord(path: roots.path(of: upload), cause: "\(error)")
-            }
-        }
-        let recorded = records.flatMap(\.shards).map(\.generation).max() ?? 0
-        state = PinsetState(lastGeneration: max(recorded, newest.values.max() ?? 0))
-        try apply(.joinPeer(join))
-        for record in records {
-            try add(record, join) { shard in
-                let cid = shard.description.cid
-                let isThere = present.contains(
-                    ShardCopyID(shard: cid, generation: shard.generation))
-                // It was stored again since the root was recorded.
-                return isThere ? shard.generation : newest[cid]
-            }
-        }
-        for shard in missingShards.sorted() {
-            // Nothing was dropped yet, so it was sealed as a first copy.
-            try apply(.markDamaged(join.peer, shard: shard, generation: 0))
+        generations = Dictionary(grouping: copies, by: \.shard).mapValues { $0.map(\.generation) }
+        let recovery = try PinRecovery(
+            records: records, backup: backup, peer: join.peer, present: Set(copies.map(\.shard)),
+            at: time)
+        elapsed = recovery.elapsed
+        let sequence = records.compactMap { $0.file.sequenced?.sequence }.max()
+        let recorded = records.flatMap(\.file.shards).map(\.generation)
+        state = PinsetState(
+            rebuildingAfter: sequence ?? .beforeFirst, version: sequence == nil ? 1 : 2,
+            lastGeneration: (recorded + copies.map(\.generation)).max() ?? 0, backup: backup)
+        if let backup, matches(backup, recovery.pins, copies) {
+            // Nothing on disk has changed, so the open uploads in the backup can resume too.
+            state = backup
+        } else {
+            try build(recovery)
         }
     }
 
-    private mutating func add(
-        _ record: RootRecordFile, _ join: PeerJoin, generation: (RootRecordFile.Shard) -> Int?
-    ) throws {
-        var options = record.options
-        if options.coordinator != join.peer {
-            // It was recorded in a cluster, where more copies may have been wanted, and other peers have been members.
-            options.coordinator = join.peer
-            options.policy = try AllocationPolicy()
+    private func matches(_ backup: PinsetState, _ pins: [SavedPin], _ copies: [ShardCopyID]) -> Bool
+    {
+        let held = backup.holdings(of: join.peer).copies.map {
+            ShardCopyID(shard: $0.shard, generation: $0.generation)
         }
-        try apply(.openUpload(record.upload, options))
-        for (number, shard) in record.shards.enumerated() {
+        // The operator may fill an empty directory with shard files before starting the daemon.
+        return (copies.isEmpty || Set(held) == Set(copies))
+            && backup.members.map(\.peer) == [join.peer]
+            && backup.appliedIndex == state.appliedIndex && backup.savedPins.count == pins.count
+            && pins.allSatisfy { backup.savedPin(using: $0.record.upload) == $0 }
+    }
+
+    private mutating func build(_ recovery: PinRecovery) throws {
+        try apply(.joinPeer(join))
+        let pins = try recovery.pins.map(standalone)
+        for pin in pins {
+            for upload in pin.record.uploads {
+                var options = pin.record.options
+                options.expectedByteCount = nil
+                try apply(.openUpload(upload, options))
+                try seal(recovery.files[upload]?.shards ?? [], of: upload)
+            }
+        }
+        for copy in state.holdings(of: join.peer).copies where generations[copy.shard] == nil {
+            try apply(.markDamaged(join.peer, shard: copy.shard, generation: copy.generation))
+        }
+        for pin in pins { try state.install(pin) }
+    }
+
+    /// Resets a policy from a cluster that one peer cannot satisfy.
+    private func standalone(_ saved: SavedPin) throws -> SavedPin {
+        var pin = saved
+        let options = pin.record.options
+        if options.coordinator != join.peer || options.policy.replicationMin > 1
+            || options.policy.userAllocations.contains(where: { $0 != join.peer })
+        {
+            pin.record.options.coordinator = join.peer
+            pin.record.options.policy = try AllocationPolicy()
+        }
+        return pin
+    }
+
+    private mutating func seal(_ shards: [RootRecordFile.Shard], of upload: UploadID) throws {
+        for (number, shard) in shards.enumerated() {
             let description = shard.description
-            let found = generation(shard)
+            // The shard may have been stored again since it was recorded.
+            let found = generations[description.cid] ?? []
+            let generation =
+                found.contains(shard.generation)
+                ? shard.generation : found.max() ?? shard.generation
             let receipt = Receipt(
-                peer: join.peer, storageID: join.storageID,
-                generation: found ?? 0,
+                peer: join.peer, storageID: join.storageID, generation: generation,
                 fileByteCount: description.fileByteCount)
-            try apply(
-                .reserveShard(record.upload, number: number, byteCount: description.fileByteCount))
-            try apply(.sealShard(record.upload, number: number, description, receipts: [receipt]))
-            if found == nil { missingShards.insert(description.cid) }
+            try apply(.reserveShard(upload, number: number, byteCount: description.fileByteCount))
+            try apply(.sealShard(upload, number: number, description, receipts: [receipt]))
         }
-        try apply(.commitUpload(record.upload, record.commit))
-        rootCount += 1
     }
 
     private mutating func apply(_ command: Command) throws {
+        let index = state.appliedIndex.rawValue + 1
         let (outcome, _) = state.apply(
-            command,
-            requestID: RequestID(proposerIndex: state.appliedIndex, high: 0, low: nextIndex),
-            logTime: time, logIndex: LogIndex(rawValue: nextIndex))
-        nextIndex += 1
+            command, requestID: RequestID(proposerIndex: state.appliedIndex, high: 0, low: index),
+            logTime: time, logIndex: LogIndex(rawValue: index))
         if let refusal = outcome.refusal { throw RebuildError.refused(refusal) }
     }
 }
 
-/// Why a state cannot be made again.
+/// Why a state cannot be rebuilt.
 package enum RebuildError: Error, CustomStringConvertible {
     case badRecord(path: String, cause: String)
+    case badBackup(path: String, cause: String)
     case refused(Refusal)
 
     package var description: String {
         switch self {
         case .badRecord(let path, let cause):
             """
-            \(path) is no record of a root: \(cause); put it back from a copy, or, to give that root up, move it \
-            away: its shards are removed at the next start
+            \(path) is not a valid root record: \(cause); restore the file from a copy, or move it \
+            away to continue without it
             """
-        case .refused(let refusal): "the records contradict each other: \(refusal)"
+        case .badBackup(let path, let cause):
+            "cannot read \(path): \(cause); use another backup, or run `ingestd rebuild`"
+        case .refused(let refusal): "the root records are inconsistent: \(refusal)"
         }
     }
 }

@@ -4,145 +4,10 @@ import PosixIO
 import ShardPlanner
 import Synchronization
 
-/// What is kept of a root beside its shards: enough to make the state again when it is lost.
-///
-/// A CARv1 whose root is the cluster DAG: the nodes of the cluster DAG, then one dag-cbor block with
-/// the rest. Written and durable before the commit command.
-package struct RootRecordFile: Equatable, Sendable {
-    package static let version: UInt64 = 2
-    /// The longest one read.
-    fileprivate static let byteLimit = 1 << 30
-
-    package struct Shard: Equatable, Sendable {
-        package var description: ShardDescription
-        /// That of the copy on this peer; 0 where there is none.
-        package var generation: Int
-
-        package init(_ description: ShardDescription, generation: Int) {
-            self.description = description
-            self.generation = generation
-        }
-    }
-
-    package var upload: UploadID
-    package var options: UploadOptions
-    /// What makes the root visible.
-    package var commit: UploadCommit
-    package var clusterNodes: [ListNodeBlock]
-    /// In the order of their numbers.
-    package var shards: [Shard]
-
-    package init(
-        upload: UploadID, options: UploadOptions, commit: UploadCommit,
-        clusterNodes: [ListNodeBlock], shards: [Shard]
-    ) {
-        self.upload = upload
-        self.options = options
-        self.commit = commit
-        self.clusterNodes = clusterNodes
-        self.shards = shards
-    }
-
-    /// The file's bytes.
-    package var encoded: [UInt8] {
-        let record = CBOR.map([
-            CBOR.Entry("clusterDAG", .cid(commit.clusterDAG)),
-            CBOR.Entry("content", .unsigned(UInt64(commit.contentByteCount))),
-            CBOR.Entry("name", .text(Array(options.name.utf8))),
-            // The command that opened the upload has all that was asked for.
-            CBOR.Entry("opening", .bytes(Command.openUpload(upload, options).encoded)),
-            CBOR.Entry("root", .cid(commit.root)),
-            CBOR.Entry("shards", .array(shards.map(\.encoded))),
-            CBOR.Entry("upload", .bytes(upload.bytes)),
-            CBOR.Entry("version", .unsigned(Self.version)),
-        ]).encoded
-        let cid: CID
-        do {
-            cid = try record.withUnsafeBytes { bytes in
-                try BlockHasher(.sha2_256).cid(version: .v1, codec: .dagCBOR, bytes)
-            }
-        } catch {
-            preconditionFailure("sha2-256 is always there: \(error)")
-        }
-        return CARWriter.archive(
-            roots: [commit.clusterDAG],
-            blocks: clusterNodes.map { ($0.cid, $0.bytes) } + [(cid, record)])
-    }
-
-    /// Reads what `encoded` writes.
-    ///
-    /// - Throws: `RootRecordError`.
-    package init(decoding file: [UInt8]) throws {
-        var blocks: [ListNodeBlock] = []
-        // The list of a root's shards is as long as there are shards.
-        var reader = CARReader(blockLimit: Self.byteLimit)
-        let verifier = BlockVerifier()
-        for event in try file.withUnsafeBytes({ try reader.feed($0) }) {
-            guard case .section(let section) = event else { continue }
-            guard try section.block.withUnsafeBytes({ try verifier.verify(section.cid, $0) }) else {
-                throw RootRecordError.damaged(section.cid)
-            }
-            blocks.append(ListNodeBlock(cid: section.cid, bytes: section.block))
-        }
-        try reader.finish()
-        let record = try CBOR(decoding: blocks.popLast()?.bytes ?? [])
-        let version = record["version"]?.unsignedValue ?? 0
-        guard version == Self.version else { throw RootRecordError.version(version) }
-        guard let root = record["root"]?.cidValue, let clusterDAG = record["clusterDAG"]?.cidValue,
-            let content = record["content"]?.unsignedValue.flatMap(Int.init(exactly:)),
-            let opening = record["opening"]?.bytesValue,
-            case .openUpload(let upload, let options) = try Command(decoding: opening),
-            let shards = record["shards"]?.arrayValue
-        else { throw RootRecordError.incomplete }
-        self.init(
-            upload: upload, options: options,
-            commit: UploadCommit(
-                root: root, clusterDAG: clusterDAG, shardCount: shards.count,
-                contentByteCount: content),
-            clusterNodes: blocks, shards: try shards.map(Shard.init))
-        let nodes = try ListNode.blocks(for: self.shards.map(\.description.cid))
-        guard nodes == blocks, nodes.last?.cid == clusterDAG else {
-            throw RootRecordError.damaged(clusterDAG)
-        }
-    }
-}
-
-extension RootRecordFile.Shard {
-    fileprivate var encoded: CBOR {
-        let numbers = [
-            generation, description.blockCount, description.payloadByteCount,
-            description.fileByteCount, description.depth,
-        ]
-        return .array([.cid(description.cid)] + numbers.map { .unsigned(UInt64($0)) })
-    }
-
-    fileprivate init(_ value: CBOR) throws {
-        let items = value.arrayValue ?? []
-        let numbers = items.dropFirst().compactMap { $0.unsignedValue.flatMap(Int.init(exactly:)) }
-        guard let cid = items.first?.cidValue, items.count == 6, numbers.count == 5 else {
-            throw RootRecordError.incomplete
-        }
-        generation = numbers[0]
-        description = ShardDescription(
-            cid: cid, blockCount: numbers[1], payloadByteCount: numbers[2],
-            fileByteCount: numbers[3], depth: numbers[4])
-    }
-}
-
-/// Why a file is no record of a root.
-package enum RootRecordError: Error, CustomStringConvertible {
-    case damaged(CID)
-    case version(UInt64)
-    case incomplete
-
-    package var description: String {
-        switch self {
-        case .damaged(let cid): "its block \(cid) is damaged"
-        case .version(let version):
-            "it has version \(version), this program reads \(RootRecordFile.version)"
-        case .incomplete: "something is missing in it"
-        }
-    }
+/// A root record and the modification time of its file, which dates a record without a sequence.
+package struct StoredRootRecord: Sendable {
+    var file: RootRecordFile
+    var writtenAt: LogTime
 }
 
 /// The directory of root records, one file per committed upload.
@@ -205,6 +70,27 @@ package final class RootRecords: Sendable {
         try RootRecordFile(
             decoding: try FileSystem.loadFile(path(of: upload), byteLimit: RootRecordFile.byteLimit)
         )
+    }
+
+    /// Returns `nil` for a missing or corrupt record, which the caller replaces or deletes.
+    func loadIfValid(_ upload: UploadID) async -> RootRecordFile? {
+        try? await workers.run { try self.load(upload) }
+    }
+
+    /// - Throws: `RebuildError.badRecord` for the first unreadable record.
+    package func loadAll() throws -> [StoredRootRecord] {
+        try uploads.sorted().map { upload in
+            do {
+                let status = try FileSystem.loadStatus(path(of: upload))
+                let seconds = UInt64(clamping: status?.modifiedSeconds ?? 0)
+                let fraction = UInt64(status?.modifiedNanoseconds ?? 0) / 1_000_000
+                return StoredRootRecord(
+                    file: try load(upload),
+                    writtenAt: LogTime(millisecondsSinceEpoch: seconds * 1000 + fraction))
+            } catch {
+                throw RebuildError.badRecord(path: path(of: upload), cause: "\(error)")
+            }
+        }
     }
 
     /// Removes the record of an upload, if there is one.

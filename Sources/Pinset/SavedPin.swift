@@ -1,0 +1,90 @@
+import Multiformats
+import ShardPlanner
+
+/// A pinned or restorable root, as saved outside the state for recovery.
+package struct SavedPin: Equatable, Sendable {
+    package var record: RootRecord
+    /// When the shards of a removed root are deleted; `nil` for a pinned root.
+    package var removedUntil: LogTime?
+
+    package init(_ record: RootRecord, removedUntil: LogTime? = nil) {
+        self.record = record
+        self.removedUntil = removedUntil
+    }
+
+    /// The pin that an upload creates for a root that is not pinned yet.
+    package init(
+        upload: UploadID, options: UploadOptions, commit: UploadCommit,
+        shards: [ShardDescription], at time: LogTime
+    ) {
+        record = RootRecord(
+            root: commit.root, options: options.pinned(at: time), clusterDAG: commit.clusterDAG,
+            upload: upload, shardCount: shards.count,
+            blockCount: shards.reduce(into: 0) { $0.addClamping($1.blockCount) },
+            payloadByteCount: shards.reduce(into: 0) { $0.addClamping($1.payloadByteCount) },
+            contentByteCount: commit.contentByteCount, pinnedAt: time)
+    }
+
+    /// Keeps the later of the two expiries.
+    package mutating func extendLifetime(to other: SavedPin) {
+        record.options.expireAt = UploadOptions.later(
+            record.options.expireAt, other.record.options.expireAt)
+    }
+}
+
+/// A pin as of one position in the log.
+package struct SequencedPin: Equatable, Sendable {
+    package var pin: SavedPin
+    package var sequence: LogIndex
+    /// The cluster time at that position.
+    package var time: LogTime
+
+    package init(_ pin: SavedPin, in state: PinsetState) {
+        self.pin = pin
+        sequence = state.appliedIndex
+        time = state.logTime
+    }
+
+    package var encoded: [UInt8] {
+        var fields = FieldWriter()
+        fields.put("sequence", sequence)
+        fields.put("time", time)
+        fields.put("removedUntil", optional: pin.removedUntil)
+        fields.put("row", bytes: pin.record.rowValue.encoded)
+        return fields.wire.encoded
+    }
+
+    package init(decoding bytes: [UInt8], root: CID) throws(WireError) {
+        var fields = try FieldReader(try Wire.decode(bytes), "saved pin")
+        sequence = try fields.take("sequence")
+        time = try fields.take("time")
+        let end: LogTime? = try fields.takeOptional("removedUntil")
+        let row = try Wire.decode(try fields.takeBytes("row"))
+        pin = SavedPin(try RootRecord(root, rowValue: row), removedUntil: end)
+        try fields.finish()
+    }
+}
+
+extension PinsetState {
+    /// All pinned roots, then all restorable ones.
+    package var savedPins: [SavedPin] {
+        allRoots.map { SavedPin($0) }
+            + allRemovedRoots.map { SavedPin($0.record, removedUntil: $0.end) }
+    }
+
+    /// The pin that uses the shards of a committed upload.
+    package func savedPin(using upload: UploadID) -> SavedPin? {
+        guard let cid = manifests[upload]?.root else { return nil }
+        if let pinned = roots[cid], pinned.uploads.contains(upload) { return SavedPin(pinned) }
+        let removed =
+            removedRoots[upload]
+            ?? removedRoots.values.first { $0.record.uploads.contains(upload) }
+        return removed.map { SavedPin($0.record, removedUntil: $0.end) }
+    }
+
+    /// The uploads whose shards a root uses, whether it is pinned or restorable.
+    package func contentUploads(of cid: CID) -> [UploadID] {
+        let removed = removedRoots.values.filter { $0.record.root == cid }
+        return (root(cid)?.uploads ?? []) + removed.flatMap(\.record.uploads).sorted()
+    }
+}
