@@ -85,44 +85,9 @@ package final class ServiceClient: Sendable {
         _ = try await call(request(isDraining ? .POST : .DELETE, APIPath.drain(escaped(id))))
     }
 
-    /// A page of the pinned roots, and where the next one begins.
-    package func pins(
-        after: String? = nil, limit: Int = 1000
-    ) async throws -> (values: [GlobalPinInfo], next: String?) {
-        var query = [QueryItem(name: "limit", value: "\(limit)")]
-        if let after { query.append(QueryItem(name: "after", value: after)) }
-        return try await page(APIPath.pins, query)
-    }
-
     /// A pin with its state on every peer.
     package func pin(_ cid: String) async throws -> GlobalPinInfo {
         try await get(APIPath.pin(of: escaped(cid)))
-    }
-
-    /// A pin as it is recorded.
-    package func allocation(_ cid: String) async throws -> PinDocument {
-        try await get(APIPath.allocation(of: escaped(cid)))
-    }
-
-    /// Removes a pin.
-    ///
-    /// - Parameter span: How long it can be brought back, such as `24h`; `nil` for not at all.
-    /// - Returns: What it was; it expires when its shards go.
-    package func removePin(_ cid: String, keepingFor span: String?) async throws -> PinDocument {
-        let query = span.map { [QueryItem(name: "keep-for", value: $0)] } ?? []
-        return try decoded(
-            try await call(request(.DELETE, APIPath.pin(of: escaped(cid)), query)).bytes)
-    }
-
-    /// Pins what is there, also what was removed and has not gone yet.
-    package func addPin(_ cid: String) async throws -> PinDocument {
-        try decoded(try await call(request(.POST, APIPath.pin(of: escaped(cid)))).bytes)
-    }
-
-    /// Roots that were removed and can be brought back.
-    package func removedPins() async throws -> [PinDocument] {
-        let query = [QueryItem(name: "filter", value: PinState.unpinning.rawValue)]
-        return try await page(APIPath.allocations, query).values
     }
 
     /// The shards of all roots.

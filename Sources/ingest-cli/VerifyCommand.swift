@@ -58,11 +58,15 @@ struct VerifyCommand: AsyncParsableCommand {
             guard let root else { return try await verifyAll(client) }
             let path = try await ContentPath(
                 RawArgument(argument: root), owner: rootOptions.owner, client)
-            guard path.names.isEmpty else {
+            if path.names.isEmpty { return try await verify(path.root, client) }
+            do {
+                // The dataset "a" must not hide the dataset "a/b".
+                let cid = try await client.resolveRoot(root, owner: rootOptions.owner)
+                try await verify(cid, client)
+            } catch ClientError.refused(let document) where [400, 404].contains(document.status) {
                 throw CommandOutcome(
                     .local, "'\(root)' is not a root; specify a CID or dataset name without a path")
             }
-            try await verify(path.root, client)
         }
     }
 
@@ -71,7 +75,7 @@ struct VerifyCommand: AsyncParsableCommand {
         var count = 0
         var next: String?
         repeat {
-            let page = try await client.pins(after: next)
+            let page = try await client.pins(named: nil, owner: nil, after: next)
             for pin in page.values {
                 do {
                     try await verify(try CID(pin.cid), client)

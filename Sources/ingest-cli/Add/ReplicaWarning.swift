@@ -23,7 +23,7 @@ struct ReplicaWarning {
         do {
             // The pin decides, not the request: adding a root again keeps its replicas.
             for root in roots {
-                let stored = try await client.allocation(root.description)
+                let stored = try await client.allocation(root.description, owner: nil)
                 if stored.replicationFactorMax == 1 { affected.append(root) }
             }
         } catch ClientError.refused(let document) where document.status == 403 {

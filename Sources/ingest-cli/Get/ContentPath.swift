@@ -39,6 +39,7 @@ struct ContentPath {
         let first = String(decoding: parts[0], as: UTF8.self)
         // Text that is not a CID is a name.
         if let cid = try? CID(first) { return (cid, 1) }
+        var reason = "'\(first)' is not a CID or a dataset name"
         for (index, part) in parts.enumerated() {
             guard let name = String(validating: text[..<part.endIndex], as: UTF8.self),
                 name.utf8.count <= PinParameters.maximumNameByteCount
@@ -47,13 +48,10 @@ struct ContentPath {
                 let root = try await resolve(name)
                 return (root, index + 1)
             } catch ClientError.refused(let document) where [400, 404].contains(document.status) {
-                continue
+                if index == 0 { reason = document.message }
             }
         }
-        throw CommandOutcome(
-            .local,
-            "'\(first)' is not a CID or the name of a dataset; list datasets with ingest-cli pin ls"
-        )
+        throw CommandOutcome(.local, reason)
     }
 
     /// Follows the path from the root.

@@ -290,7 +290,7 @@ struct SourceUpload {
             case .complete(let root):
                 // Who stored it may have removed it since, which a token that is only for adding does not learn.
                 do {
-                    _ = try await retries.run { try await client.allocation(root) }
+                    _ = try await retries.run { try await client.allocation(root, owner: nil) }
                 } catch ClientError.refused(let document) where document.status == 403 {}
                 Console.shared.printError("ingest-cli: upload \(saved.upload) is complete")
             case .open(let offset):
