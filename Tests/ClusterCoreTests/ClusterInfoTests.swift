@@ -30,8 +30,10 @@ struct ClusterInfoTests {
 
     @Test func anotherFormatSaysWhichSideIsToBeUpgraded() {
         let own = PinsetState.formatVersion
-        #expect(throws: JoinError.tooOld(own: own, cluster: own + 1)) {
-            try check { $0.stateFormat = own + 1 }
+        let newest = UInt64(ClusterVersion.newest)
+        #expect(throws: Never.self) { try check { $0.stateFormat = newest } }
+        #expect(throws: JoinError.tooOld(own: newest, cluster: newest + 1)) {
+            try check { $0.stateFormat = newest + 1 }
         }
         #expect(throws: JoinError.tooNew(own: own, cluster: own - 1)) {
             try check { $0.stateFormat = own - 1 }

@@ -33,11 +33,6 @@ package struct ClusterInfo: Codable, Sendable {
     /// Clocks may differ by so much; log times and certificates are read with this in mind.
     private static let clockTolerance: UInt64 = 60_000
 
-    /// Whether the peer's clock is further behind than clocks may be.
-    func isBehind(_ now: LogTime) -> Bool {
-        now.millisecondsSinceEpoch > time + Self.clockTolerance
-    }
-
     /// Refuses what would go wrong later.
     package func check(cluster own: String, now: LogTime) throws(JoinError) {
         guard cluster == own else { throw .foreignCluster(found: cluster, expected: own) }
@@ -45,8 +40,8 @@ package struct ClusterInfo: Codable, Sendable {
         guard stateFormat >= PinsetState.formatVersion else {
             throw .tooNew(own: PinsetState.formatVersion, cluster: stateFormat)
         }
-        guard stateFormat <= PinsetState.formatVersion else {
-            throw .tooOld(own: PinsetState.formatVersion, cluster: stateFormat)
+        guard stateFormat <= UInt64(ClusterVersion.newest) else {
+            throw .tooOld(own: UInt64(ClusterVersion.newest), cluster: stateFormat)
         }
         let own = now.millisecondsSinceEpoch
         let difference = max(own, time) - min(own, time)
