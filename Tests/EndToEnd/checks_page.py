@@ -44,7 +44,7 @@ def shows_the_apis_figures(page, peer, member):
     free = in_words(capacity - used - reserved)
     figures = '%s used, %s reserved, %s free of %s' % (in_words(used), in_words(reserved), free, in_words(capacity))
     if headroom := storage.get('headroom_bytes'):
-        figures += ', %s kept as headroom' % in_words(headroom)
+        figures += ', %s headroom' % in_words(headroom)
     title, text, has_headroom = page.run('''
         const tank = document.querySelector(`[data-peer="${arguments[0]}"]`);
         return [tank.title, tank.innerText, tank.querySelector(".headroom") != null];''', member)
@@ -70,7 +70,7 @@ def the_page_says_where_each_shard_is_and_why(bench):
         table = first.api.get_json('/shards/' + root)
         page.open(first.api.url + '/ui/')
         placement = expect_the_apis_figures(page, first)
-        page.expect_text('#summary', 'all as asked for')
+        page.expect_text('#health', 'healthy')
         expect(page.texts('.zone h3') == ['north', 'south'], 'zones are %s', page.texts('.zone h3'))
         page.picture('three-peers')
 
@@ -91,7 +91,7 @@ def the_page_says_where_each_shard_is_and_why(bench):
                    for one_root in placement['roots'])
         page.click('[data-peer="%s"] input' % victim)
         expect(lost == 1, '%d roots are lost without %s', lost, holder)
-        page.expect_text('#loss', 'Without ' + holder['name'], '1 root lost')
+        page.expect_text('#loss', 'Without ' + holder['name'], '1 root unavailable')
         page.picture('what-if')
         page.click('[data-peer="%s"] input' % victim)
 
@@ -102,6 +102,7 @@ def the_page_says_where_each_shard_is_and_why(bench):
         rows = page.texts('#table tbody tr')
         for row, shard in zip(rows, table['shards']):
             expect(all(copy['name'] in row for copy in shard['peers']), 'a row says %r of %s', row, shard)
+        expect('null' not in page.text('#table').split(), 'the table ends with "null"')
         page.click('#table button')
         page.expect_text('#answer', table['shards'][0]['cid'])
 
@@ -118,11 +119,12 @@ def the_page_says_where_each_shard_is_and_why(bench):
 
         others[1].kill()
         page.expect_text('#summary', '1 peer down')
+        page.expect_text('#issues', 'is down', 'under-replicated', '(two copies)')
         expect_the_apis_figures(page, first)
         page.picture('a-peer-down')
         others[1].start()
         cluster.expect_up()
-        page.expect_text('#summary', 'all as asked for')
+        page.expect_text('#health', 'healthy')
         page.expect_no_complaints()
 
 
@@ -138,6 +140,10 @@ def the_page_asks_for_the_token(bench):
         page.expect_text('#summary', '1 root')
 
 
+# The path under which a reverse proxy might serve the daemon.
+PREFIX = '/storage/ingest'
+
+
 class Pretended(http.server.BaseHTTPRequestHandler):
     """The files of a real daemon's page beside a placement that is made up."""
     protocol_version = 'HTTP/1.1'
@@ -147,7 +153,10 @@ class Pretended(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self):
         path = self.path.partition('?')[0]
-        if path.startswith('/ui/'):
+        if not path.startswith(PREFIX):
+            return self.send_error(404)
+        path = path.removeprefix(PREFIX)
+        if path.startswith(('/ui/', '/health/')):
             answer = self.server.daemon_api.request('GET', path)
             status, kind, body = answer.status, answer.headers.get('content-type', ''), answer.body
         else:
@@ -171,7 +180,7 @@ def made_up_placement(generator, peer_count, shard_count):
         left -= count
         roots.append({
             'root': 'bafybei%052x' % generator.getrandbits(200), 'name': 'dataset %d' % len(roots), 'replication_factor_min': 2,
-            'replication_factor_max': 2, 'shards': [{
+            'replication_factor_max': 2, 'required_replicas': 2, 'shards': [{
                 'number': number, 'cid': 'bafyrei%052x' % generator.getrandbits(200), 'blocks': 1000, 'file_bytes': 1 << 30,
                 'peers': [{'id': peer['id'], 'name': peer['peername'],
                            'state': 'stored' if peer['storage']['state'] == 'up' else 'lost'}
@@ -199,8 +208,9 @@ def the_page_shows_ten_thousand_shards_on_fifty_peers(bench):
         server.daemon_api, server.answers = daemon.api, {'/placement': json.dumps(placement).encode()}
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
-            page.open('http://127.0.0.1:%d/ui/' % server.server_port)
-            page.expect_text('#summary', '50 peers', '10,000 shards', counted(short, 'shard') + ' with too few copies')
+            page.open('http://127.0.0.1:%d%s/ui/' % (server.server_port, PREFIX))
+            page.expect_text('#summary', '50 peers', '10,000 shards', counted(short, 'shard') + ' under-replicated')
+            page.expect_text('#health', 'healthy')
             page.run('document.querySelector("#map").scrollIntoView()')
             page.picture('fifty-peers')
             paint = page.run('return performance.getEntriesByName("first-contentful-paint")[0].startTime')

@@ -3,11 +3,16 @@
 /** The service refuses: it asks for a token, or for another one. */
 export class TokenNeeded extends Error {}
 
-let token = sessionStorage.getItem("token");
+/** The API's base URL, including any path prefix that a reverse proxy adds. */
+const BASE = new URL("..", import.meta.url);
+/** Several clusters can share one origin under different prefixes. */
+const TOKEN_KEY = `token ${BASE.pathname}`;
+
+let token = sessionStorage.getItem(TOKEN_KEY);
 
 export function useToken(text) {
   token = text;
-  sessionStorage.setItem("token", text);
+  sessionStorage.setItem(TOKEN_KEY, text);
 }
 
 const known = new Map();
@@ -26,10 +31,11 @@ async function ask(path) {
   const headers = {};
   if (token) headers.Authorization = `Bearer ${token}`;
   if (last?.tag) headers["If-None-Match"] = last.tag;
-  const response = await fetch(path, { headers, cache: "no-store" });
+  const response = await fetch(new URL(`.${path}`, BASE), { headers, cache: "no-store" });
   if (response.status === 304) return last.value;
   const text = await response.text();
-  if (response.status === 401) throw new TokenNeeded();
+  // A token without the read scope gets 403, and the user must be able to enter another one.
+  if (response.status === 401 || (response.status === 403 && token)) throw new TokenNeeded((token && problem(text)) || "");
   if (!response.ok) throw new Error(problem(text) ?? `${path}: ${response.status}`);
   const value = parse(text);
   const tag = response.headers.get("ETag");

@@ -5,10 +5,10 @@ const CELL = 14, GAP = 3, STEP = CELL + GAP, TITLE = 24, SPACE = 10;
 
 /** How each state is drawn: by shape as well as by colour. */
 export const STATES = {
-  [FINE]: { colour: "--fine", words: "as many copies as asked for", draw: square },
-  [SURPLUS]: { colour: "--surplus", words: "more copies than asked for", draw: circle },
-  [SHORT]: { colour: "--short", words: "too few copies", draw: triangle },
-  [LOST]: { colour: "--lost", words: "no copy can be read", draw: cross },
+  [FINE]: { colour: "--fine", words: "healthy", draw: square },
+  [SURPLUS]: { colour: "--surplus", words: "over-replicated", draw: circle },
+  [SHORT]: { colour: "--short", words: "under-replicated", draw: triangle },
+  [LOST]: { colour: "--lost", words: "unavailable", draw: cross },
 };
 
 function square(path, x, y) { path.rect(x, y, CELL, CELL); }
@@ -142,7 +142,7 @@ export class ShardMap {
   }
 
   #title(root) {
-    return `${root.name || "(no name)"}  ${short(root.root)}  ${number(root.shards.length, "shard")}`;
+    return `${root.name || "(unnamed)"}  ${short(root.root)}  ${number(root.shards.length, "shard")}`;
   }
 
   #place({ index, at }) {

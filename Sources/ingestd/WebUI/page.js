@@ -1,7 +1,7 @@
 // Puts the page together: asks the service every now and then, and shows what it says.
 import { TokenNeeded, get, list, useToken } from "./api.js";
 import { ShardMap, STATES } from "./map.js";
-import { FINE, LOST, SHORT, byZone, bytes, count, judge, number, short } from "./placement.js";
+import { FINE, LOST, SHORT, SURPLUS, byZone, bytes, count, judge, number, short } from "./placement.js";
 
 const INTERVAL = 2000;
 /** Rows of the table; more are found by their name. */
@@ -13,6 +13,8 @@ const element = (id) => document.getElementById(id);
 const map = new ShardMap(element("map"), (root, at, isOpened) => select(root, at, isOpened));
 
 let placement = null, peers = [], uploads = [], roots = [];
+/** The latest health report; `null` while it is unknown. */
+let health = null;
 /** What can be linked to: all of it stands behind the # of the address. */
 let view = readView();
 /** Offsets of uploads at the last look, for their rates. */
@@ -58,7 +60,7 @@ function make(name, attributes = {}, ...children) {
 /** Shows children in place of the former ones, and keeps the keyboard where it was. */
 function fill(parent, ...children) {
   const focused = parent.contains(document.activeElement) ? document.activeElement.dataset.key : null;
-  parent.replaceChildren(...children);
+  parent.replaceChildren(...children.filter((child) => child != null));
   if (focused) parent.querySelector(`[data-key="${CSS.escape(focused)}"]`)?.focus();
 }
 
@@ -67,32 +69,66 @@ const grid = (titles, rows) => make("table", {},
   make("thead", {}, make("tr", {}, ...titles.map((title) => make("th", { scope: "col" }, title)))),
   make("tbody", {}, ...rows));
 const nameOf = (id) => peers.find((peer) => peer.id === id)?.peername || short(id);
+const replicas = (copies) => copies.map((copy) => nameOf(copy.id) + (copy.state === "stored" ? "" : ` (${copy.state})`)).join(", ");
+
+// ---- health
+
+/** Polls separately from the placement, so that a slow probe does not delay the shard map. */
+async function watchHealth() {
+  try {
+    const report = await get("/health/report");
+    // Redrawing would clear the selection of a user who is copying a CID.
+    if (JSON.stringify(report) !== JSON.stringify(health)) showHealth(report);
+  } catch (error) {
+    showHealth(null, error.message);
+  }
+  setTimeout(watchHealth, INTERVAL);
+}
+
+function showHealth(report, failure) {
+  health = report;
+  element("health").textContent = element("health").className = report?.health ?? "unknown";
+  fill(element("issues"),
+    ...(report?.issues ?? []).map((issue) => make("li", {},
+      make("strong", { class: issue.severity }, `${issue.severity}: `), issue.message,
+      make("div", { class: "note" }, ...withCode(issue.remedy)))),
+    ...(report?.notes ?? []).map((note) => make("li", { class: "note" }, ...withCode(note))),
+    failure ? make("li", { class: "alarm" }, failure) : null);
+  showPeers();
+}
+
+/** Renders the `commands` in a text as code. */
+const withCode = (text) => text.split("`").map((part, index) => (index % 2 ? make("code", {}, part) : part));
 
 // ---- peers
 
 function showPeers() {
   fill(element("peers"), ...byZone(peers).map(([zone, members]) => make("div", { class: "zone" },
-    make("h3", {}, zone || "no zone"), make("div", { class: "tanks" }, ...members.map(tank)))));
+    make("h3", {}, zone || "No zone"), make("div", { class: "tanks" }, ...members.map(tank)))));
 }
 
 function tank(peer) {
-  const { capacity_bytes: capacity, used_bytes: used, reserved_bytes: reserved, headroom_bytes: headroom = 0, state } = peer.storage;
+  const { capacity_bytes: capacity, used_bytes: used, reserved_bytes: reserved, headroom_bytes: headroom = 0 } = peer.storage;
+  const current = view.at ? null : health;
+  const isUnreachable = current?.issues.some((issue) => issue.code === "peer_unreachable" && issue.peers.includes(peer.id));
+  const state = isUnreachable ? "unreachable" : peer.storage.state;
   const free = Math.max(0, capacity - used - reserved);
   const all = capacity + headroom;
   const part = (name, value) => make("div", { class: name, style: `width: ${all ? Math.min(100, value / all * 100) : 0}%` });
   const figures = `${bytes(used)} used, ${bytes(reserved)} reserved, ${bytes(free)} free of ${bytes(capacity)}`
-    + (headroom ? `, ${bytes(headroom)} kept as headroom` : "");
-  const isGone = state === "down" || view.gone.has(peer.id);
+    + (headroom ? `, ${bytes(headroom)} headroom` : "");
+  const isGone = state === "down" || isUnreachable || view.gone.has(peer.id);
   return make("div", { class: isGone ? "tank gone" : "tank", "data-peer": peer.id, title: `${peer.id}\n${figures}` },
     make("input", {
       type: "checkbox", "data-key": `gone ${peer.id}`, checked: view.gone.has(peer.id),
-      "aria-label": `without ${nameOf(peer.id)}`, onchange: (event) => setGone(peer.id, event.target.checked) }),
+      "aria-label": `Preview the failure of ${nameOf(peer.id)}`, onchange: (event) => setGone(peer.id, event.target.checked) }),
     make("button", {
       type: "button", "data-key": `peer ${peer.id}`, "aria-pressed": String(view.peer === peer.id),
       onclick: () => setPeer(view.peer === peer.id ? null : peer.id) }, nameOf(peer.id)),
     make("div", { class: "level", role: "img", "aria-label": figures },
       part("used", used), part("reserved", reserved), headroom ? part("headroom", headroom) : null),
-    state === "up" ? `${bytes(free)} free` : make("span", { class: "alarm" }, state));
+    state === "up" ? `${bytes(free)} free` : make("span", { class: "alarm" }, state),
+    peer.id in (current?.voters ?? {}) ? " · voter" : null);
 }
 
 function setGone(id, isGone) {
@@ -122,23 +158,24 @@ function showUploads() {
     const rate = last && offset != null ? (offset - last.offset) / (now - last.now) * 1000 : null;
     return make("tr", {},
       cell(upload.name || short(upload.id)), cell(nameOf(upload.coordinator)),
-      cell(offset == null ? "told by its peer" : bytes(offset), upload.length == null ? null : ` of ${bytes(upload.length)}`,
-        upload.offset == null && offset != null ? " have come" : null),
+      cell(offset == null ? "unknown" : bytes(offset), upload.length == null ? null : ` of ${bytes(upload.length)}`,
+        upload.offset == null && offset != null ? " received" : null),
       cell(offset != null && upload.length
         ? make("progress", { max: upload.length, value: offset, "aria-label": "acknowledged" }) : null),
       cell(rate == null ? "" : `${bytes(rate)}/s`), cell(String(upload.shards_sealed)), cell(bytes(upload.reserved_bytes)));
   });
   fill(element("uploads"), rows.length === 0
-    ? make("p", { class: "note" }, "Nothing is being uploaded, moved or repaired.")
-    : grid(["Name", "Taken by", "Acknowledged", "", "Rate", "Shards", "Reserved"], rows));
+    ? make("p", { class: "note" }, "No uploads, moves or repairs in progress.")
+    : grid(["Name", "Coordinator", "Acknowledged", "", "Rate", "Shards", "Reserved"], rows));
 }
 
 // ---- roots and shards
 
 function showRoots() {
+  if (!placement) return;
   const all = judge(placement.roots, peers.length, view.gone);
   const words = view.query.toLowerCase().split(/\s+/).filter(Boolean);
-  const has = (root, word) => root.name.toLowerCase().includes(word) || root.root.includes(word)
+  const has = (root, word) => root.name.toLowerCase().includes(word) || root.root.toLowerCase().includes(word)
     || root.shards.some((shard) => shard.cid.includes(word));
   roots = words.length ? all.filter((root) => words.every((word) => has(root, word))) : all;
   map.peer = view.peer;
@@ -153,18 +190,18 @@ function showCounts(all) {
   const now = count(judge(placement.roots, peers.length, new Set()));
   const down = peers.filter((peer) => peer.storage?.state === "down").length;
   const faults = [
-    now.lostShards && `${number(now.lostShards, "shard")} cannot be read`,
-    now.shortShards && `${number(now.shortShards, "shard")} with too few copies`,
+    now.lostShards && `${number(now.lostShards, "shard")} unavailable`,
+    now.shortShards && `${number(now.shortShards, "shard")} under-replicated`,
     down && `${number(down, "peer")} down`].filter(Boolean);
   const summary = `${number(peers.length, "peer")}, ${number(all.length, "root")}, ${number(now.shards, "shard")}`
-    + (placement.omitted_roots ? `, ${number(placement.omitted_roots, "root")} more` : "");
-  element("summary").textContent = `${summary}: ${faults.join(", ") || "all as asked for"}`;
+    + (placement.omitted_roots ? `, ${number(placement.omitted_roots, "root")} not shown` : "");
+  element("summary").textContent = faults.length ? `${summary}: ${faults.join(", ")}` : summary;
   element("summary").classList.toggle("alarm", faults.length > 0);
   element("loss").hidden = view.gone.size === 0;
   if (view.gone.size === 0) return;
   const left = count(all);
   element("loss").textContent = `Without ${[...view.gone].map(nameOf).join(", ")}: ${number(left.readable, "root")} readable, `
-    + `${left.short} of them with too few copies, ${number(left.lost, "root")} lost.`;
+    + `${left.short} of them under-replicated, ${number(left.lost, "root")} unavailable.`;
 }
 
 function showTable() {
@@ -177,14 +214,14 @@ function showTable() {
   }
   const total = roots.reduce((sum, root) => sum + root.shards.length, 0);
   fill(element("table"),
-    grid(["Root", "Shard", "State", "Size", "Copies"], shown.map(([root, shard, at]) => make("tr", {},
+    grid(["Root", "Shard", "State", "Size", "Replicas"], shown.map(([root, shard, at]) => make("tr", {},
       cell(root.name || short(root.root)),
       cell(make("button", {
         type: "button", "data-key": shard.cid, title: shard.cid,
         onclick: () => select(root, at, true) }, `${at} ${short(shard.cid)}`)),
       cell(STATES[root.states[at]].words), cell(bytes(shard.file_bytes)),
-      cell(shard.peers.map((copy) => nameOf(copy.id) + (copy.state === "stored" ? "" : ` (${copy.state})`)).join(", "))))),
-    total > shown.length ? make("p", { class: "note" }, `${shown.length} of ${total}; find others by name or CID.`) : null);
+      cell(replicas(shard.peers))))),
+    total > shown.length ? make("p", { class: "note" }, `Showing ${shown.length} of ${total} shards. Search by name or CID to find others.`) : null);
 }
 
 function select(root, at, isOpened) {
@@ -201,15 +238,17 @@ async function explain(root, shard) {
   element("why").hidden = false;
   const facts = make("p", {}, make("code", {}, shard.cid), make("br"),
     `${bytes(shard.file_bytes)}, ${number(shard.blocks, "block")}, root `, make("code", {}, root.root));
-  fill(element("answer"), facts, make("p", { class: "quiet" }, "Asking…"));
+  fill(element("answer"), facts, make("p", { class: "quiet" }, "Loading…"));
   try {
     const why = await get(`/shards/${shard.cid}/why`);
+    if (!facts.isConnected) return; // Another shard was opened meanwhile.
     fill(element("answer"), facts,
-      make("p", {}, `Placed at log index ${why.log_index}, ${new Date(why.decided_at).toLocaleString()}, for ${bytes(why.needed_bytes)}:`),
-      why.refusal
-        ? make("p", {}, `${why.chosen.map(nameOf).join(", ")} were chosen; now it would get no peers: ${why.refusal}`)
-        : grid(["Peer", "", "Why"], why.verdicts.map((verdict) => make("tr", {},
-          cell(verdict.name || short(verdict.id)), cell(verdict.chosen ? "chosen" : ""), cell(verdict.verdict)))));
+      make("p", {}, `Last placed at log index ${why.log_index}, ${new Date(why.decided_at).toLocaleString()}, for ${bytes(why.needed_bytes)}:`),
+      why.history_error
+        ? make("p", {}, `Chosen: ${why.chosen.map(nameOf).join(", ")}. The reasons are not available: ${why.history_error}.`)
+        : grid(["Peer", "Verdict at that time"], why.verdicts.map((verdict) => make("tr", {},
+          cell(verdict.name || short(verdict.id)), cell(verdict.verdict)))),
+      make("p", {}, `Current replicas: ${replicas(why.holders) || "none"}.`));
   } catch (error) {
     fill(element("answer"), facts, make("p", { class: "alarm" }, error.message));
   }
@@ -223,7 +262,7 @@ function closeWhy() {
 // ---- what happens
 
 function showLegend() {
-  element("legend").replaceChildren(...[FINE, SHORT, LOST].map((state) => {
+  element("legend").replaceChildren(...[FINE, SHORT, LOST, SURPLUS].map((state) => {
     const sample = make("canvas", { width: 14, height: 14, "aria-hidden": "true" });
     const context = sample.getContext("2d"), path = new Path2D();
     STATES[state].draw(path, 0, 0);
@@ -240,7 +279,7 @@ async function look() {
     element("login").hidden = true;
   } catch (error) {
     if (error instanceof TokenNeeded) element("login").hidden = false;
-    element("summary").textContent = error instanceof TokenNeeded ? "" : `No answer: ${error.message}`;
+    element("summary").textContent = error instanceof TokenNeeded ? error.message : `Request failed: ${error.message}`;
     element("summary").classList.add("alarm");
   }
   // What takes long is asked for less often.
@@ -293,7 +332,7 @@ async function setTime(index) {
 
 element("login").addEventListener("submit", (event) => {
   event.preventDefault();
-  useToken(element("token").value);
+  useToken(element("token").value.trim());
 });
 element("query").addEventListener("input", (event) => {
   view.query = event.target.value;
@@ -324,3 +363,4 @@ function showView() {
 showView();
 showLegend();
 look();
+watchHealth();

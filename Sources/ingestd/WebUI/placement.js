@@ -12,7 +12,7 @@ export const LOST = 0, SHORT = 1, SURPLUS = 2, FINE = 3;
  */
 export function judge(tables, peerCount, gone) {
   const roots = tables.map((table) => {
-    const least = wanted(table.replication_factor_min, peerCount);
+    const least = table.required_replicas;
     const most = wanted(table.replication_factor_max, peerCount);
     const states = new Uint8Array(table.shards.length);
     let worst = FINE;
@@ -26,7 +26,7 @@ export function judge(tables, peerCount, gone) {
     return { ...table, states, worst };
   });
   const rank = (root) => Math.min(root.worst, SURPLUS);
-  return roots.sort((a, b) => rank(a) - rank(b) || compare(a.name, b.name) || compare(a.root, b.root));
+  return roots.sort((a, b) => rank(a) - rank(b) || !a.name - !b.name || compare(a.name, b.name) || compare(a.root, b.root));
 }
 
 const wanted = (factor, peerCount) => (factor < 0 ? peerCount : factor);
