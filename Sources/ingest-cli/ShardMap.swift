@@ -21,10 +21,10 @@ enum ShardMap {
             let table = tables[index]
             try Console.shared.printLine(table.root + (table.name.isEmpty ? "" : "  \(table.name)"))
             try lines(of: table.copies(peerCount: peerCount), isColoured: isColoured)
-                .forEach(Console.shared.printLine)
+                .forEach { try Console.shared.print(Array(($0 + "\n").utf8)) }
         }
         try Console.shared.printLine(
-            "■ as asked for  ▲ too few copies  ✖ none can be read  ● too many")
+            "■ healthy  ▲ under-replicated  ✖ unavailable  ● over-replicated")
     }
 
     /// - Returns: Lines of up to 64 signs.

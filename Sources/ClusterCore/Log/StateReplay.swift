@@ -22,6 +22,7 @@ package func replayArchive(
     }
     try visit(state)
     while true {
+        try Task.checkCancellation()
         // Bounded slices: a long archive is never in memory, nor read in one transaction.
         let entries = try await store.archivedEntries(after: state.appliedIndex, limit: 1_000)
         if entries.isEmpty { return state }
@@ -51,8 +52,8 @@ package enum StateReplayError: Error, Equatable, Sendable, CustomStringConvertib
         switch self {
         case .trimmed(let index):
             """
-            the archive begins after log index \(index), and there is no snapshot that it continues; \
-            ask another peer
+            this peer has discarded the history through log index \(index) and has no usable snapshot; \
+            try another peer
             """
         case .undecodable(let index, let cause):
             "the archived command at log index \(index) cannot be read: \(cause)"

@@ -9,8 +9,6 @@ import ShardPlanner
 extension LocalPeer {
     /// Bytes of commands the log keeps at most; an etcd has two gibibytes for everything.
     private static let keptByteCount = 256 << 20
-    /// Time between two looks at the log's length, and at the archive's.
-    private static let historyInterval = Duration.seconds(10)
     /// Commands between two snapshots of the state. The archive holds twice as many, so one of them is
     /// always continued by it.
     private static let snapshotDistance = DiskSeam.limit(500_000, "SNAPSHOT")
@@ -30,12 +28,14 @@ extension LocalPeer {
                     do {
                         return try await fetchSnapshot(of: peer, at: sign.address)
                     } catch let error as PeerError {
-                        log.warning("no state from a peer", metadata: ["error": "\(error)"])
+                        log.warning(
+                            "cannot fetch a state snapshot from a peer",
+                            metadata: ["error": "\(error)"])
                     }
                 }
-                log.warning("the log begins too late for this peer, and no other peer is there")
+                log.warning("this peer needs a state snapshot, but no other peer can provide one")
             } catch let error as LogError where error.isPassing {
-                log.warning("waiting for the log", metadata: ["cause": "\(error)"])
+                log.warning("waiting for the cluster log", metadata: ["cause": "\(error)"])
             }
             guard await backoff.wait() else { throw CancellationError() }
         }
@@ -54,14 +54,19 @@ extension LocalPeer {
         }
     }
 
-    /// Decides again what was decided, on the state just before, from the archived log; `nil` when it
-    /// cannot be decided.
+    /// The state on which a placement decision was made. Waits briefly for another replay.
     ///
     /// - Throws: As `state(at:)`.
-    package func replay(_ decision: KeptDecision) async throws -> AllocationDecision? {
-        let before = LogIndex(rawValue: decision.logIndex.rawValue - 1)
-        let state = try await state(at: before)
-        return try? state.replay(decision)
+    package func state(before decision: KeptDecision) async throws -> PinsetState {
+        let index = LogIndex(rawValue: max(1, decision.logIndex.rawValue) - 1)
+        let deadline = ContinuousClock.now + .seconds(3)
+        while true {
+            do {
+                return try await state(at: index)
+            } catch is HistoryInUse where ContinuousClock.now < deadline {
+                try await Task.sleep(for: .milliseconds(50))
+            }
+        }
     }
 
     /// The state as it was after a command, from the archived log.
@@ -101,9 +106,9 @@ extension LocalPeer {
             } catch let error as CancellationError {
                 throw error
             } catch {
-                log.warning("the log was not shortened", metadata: ["error": "\(error)"])
+                log.warning("cannot trim the cluster log", metadata: ["error": "\(error)"])
             }
-            try await Task.sleep(for: Self.historyInterval)
+            try await Task.sleep(for: timers.history)
         }
     }
 
@@ -144,6 +149,6 @@ extension LocalPeer {
 /// Somebody else asks about the past at the moment.
 package struct HistoryInUse: Error, CustomStringConvertible {
     package var description: String {
-        "an earlier state is being made for another request; one at a time, try again"
+        "another request is replaying the history; retry in a moment"
     }
 }

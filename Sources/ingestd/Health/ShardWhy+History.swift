@@ -1,0 +1,44 @@
+import IngestAPI
+import Multiformats
+import Pinset
+import ShardPlanner
+
+extension ShardWhy {
+    /// What the current state records about a shard. Verdicts need the history.
+    init(_ record: ShardRecord, in state: PinsetState, offline: Set<PeerID>) {
+        let decision = record.decision
+        self.init(
+            shard: record.description.cid.description, upload: decision.upload.description,
+            number: decision.shardNumber, logIndex: decision.logIndex.rawValue,
+            decidedAt: WallTime(milliseconds: decision.logTime.millisecondsSinceEpoch),
+            rulesVersion: decision.rulesVersion, neededBytes: UInt64(decision.shardByteCount),
+            chosen: decision.chosen.map(\.description), verdicts: [],
+            inputDigest: Hexadecimal.text(decision.inputDigest))
+        holders = state.holders(of: record, offline: offline)
+        do {
+            _ = try state.replay(decision)
+        } catch {
+            refusal = error.description
+        }
+    }
+
+    /// Adds the verdicts if `past` reproduces the decision exactly, and `historyError` otherwise.
+    mutating func addVerdicts(of decision: KeptDecision, madeOn past: PinsetState) {
+        // A failed allocation is one way of not reproducing the decision.
+        guard let replayed = try? past.replay(decision), replayed.chosen == decision.chosen,
+            replayed.inputDigest == decision.inputDigest
+        else {
+            historyError = "this peer's archived log does not reproduce the decision"
+            return
+        }
+        // The repairer passes its candidates as allocations, which no user requested.
+        let isRepair = past.upload(decision.upload)?.options.name == "copy of \(shard)"
+        verdicts = replayed.verdicts.map {
+            .init(
+                id: $0.peer.description, name: past.peer($0.peer)?.name ?? "",
+                isChosen: decision.chosen.contains($0.peer),
+                verdict: isRepair && $0.verdict == .notAllowed
+                    ? "not a candidate for this repair or move" : $0.verdict.description)
+        }
+    }
+}
