@@ -11,10 +11,12 @@ struct MetricsReferenceTests {
     private static let head = """
         # Metrics
 
-        What `GET /metrics` tells, in Prometheus' text format. Names and labels stay as they are. A counter begins anew with the process.
-        [alerts.yml](../packaging/monitoring/alerts.yml) has alert rules, [dashboard.json](../packaging/monitoring/dashboard.json) a board for Grafana.
+        `GET /metrics` returns these metrics in the Prometheus text format. Names and labels are stable. Counters reset when
+        the daemon restarts. Every peer reports the health of the whole cluster, so aggregate the health metrics with `max`.
+        See also the [alert rules](../packaging/monitoring/alerts.yml) and the
+        [Grafana dashboard](../packaging/monitoring/dashboard.json).
 
-        | Name | Kind | |
+        | Name | Type | Description |
         |---|---|---|
 
         """

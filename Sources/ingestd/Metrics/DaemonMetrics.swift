@@ -1,6 +1,7 @@
 import ClusterCore
 import Foundation
 import ImportPipeline
+import IngestAPI
 import Pinset
 import PosixIO
 
@@ -26,6 +27,11 @@ struct DaemonMetrics: Sendable {
     private static let scrubEnd = "ingestd_scrub_end_timestamp_seconds"
     private static let certificateEnd = "ingestd_certificate_end_timestamp_seconds"
     private static let backup = "ingestd_backup_timestamp_seconds"
+    private static let health = "ingestd_health"
+    private static let healthIssues = "ingestd_health_issues"
+    private static let rootsByHealth = "ingestd_roots_by_health"
+    private static let unavailableShards = "ingestd_shards_unavailable"
+    private static let backupsEnabled = "ingestd_backup_enabled"
     private static let build = "ingestd_build_info"
     private static let roots = "ingestd_roots"
     private static let shards = "ingestd_shards"
@@ -37,40 +43,54 @@ struct DaemonMetrics: Sendable {
     init() {
         for (name, kind, help) in [
             (Self.requests, MetricsRegistry.Kind.counter, "Requests by method, route and status."),
-            (Self.requestSeconds, .counter, "Time from head to end of answer, by route."),
-            (Self.receivedBytes, .counter, "Body bytes of uploads received."),
-            (Self.sentBytes, .counter, "Bytes of content sent to readers."),
-            (Self.uploads, .counter, "Uploads of this peer that ended, by outcome."),
+            (Self.requestSeconds, .counter, "Seconds spent handling requests, by route."),
+            (Self.receivedBytes, .counter, "Upload body bytes received."),
+            (Self.sentBytes, .counter, "Content bytes sent to clients."),
+            (Self.uploads, .counter, "Finished uploads coordinated by this peer, by outcome."),
             (
                 Self.abandonedUploads, .counter,
-                "Uploads aborted because nobody sent anything for long."
+                "Uploads aborted after their lease expired."
             ),
-            (Self.openUploads, .gauge, "Uploads of this peer that have not ended."),
-            (Self.activeUploads, .gauge, "Uploads whose bytes are being received."),
+            (Self.openUploads, .gauge, "Open uploads coordinated by this peer."),
+            (Self.activeUploads, .gauge, "Uploads currently receiving data."),
             (Self.corruptBlocks, .counter, "Blocks that did not match their CID when read."),
-            (Self.capacity, .gauge, "Bytes this peer lends to shards."),
-            (Self.used, .gauge, "File bytes of shards on this peer."),
-            (Self.reserved, .gauge, "Bytes promised to shards being written."),
+            (Self.capacity, .gauge, "This peer's capacity for shards."),
+            (Self.used, .gauge, "Size of the shard files on this peer."),
+            (Self.reserved, .gauge, "Space reserved for shards being written."),
             (Self.peers, .gauge, "Members by state: up, draining or down."),
             (
                 Self.shortShards, .gauge,
-                "Shards with too few copies that this peer is to copy; the sum over peers is all of them."
+                "Shards waiting for this peer to add a replica. Sum over peers for the cluster total."
             ),
-            (Self.damagedCopies, .gauge, "Copies of this peer that are damaged or gone."),
-            (Self.scrubEnd, .gauge, "When this peer had last read all its copies; 0 for never."),
+            (Self.damagedCopies, .gauge, "Corrupt or missing replicas on this peer."),
+            (Self.scrubEnd, .gauge, "Unix time of the last completed scrub; 0 if none."),
             (
                 Self.certificateEnd, .gauge,
-                "When the certificate of the API ends, where it has one."
+                "Unix time at which the API certificate expires; 0 without TLS."
             ),
-            (Self.backup, .gauge, "When the newest backup was made, where some are; 0 for never."),
-            (Self.build, .gauge, "Always 1; its label is the version."),
+            (Self.backup, .gauge, "Unix time of the latest scheduled backup; 0 if none."),
+            (Self.backupsEnabled, .gauge, "1 if this peer makes scheduled backups."),
+            (
+                Self.health, .gauge,
+                "1 for the current cluster state: healthy, degraded or unavailable."
+            ),
+            (Self.healthIssues, .gauge, "Issues in this peer's health report, by code."),
+            (
+                Self.rootsByHealth, .gauge,
+                "Pinned roots by state: healthy, degraded or unavailable."
+            ),
+            (
+                Self.unavailableShards, .gauge,
+                "Shards without a readable replica, counted per root."
+            ),
+            (Self.build, .gauge, "Always 1, labelled with the daemon version."),
             (Self.roots, .gauge, "Pinned roots."),
-            (Self.shards, .gauge, "Shards known to the state."),
-            (Self.appliedIndex, .gauge, "Index of the last command applied."),
+            (Self.shards, .gauge, "Shards in the cluster."),
+            (Self.appliedIndex, .gauge, "Index of the last applied log entry."),
             (Self.residentMemory, .gauge, "Resident memory."),
             (
                 Self.allocatedMemory, .gauge,
-                "Memory in use; resident memory beyond it is kept for later."
+                "Allocated heap memory, excluding free pages that the allocator retains."
             ),
             (Self.openFiles, .gauge, "Open file descriptors."),
         ] { registry.declare(name, kind, help) }
@@ -82,7 +102,10 @@ struct DaemonMetrics: Sendable {
 
     func foundCorruptBlock() { registry.add(Self.corruptBlocks) }
 
-    func backedUp(at seconds: Int64) { registry.set(Self.backup, Double(seconds)) }
+    func backedUp(at seconds: Int64) {
+        registry.set(Self.backupsEnabled, 1)
+        registry.set(Self.backup, Double(seconds))
+    }
 
     func uploadAbandoned() { registry.add(Self.abandonedUploads) }
 
@@ -93,10 +116,25 @@ struct DaemonMetrics: Sendable {
         registry.add(Self.requestSeconds, seconds, labels: [("route", route)])
     }
 
+    func record(_ report: HealthReport) {
+        for state in Health.allCases.map(\.rawValue) {
+            let labels = [("state", state)]
+            registry.set(Self.health, report.health == state ? 1 : 0, labels: labels)
+            registry.set(Self.rootsByHealth, Double(report.roots[state] ?? 0), labels: labels)
+        }
+        for code in HealthIssue.Code.allCases.map(\.rawValue) {
+            let count = report.issues.count { $0.code == code }
+            registry.set(Self.healthIssues, Double(count), labels: [("code", code)])
+        }
+        registry.set(Self.unavailableShards, Double(report.shards.unavailable))
+    }
+
     /// Reads the gauges and writes everything out.
     func text(
-        peer: LocalPeer, scrubber: Scrubber, activeUploadCount: Int, certificateEnd: Int?
+        peer: LocalPeer, scrubber: Scrubber, activeUploadCount: Int, certificateEnd: Int?,
+        monitor: HealthMonitor
     ) async throws -> String {
+        record(try await monitor.report(refresh: false))
         registry.set(Self.activeUploads, Double(activeUploadCount))
         let id = peer.id
         let endings = await peer.driver.endings(of: id)
