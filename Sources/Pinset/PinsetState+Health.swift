@@ -70,7 +70,7 @@ extension PinsetState {
     /// Classifies a root's shards by that root's replication factors.
     package func census(of root: RootRecord, offline: Set<PeerID>) -> ShardCensus {
         ShardCensus(
-            shards(ofRoot: root.root) ?? [], replicas: replicaRange(of: root), offline: offline)
+            allShards(ofRoot: root.root) ?? [], replicas: replicaRange(of: root), offline: offline)
     }
 
     /// A root's replication factors, with "everywhere" resolved to the peers that may hold it.

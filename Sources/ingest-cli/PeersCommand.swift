@@ -6,13 +6,25 @@ import Multiformats
 struct PeersCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "peers",
-        abstract: "Lists the peers of the cluster, and removes or drains them.",
+        abstract: "List, drain and remove peers.",
+        discussion: """
+            Examples:
+              ingest-cli peers
+              ingest-cli peers drain peer3
+            """,
         subcommands: [List.self, Remove.self, Drain.self, Undrain.self, SafeToStop.self],
         defaultSubcommand: List.self)
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "ls", abstract: "Lists the peers with their addresses and room.")
+            commandName: "ls", abstract: "List peers with their state, capacity and address.",
+            discussion: """
+                VOTER shows whether a peer votes in etcd. It is "-" for a standalone daemon, with an \
+                external etcd, or if no etcd member responds.
+
+                Examples:
+                  ingest-cli peers ls
+                """)
 
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
@@ -26,11 +38,17 @@ struct PeersCommand: AsyncParsableCommand {
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "rm",
-            abstract: "Ends a peer's membership; one with shards is named with what would be lost.")
+            abstract: "Remove a peer from the cluster.",
+            discussion: """
+                Fails while the cluster needs the replicas on the peer. Drain a running peer first.
+
+                Examples:
+                  ingest-cli peers rm peer3
+                """)
 
         @OptionGroup var member: Member
 
-        @Flag(help: "Give up the copies it holds, also the last ones of roots.")
+        @Flag(help: "Discard the peer's replicas, even the last replica of a shard.")
         var acceptLoss = false
 
         func run() async throws {
@@ -43,7 +61,12 @@ struct PeersCommand: AsyncParsableCommand {
     struct Drain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "drain",
-            abstract: "Lets a peer get no new shards, and those it has get copies elsewhere.")
+            abstract: "Stop placing shards on a peer and copy its shards elsewhere.",
+            discussion: """
+                Examples:
+                  ingest-cli peers drain peer3
+                  ingest-cli status --wait 1h
+                """)
 
         @OptionGroup var member: Member
 
@@ -54,7 +77,11 @@ struct PeersCommand: AsyncParsableCommand {
 
     struct Undrain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "undrain", abstract: "Lets a peer get new shards again.")
+            commandName: "undrain", abstract: "Cancel a drain and place shards on the peer again.",
+            discussion: """
+                Examples:
+                  ingest-cli peers undrain peer3
+                """)
 
         @OptionGroup var member: Member
 
@@ -66,7 +93,14 @@ struct PeersCommand: AsyncParsableCommand {
     struct SafeToStop: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "safe-to-stop",
-            abstract: "Tells whether a peer can be stopped without harm; exit code 3 if not.")
+            abstract: "Check whether a peer can be stopped safely.",
+            discussion: """
+                Exits with 3 if stopping it would lose quorum, interrupt an upload or make a root \
+                unreadable.
+
+                Examples:
+                  ingest-cli peers safe-to-stop peer1 && systemctl stop ingestd
+                """)
 
         @OptionGroup var member: Member
 
@@ -81,11 +115,12 @@ struct PeersCommand: AsyncParsableCommand {
                 try Console.shared.printLine(
                     found.keepsQuorum
                         ? "enough voters remain"
-                        : "too few voters would remain: nothing could be written")
-                try Console.shared.printLine("uploads it takes now: \(found.openUploads)")
-                try Console.shared.printLine("roots unreadable meanwhile: \(roots)")
+                        : "too few voters would remain: writes would fail")
+                try Console.shared.printLine("uploads in progress: \(found.openUploads)")
+                try Console.shared.printLine("roots that would be unreadable: \(roots)")
                 for root in found.unreadableRoots.prefix(100) {
-                    try Console.shared.printLine("  \(root)")
+                    let named = NamedRoot(cid: root, name: found.rootNames?[root] ?? "")
+                    try Console.shared.printLine("  \(named)")
                 }
             }
             guard found.isSafe else {
@@ -96,7 +131,7 @@ struct PeersCommand: AsyncParsableCommand {
 
     /// The peer that a command is about.
     struct Member: ParsableArguments {
-        @Argument(help: "The peer: its name, its ID, or the end of that.")
+        @Argument(help: "Peer name, ID, or at least the last 8 characters of the ID.")
         var peer: String
 
         @OptionGroup(title: "Service options") var service: ServiceOptions
@@ -130,8 +165,8 @@ extension ServiceClient {
             throw CommandOutcome(
                 .local,
                 found.isEmpty
-                    ? "no peer is called '\(text)'; ingest-cli peers lists them"
-                    : "\(found.count) peers are called '\(text)'; give the ID: \(ids)")
+                    ? "no peer matches '\(text)'; ingest-cli peers lists them"
+                    : "\(found.count) peers match '\(text)'; use the full ID: \(ids)")
         }
         return peer.id
     }

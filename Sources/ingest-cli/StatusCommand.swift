@@ -1,96 +1,80 @@
 import ArgumentParser
 import IngestAPI
 import IngestClient
-import ShardPlanner
 
 struct StatusCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "status", abstract: "Shows the peers and their room, or a pin on every peer.")
+        commandName: "status", abstract: "Show the health of the cluster or of one dataset.",
+        discussion: """
+            A dataset is healthy, degraded (a shard is below its minimum replication factor) or \
+            unavailable (a shard cannot be read). Exits with 3 if the given dataset is unavailable.
 
-    @Argument(help: "The pin to show.")
+            Examples:
+              ingest-cli status
+              ingest-cli status photos --wait 10m
+            """)
+
+    @Argument(help: "Root CID or dataset name. Default: the whole cluster.")
     var cid: String?
 
     @Option(
         help: """
-            Wait up to so long, such as 10m, until no shard has too few copies, and peers that are drained can be \
-            removed; exits with 3 otherwise.
+            Wait up to this long, e.g. 10m, until no shard is under-replicated and all drains are \
+            complete. Exit with 3 on timeout.
             """)
     var wait: String?
 
-    @Flag(help: "Show it again every two seconds, until interrupted.")
+    @Flag(help: "Refresh every two seconds until interrupted.")
     var watch = false
+
+    @OptionGroup var rootOptions: RootOptions
 
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     private static let interval = Duration.seconds(2)
 
     func run() async throws {
-        let patience = try wait.map { text in
-            guard let patience = GoDuration.parse(text), patience >= .zero else {
-                throw CommandOutcome(
-                    .local, "--wait \(text) is not a span of time; write one such as 90s or 10m")
-            }
-            return patience
-        }
+        let timeout = try wait.map { try FlagValue.duration($0, flag: "--wait") }
         try await service.withClient { client in
-            let lacking = if let patience { try await waitForCopies(client, patience) } else { "" }
-            repeat {
-                try await show(client)
-                if !watch { break }
+            var root: String?
+            if let cid {
+                root = try await client.resolveRoot(cid, owner: rootOptions.owner).description
+            }
+            let deadline = ContinuousClock.now + (timeout ?? .zero)
+            var status = try await StatusSnapshot(root: root, from: client)
+            while !status.pendingWork.isEmpty, .now < deadline {
+                try await Task.sleep(for: min(Self.interval, deadline - .now))
+                status = try await StatusSnapshot(root: root, from: client)
+            }
+            try print(status)
+            while watch {
                 try Console.shared.flush()
                 try await Task.sleep(for: Self.interval)
+                status = try await StatusSnapshot(root: root, from: client)
                 if Console.shared.outputIsTerminal {
                     try Console.shared.print(Array("\u{1b}[H\u{1b}[2J".utf8))
                 }
-            } while true
-            if !lacking.isEmpty { throw CommandOutcome(.partial, lacking) }
+                try print(status)
+            }
+            if let cid, status.isUnavailable {
+                throw CommandOutcome(
+                    .partial, "\(cid) is unavailable; run `ingest-cli health` for the cause")
+            }
+            if timeout != nil, !status.pendingWork.isEmpty {
+                throw CommandOutcome(
+                    .partial, "timed out: " + status.pendingWork.joined(separator: "; "))
+            }
         }
     }
 
-    /// - Returns: What is lacking at the end; empty for nothing.
-    private func waitForCopies(
-        _ client: ServiceClient, _ patience: Duration
-    ) async throws -> String {
-        let deadline = ContinuousClock.now + patience
-        while true {
-            let peers = try await client.peers()
-            let shardCount = try await tables(client)
-                .reduce(0) { $0 + $1.miscopied(peerCount: peers.count).under }
-            let needed = cid == nil ? peers.filter { $0.storage?.isSpare == false } : []
-            let names = needed.map { peerText($0.id, $0.peername) }.joined(separator: ", ")
-            let lacking = [
-                shardCount > 0 ? "\(shardCount) shards still have too few copies" : nil,
-                needed.isEmpty ? nil : "what \(names) holds is not copied yet",
-            ].compactMap { $0 }.joined(separator: "; ")
-            if lacking.isEmpty || .now >= deadline { return lacking }
-            try await Task.sleep(for: min(Self.interval, deadline - .now))
-        }
-    }
-
-    private func tables(_ client: ServiceClient) async throws -> [ShardTable] {
-        if let cid { [try await client.shardTable(cid)] } else { try await client.shardTables() }
-    }
-
-    private func show(_ client: ServiceClient) async throws {
-        let peers = try await client.peers()
-        if let cid {
-            try print(try await client.pin(cid))
+    private func print(_ status: StatusSnapshot) throws {
+        if let pin = status.pin {
+            try print(pin)
         } else {
-            try PeerTable.print(peers, isJSON: service.isJSON)
+            try PeerTable.print(status.peers, isJSON: service.isJSON)
         }
-        // JSON has that shard by shard, from `shards`.
         if service.isJSON { return }
-        try printCopies(try await tables(client), peerCount: peers.count)
-    }
-
-    /// Shards that have not the copies that were asked for.
-    private func printCopies(_ tables: [ShardTable], peerCount: Int) throws {
-        let counts = tables.map { $0.miscopied(peerCount: peerCount) }
-        let (under, over) = (counts.reduce(0) { $0 + $1.under }, counts.reduce(0) { $0 + $1.over })
-        let total = tables.reduce(0) { $0 + $1.shards.count }
-        let shards = total == 1 ? "1 shard" : "\(total) shards"
-        try Console.shared.printLine(
-            "\(shards): \(under) with too few copies, \(over) with more than asked for")
+        for line in status.summaryLines { try Console.shared.printLine(line) }
     }
 
     private func print(_ pin: GlobalPinInfo) throws {
@@ -104,38 +88,5 @@ struct StatusCommand: AsyncParsableCommand {
             ])
         }
         try table.print()
-    }
-}
-
-/// The peers and their room.
-enum PeerTable {
-    static func print(_ peers: [PeerDocument], isJSON: Bool) throws {
-        if isJSON {
-            for peer in peers { try Console.shared.printLine(JSONBody.encode(peer)) }
-            return
-        }
-        var table = TextTable([
-            "PEER", "STATE", "CAPACITY", "USED", "RESERVED", "FREE", "ZONE", "ADDRESS",
-        ])
-        table.rightAligned = [2, 3, 4, 5]
-        for peer in peers {
-            guard let storage = peer.storage else {
-                table.add([peerText(peer.id, peer.peername), "unknown", "", "", "", "", ""])
-                continue
-            }
-            let sizes = [
-                storage.capacityBytes, storage.usedBytes, storage.reservedBytes, storage.freeBytes,
-            ].map { ByteCountText.text(Int(clamping: $0)) }
-            table.add(
-                [peerText(peer.id, peer.peername), state(of: peer, storage)] + sizes
-                    + [storage.zone ?? "", peer.addresses.joined(separator: " ")])
-        }
-        try table.print()
-    }
-
-    private static func state(of peer: PeerDocument, _ storage: PeerDocument.Storage) -> String {
-        if storage.isSpare == true { return "drained" }
-        // While most voters are down, nobody can agree on who else is.
-        return peer.error.isEmpty ? storage.state : "unreachable"
     }
 }

@@ -6,6 +6,10 @@ package struct ShardTable: Equatable, Sendable, Codable {
     package var replicationFactorMin: Int
     package var replicationFactorMax: Int
     package var shards: [Shard]
+    /// `healthy`, `degraded` or `unavailable`; absent in responses of older daemons.
+    package var health: String?
+    /// Readable replicas that a shard needs to be healthy; absent in responses of older daemons.
+    package var requiredReplicas: Int?
 
     package struct Shard: Equatable, Sendable, Codable {
         /// From 0.
@@ -60,32 +64,24 @@ package struct ShardTable: Equatable, Sendable, Codable {
 
     /// What each shard has of the copies that were asked for.
     ///
-    /// - Parameters:
-    ///   - peerCount: Members, for copies on all of them.
-    ///   - others: Peers whose copies do not count.
-    package func copies(peerCount: Int, besides others: Set<String> = []) -> [Copies] {
+    /// - Parameter peerCount: Members, for copies on all of them.
+    package func copies(peerCount: Int) -> [Copies] {
         let (least, most) = (
-            wanted(replicationFactorMin, peerCount), wanted(replicationFactorMax, peerCount)
+            requiredReplicas ?? wanted(replicationFactorMin, peerCount),
+            wanted(replicationFactorMax, peerCount)
         )
         return shards.map { shard in
-            let count = shard.peers.count { $0.state == "stored" && !others.contains($0.id) }
+            let count = shard.peers.count { $0.state == "stored" }
             return count == 0
                 ? .none : count < least ? .tooFew : count > most ? .tooMany : .asWanted
         }
     }
 
-    /// Shards with fewer copies that can be read than were asked for, and shards with more.
-    ///
-    /// - Parameter peerCount: Members, for copies on all of them.
-    package func miscopied(peerCount: Int) -> (under: Int, over: Int) {
-        let copies = copies(peerCount: peerCount)
-        return (copies.count { $0 == .none || $0 == .tooFew }, copies.count { $0 == .tooMany })
-    }
-
     private func wanted(_ factor: Int, _ peerCount: Int) -> Int { factor < 0 ? peerCount : factor }
 
     private enum CodingKeys: String, CodingKey {
-        case root, name, shards
+        case root, name, shards, health
+        case requiredReplicas = "required_replicas"
         case clusterDAG = "cluster_dag"
         case replicationFactorMin = "replication_factor_min"
         case replicationFactorMax = "replication_factor_max"
@@ -122,8 +118,12 @@ package struct ShardWhy: Equatable, Sendable, Codable {
     package var inputDigest: String
     /// Whether the archived log leads to the same decision again; `nil` when that was not asked.
     package var isReplayedEqually: Bool?
-    /// Why the shard would get no peers now, so that there are no verdicts; `nil` where it would.
+    /// Why the shard would get no peers now; `nil` where it would.
     package var refusal: String?
+    /// The current replicas, which may differ from `chosen`; absent in responses of older daemons.
+    package var holders: [ShardTable.Copy]?
+    /// Why `verdicts` is empty; `nil` if the decision was reconstructed.
+    package var historyError: String?
 
     package struct PeerVerdict: Equatable, Sendable, Codable {
         package var id: String
@@ -146,7 +146,8 @@ package struct ShardWhy: Equatable, Sendable, Codable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case shard, upload, number, chosen, verdicts, refusal
+        case shard, upload, number, chosen, verdicts, refusal, holders
+        case historyError = "history_error"
         case logIndex = "log_index"
         case decidedAt = "decided_at"
         case rulesVersion = "rules_version"

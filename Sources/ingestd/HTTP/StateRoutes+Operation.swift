@@ -19,8 +19,8 @@ extension LocalPeer {
         guard isReadOnly else { return }
         throw Problem(
             .readOnly,
-            "the cluster is read-only for the moment; ask its operator, who ends that with "
-                + "ingest-cli read-only off, or try again later", retryAfterSeconds: 60)
+            "the cluster is read-only; retry after the operator runs `ingest-cli read-only off`",
+            retryAfterSeconds: 60)
     }
 }
 
@@ -34,8 +34,8 @@ extension StateRoutes {
 
     func setMode(_ name: String, isOn: Bool) async throws -> [String: Bool] {
         guard let mode = ClusterMode.allCases.first(where: { $0.name == name }) else {
-            let known = ClusterMode.allCases.map(\.name).joined(separator: " and ")
-            throw Problem(.notFound, "there is no mode '\(name.prefix(40))', but \(known)")
+            let known = ClusterMode.allCases.map(\.name).joined(separator: " or ")
+            throw Problem(.notFound, "unknown mode '\(name.prefix(40))'; expected \(known)")
         }
         try await peer.perform(.setMode(mode, isOn: isOn))
         return try await modes()

@@ -9,7 +9,7 @@ extension StateRoutes {
     func identity() async throws -> PeerDocument {
         let members = try await peer.driver.read { $0.members }
         guard let own = members.first(where: { $0.peer == peer.id }) else {
-            throw Problem(.unavailable, "this peer has not joined its own state yet; try again")
+            throw Problem(.unavailable, "this peer has not joined the cluster yet; retry later")
         }
         return Self.document(own, peer.lifeSigns[peer.id], members: members)
     }
@@ -20,10 +20,13 @@ extension StateRoutes {
             return (state.members, draining.filter(state.isSpare))
         }
         let signs = peer.lifeSigns
-        let errors = await peer.callErrors(of: members)
+        async let listed = monitor.voters(refresh: false)
+        let probes = try await monitor.reachability(refresh: true).probes
+        let voters = try await listed.members
         return members.map { member in
             var document = Self.document(member, signs[member.peer], members: members)
-            document.error = errors[member.peer] ?? ""
+            document.error = probes[member.peer]?.failure ?? ""
+            document.isVoter = voters?.keys.contains(member.peer)
             if member.isDraining { document.storage?.isSpare = spare.contains(member.peer) }
             return document
         }
@@ -65,7 +68,7 @@ extension StateRoutes {
     func beginScrub() throws -> ScrubStatus {
         guard scrubber.begin() else {
             throw Problem(
-                .conflict, "this peer does not read its shards: storage.scrub-rate is 0 there")
+                .conflict, "scrubbing is disabled on this peer because storage.scrub-rate is 0")
         }
         return scrubStatus
     }
@@ -80,14 +83,14 @@ extension StateRoutes {
         let member = try await member(text)
         guard member != peer.id else {
             throw Problem(
-                .conflict, "\(member) is this peer; ask another one to remove it, or stop it")
+                .conflict, "peer \(member) cannot remove itself; send the request to another peer")
         }
         let acceptsLoss = query.contains { $0.name == "accept-loss" && $0.value == "true" }
         let (isUp, copyCount, isSpare, lost) = try await peer.driver.read { state in
             (
                 state.peer(member)?.status == .up, state.peer(member)?.copyCount ?? 0,
                 state.isSpare(member),
-                state.roots(lostWithout: member)
+                state.names(ofRoots: state.roots(lostWithout: member))
             )
         }
         // A shard that is wanted everywhere lacks nothing where nobody else may have it.
@@ -104,7 +107,7 @@ extension StateRoutes {
         guard !isPromised else {
             throw Problem(
                 .conflict,
-                "uploads under way have space reserved on peer \(member); try again later")
+                "uploads in progress have reserved space on peer \(member); retry later")
         }
         for upload in orphans {
             do {
@@ -120,39 +123,42 @@ extension StateRoutes {
     }
 
     private static func lossText(
-        of member: PeerID, isUp: Bool, _ copyCount: Int, _ lost: [CID]
+        of member: PeerID, isUp: Bool, _ copyCount: Int, _ lost: [CID: String]
     ) -> String {
-        let named = lost.prefix(100).map(\.description).joined(separator: ", ")
-        let more = lost.count > 100 ? " and \(lost.count - 100) more" : ""
-        let roots =
+        let named = lost.map { NamedRoot(cid: $0.key.description, name: $0.value) }.sorted()
+        let loss =
             lost.isEmpty
-            ? "no root would lose its last copy of a shard"
-            : "\(lost.count) roots would lose their last copy of a shard: \(named)\(more)"
-        return
-            "peer \(member) holds \(copyCount) copies, not all of them as often elsewhere as they "
-            + "should be; \(roots); \(isUp ? "drain it" : "start it again") and wait (ingest-cli status --wait 1h), "
-            + "add a peer where the others are too few, too full, or not among the --allocations of a root, or give "
-            + "them up with ingest-cli peers rm "
-            + "--accept-loss (accept-loss=true here)"
+            ? "leave shards under-replicated"
+            : "lose data of \(lost.count.counting("root")): \(NamedRoot.list(named, limit: 100))"
+        return """
+            peer \(member) holds \(copyCount.counting("replica")), and removing it would \(loss); \
+            \(isUp ? "drain it" : "start it again") and run `ingest-cli status --wait 1h`, or \
+            discard its replicas with `ingest-cli peers rm --accept-loss` (accept-loss=true)
+            """
     }
 
     func safeToStop(_ text: String) async throws -> SafeToStop {
         let member = try await member(text)
+        async let listed = monitor.voters(refresh: true)
+        let offline = try await monitor.reachability(refresh: true).offline
         let (unreadable, uploads) = try await peer.driver.read { state in
             (
-                state.roots(unreadableWithout: member),
+                state.names(ofRoots: state.roots(unreadableWithout: member, offline: offline)),
                 state.allOpenUploads.filter { $0.options.coordinator == member }.count
             )
         }
-        let voters = try await whoVotes()
+        let observed = try await listed
+        let voters = observed.members ?? [:]
         let others = voters.filter { $0.value && $0.key != member }.count
-        // Where nobody votes, the log is somebody else's.
-        let keepsQuorum = voters.isEmpty || others > voters.count / 2
-        return SafeToStop(
+        let keepsQuorum = observed == .unmanaged || others > voters.count / 2
+        var result = SafeToStop(
             isSafe: unreadable.isEmpty && uploads == 0 && keepsQuorum,
-            unreadableRoots: unreadable.map(\.description), openUploads: uploads,
+            unreadableRoots: unreadable.keys.sorted().map(\.description), openUploads: uploads,
             keepsQuorum: keepsQuorum,
             votersDown: voters.filter { !$0.value }.map(\.key.description).sorted())
+        result.rootNames = Dictionary(
+            uniqueKeysWithValues: unreadable.map { ($0.key.description, $0.value) })
+        return result
     }
 
     private func member(_ text: String) async throws -> PeerID {
@@ -160,7 +166,7 @@ extension StateRoutes {
         let isKnown = try await peer.driver.read { $0.peer(id) != nil }
         guard isKnown else {
             throw Problem(
-                .peerNotFound, "peer \(id) is not a member; GET /peers lists those who are")
+                .peerNotFound, "peer \(id) is not a member; GET /peers lists the members")
         }
         return id
     }

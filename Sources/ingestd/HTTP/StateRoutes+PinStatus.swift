@@ -6,34 +6,60 @@ import Pinset
 import ShardPlanner
 
 extension StateRoutes {
+    /// Pins whose shards are examined while the log waits.
+    private static let pinsPerRead = 256
+
     func pins(_ query: [QueryItem]) async throws -> Response {
         var reader = ListQuery(types: [.meta], limit: Self.pageLimit)
         try reader.read(query)
-        let selection = reader
-        if let cids = selection.cids {
+        if let cids = reader.cids {
             var infos: [GlobalPinInfo] = []
             for cid in cids { infos.append(try await pinInfo(cid, isWanted: false)) }
             return try .lines(infos)
         }
-        let (page, names) = try await peer.driver.read { state in
-            (
-                state.pins(of: selection.types, after: selection.after, limit: selection.limit),
-                state.members.map { ($0.peer, $0.name) }
-            )
-        }
-        var response = try Response.lines(page.pins.map { Self.info($0, names) })
-        response.headers[.nextPage] = page.next?.description
+        let (types, limit, errors) = (reader.types, reader.limit, Self.errorStates(in: query))
+        if !errors.isEmpty { reader.types.insert(.meta) }
+        let offline = try await monitor.offlinePeers()
+        var infos: [GlobalPinInfo] = []
+        repeat {
+            reader.limit = min(Self.pinsPerRead, limit - infos.count)
+            let (found, next) = try await peer.driver.read { [reader] state in
+                let page = reader.page(in: state)
+                let found = page.pins.compactMap { pin -> GlobalPinInfo? in
+                    let info = GlobalPinInfo(pin, in: state, offline: offline)
+                    let hasError = info.peerMap.values.contains { errors.contains($0.status) }
+                    return types.contains(pin.type) || hasError ? info : nil
+                }
+                return (found, page.next)
+            }
+            infos += found
+            reader.after = next
+        } while reader.after != nil && infos.count < limit
+        var response = try Response.lines(infos)
+        response.headers[.nextPage] = reader.after?.description
         return response
+    }
+
+    /// The error states that `filter` selects; `error` stands for all of them.
+    private static func errorStates(in query: [QueryItem]) -> [PinState] {
+        let words = (query.last { $0.name == "filter" }?.value ?? "").split(separator: ",")
+        return [PinState.clusterError, .pinError].filter { state in
+            words.contains { $0 == "error" || $0 == state.rawValue }
+        }
     }
 
     /// - Parameter isWanted: It is an error that there is no such pin.
     func pinInfo(_ cid: CID, isWanted: Bool = true) async throws -> GlobalPinInfo {
-        let (pin, names) = try await peer.driver.read { state in
-            (state.pins(for: cid).first, state.members.map { ($0.peer, $0.name) })
+        let offline = try await monitor.offlinePeers()
+        let (info, names) = try await peer.driver.read { state in
+            (
+                state.pins(for: cid).first.map { GlobalPinInfo($0, in: state, offline: offline) },
+                state.members.map { ($0.peer, $0.name) }
+            )
         }
-        if let pin { return Self.info(pin, names) }
+        if let info { return info }
         guard !isWanted else {
-            throw Problem(.pinNotFound, "\(cid) is not pinned; GET /pins lists what is")
+            throw Problem(.pinNotFound, "\(cid) is not pinned; GET /pins lists the pins")
         }
         let states = names.map { name in
             (
@@ -44,23 +70,5 @@ extension StateRoutes {
         return GlobalPinInfo(
             cid: cid.description, name: "", allocations: [], origins: [], created: .zero,
             metadata: [:], peerMap: Dictionary(uniqueKeysWithValues: states))
-    }
-
-    private static func info(_ pin: PinRecord, _ names: [(PeerID, String)]) -> GlobalPinInfo {
-        let time = WallTime(milliseconds: pin.timestamp.millisecondsSinceEpoch)
-        var map: [String: GlobalPinInfo.PeerState] = [:]
-        for (peer, name) in names {
-            let status: PinState =
-                switch pin.type {
-                case .meta: .sharded
-                case .shard: pin.allocations.contains(peer) ? .pinned : .remote
-                case .pin, .clusterDAG: .pinned
-                }
-            map[peer.description] = .init(peername: name, status: status, timestamp: time)
-        }
-        return GlobalPinInfo(
-            cid: pin.cid.description, name: pin.name,
-            allocations: pin.allocations.map(\.description), origins: pin.origins, created: time,
-            metadata: pin.metadata.dictionary, peerMap: map)
     }
 }

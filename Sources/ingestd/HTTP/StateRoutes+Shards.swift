@@ -10,24 +10,33 @@ extension StateRoutes {
     func shardTables() async throws -> [ShardTable] {
         let roots = try await peer.driver.read { $0.allRoots.map(\.root) }
         var tables: [ShardTable] = []
-        for root in roots { tables.append(try await shardTable(root)) }
+        let offline = try await monitor.offlinePeers()
+        for root in roots {
+            let table = try await peer.driver.read {
+                Self.shardTable(root, in: $0, offline: offline)
+            }
+            // The root may have been unpinned since the list was read.
+            if let table { tables.append(table) }
+        }
         return tables
     }
 
     func shardTable(_ cid: CID) async throws -> ShardTable {
-        guard let table = try await peer.driver.read(.plain, { Self.shardTable(cid, in: $0) })
-        else {
+        let offline = try await monitor.offlinePeers()
+        let table = try await peer.driver.read { Self.shardTable(cid, in: $0, offline: offline) }
+        guard let table else {
             throw Problem(.pinNotFound, "\(cid) is not a pinned root; GET /pins lists the roots")
         }
         return table
     }
 
-    private static func shardTable(_ cid: CID, in state: PinsetState) -> ShardTable? {
+    private static func shardTable(_ cid: CID, in state: PinsetState, offline: Set<PeerID>)
+        -> ShardTable?
+    {
         guard let root = state.root(cid), let shards = state.shards(ofRoot: root.root) else {
             return nil
         }
-        let members = Dictionary(uniqueKeysWithValues: state.members.map { ($0.peer, $0) })
-        return ShardTable(
+        var table = ShardTable(
             root: root.root.description, clusterDAG: root.clusterDAG.description,
             name: root.options.name,
             replicationFactorMin: root.options.policy.replicationMin,
@@ -38,13 +47,11 @@ extension StateRoutes {
                     blocks: UInt64(shard.description.blockCount),
                     payloadBytes: UInt64(shard.description.payloadByteCount),
                     fileBytes: UInt64(shard.description.fileByteCount),
-                    peers: shard.copies.map { copy in
-                        let isUp = members[copy.peer]?.status == .up
-                        return .init(
-                            id: copy.peer.description, name: members[copy.peer]?.name ?? "",
-                            state: !copy.isGood ? "damaged" : isUp ? "stored" : "lost")
-                    })
+                    peers: state.holders(of: shard, offline: offline))
             })
+        table.health = state.census(of: root, offline: offline).health.rawValue
+        table.requiredReplicas = state.replicaRange(of: root).lowerBound
+        return table
     }
 
     func receipt(_ cid: CID) async throws -> Response {
@@ -66,7 +73,7 @@ extension StateRoutes {
             guard item.name == "at", let text = item.value, let number = UInt64(text) else {
                 throw Problem(
                     .badParameter,
-                    "'\(item.name.prefix(40))' is not known here; 'at' takes a log index")
+                    "invalid parameter '\(item.name.prefix(40))'; only at=LOG_INDEX is supported")
             }
             index = LogIndex(rawValue: number)
         }
@@ -84,6 +91,8 @@ extension StateRoutes {
             ($0.appliedIndex, $0.logTime, $0.members, $0.allRoots.map(\.root))
         }
         var tables: [ShardTable] = []
+        let offline: Set<PeerID> =
+            if let past { past.downPeers } else { try await monitor.offlinePeers() }
         var (shardCount, omitted) = (0, 0)
         for root in roots {
             guard shardCount < Self.placedShardLimit else {
@@ -91,7 +100,8 @@ extension StateRoutes {
                 continue
             }
             // It may have been unpinned meanwhile.
-            guard let table = try await read({ Self.shardTable(root, in: $0) }) else { continue }
+            guard let table = try await read({ Self.shardTable(root, in: $0, offline: offline) })
+            else { continue }
             shardCount += table.shards.count
             tables.append(table)
         }
@@ -103,41 +113,25 @@ extension StateRoutes {
             omittedRoots: omitted)
     }
 
+    /// Explains a shard's latest placement from the state on which it was decided.
     func why(_ cid: CID, _ query: [QueryItem]) async throws -> ShardWhy {
-        let asksReplay = query.contains { $0.name == "replay" && $0.value == "true" }
-        let found: (KeptDecision, Result<AllocationDecision, AllocationError>, [PeerRecord])? =
-            try await peer.driver.read { state in
-                guard let decision = state.why(cid) else { return nil }
-                let now = Result { () throws(AllocationError) in try state.replay(decision) }
-                return (decision, now, state.members)
-            }
-        guard let (decision, now, members) = found else {
-            throw Problem(
-                .shardNotFound, "\(cid) is not a shard; GET /shards/{root} lists those of a root")
+        let verifies = query.contains { $0.name == "replay" && $0.value == "true" }
+        let offline = try await monitor.offlinePeers()
+        let found = try await peer.driver.read { state in
+            state.shard(cid).map { ($0.decision, ShardWhy($0, in: state, offline: offline)) }
         }
-        // As it was then, from the archived log; or what would be decided now.
-        let replayed = asksReplay ? try await peer.replay(decision) : try? now.get()
-        var refusal: String?
-        if !asksReplay, case .failure(let error) = now { refusal = error.description }
-        let isEqual =
-            replayed.map { $0.chosen == decision.chosen && $0.inputDigest == decision.inputDigest }
-        let names = Dictionary(uniqueKeysWithValues: members.map { ($0.peer, $0.name) })
-        return ShardWhy(
-            shard: cid.description, upload: decision.upload.description,
-            number: decision.shardNumber, logIndex: decision.logIndex.rawValue,
-            decidedAt: WallTime(milliseconds: decision.logTime.millisecondsSinceEpoch),
-            rulesVersion: decision.rulesVersion, neededBytes: UInt64(decision.shardByteCount),
-            chosen: decision.chosen.map(\.description),
-            verdicts: (replayed?.verdicts ?? []).map {
-                .init(
-                    id: $0.peer.description, name: names[$0.peer] ?? "",
-                    isChosen: decision.chosen.contains($0.peer), verdict: "\($0.verdict)")
-            },
-            inputDigest: decision.inputDigest.map { byte in
-                let digits = String(byte, radix: 16)
-                return digits.count == 1 ? "0" + digits : digits
-            }.joined(), isReplayedEqually: asksReplay ? isEqual ?? false : nil,
-            refusal: refusal)
+        guard let (decision, recorded) = found else {
+            throw Problem(
+                .shardNotFound, "\(cid) is not a shard; GET /shards/{root} lists a root's shards")
+        }
+        var why = recorded
+        do {
+            why.addVerdicts(of: decision, madeOn: try await peer.state(before: decision))
+        } catch  where !verifies && (error is StateReplayError || error is HistoryInUse) {
+            why.historyError = "\(error)"
+        }
+        if verifies { why.isReplayedEqually = why.historyError == nil }
+        return why
     }
 
     /// Most shards of one plan.
@@ -152,7 +146,7 @@ extension StateRoutes {
         guard sizes.count <= Self.plannedShardLimit, sizes.allSatisfy({ $0 > 0 }) else {
             throw Problem(
                 .badParameter,
-                "file_bytes lists up to \(Self.plannedShardLimit) lengths, each at least 1")
+                "file_bytes must list at most \(Self.plannedShardLimit) sizes, each at least 1")
         }
         let policy = try AllocationPolicy(
             PinParameters(parsing: query, now: .now), copyCount: copyCount)
@@ -167,5 +161,16 @@ extension StateRoutes {
             shards.append(peers.map(\.description))
         }
         return try .json(PlanAnswer(shards: shards))
+    }
+}
+
+extension PinsetState {
+    /// A shard's replicas as the API lists them.
+    func holders(of shard: ShardRecord, offline: Set<PeerID>) -> [IngestAPI.ShardTable.Copy] {
+        shard.copies.map { copy in
+            .init(
+                id: copy.peer.description, name: peer(copy.peer)?.name ?? "",
+                state: !copy.isGood ? "damaged" : offline.contains(copy.peer) ? "lost" : "stored")
+        }
     }
 }

@@ -1,0 +1,47 @@
+import Multiformats
+import Pinset
+
+/// The result of one request to another peer's peer port.
+package enum PeerProbe: Equatable, Sendable {
+    /// The offset is the remote clock minus the local clock.
+    case reachable(clockOffsetMilliseconds: Int64)
+    case unreachable(cause: String)
+
+    package var failure: String? {
+        if case .unreachable(let cause) = self { cause } else { nil }
+    }
+}
+
+extension LocalPeer {
+    /// Concurrently probes the other members that are recorded as up. Needs no quorum.
+    package func probeMembers(timeout: Duration) async throws -> [PeerID: PeerProbe] {
+        guard let client else { return [:] }
+        let members = try await driver.read { $0.members }
+        return await withTaskGroup(of: [PeerID: PeerProbe].self) { group in
+            for member in members where member.peer != id && member.status == .up {
+                group.addTask {
+                    let probe = await Self.probe(member, through: client, timeout: timeout)
+                    return [member.peer: probe]
+                }
+            }
+            var probes: [PeerID: PeerProbe] = [:]
+            for await probe in group { probes.merge(probe) { $1 } }
+            return probes
+        }
+    }
+
+    private static func probe(
+        _ member: PeerRecord, through client: PeerClient, timeout: Duration
+    ) async -> PeerProbe {
+        do {
+            let remote = try await client.clusterInfo(of: member, timeout: timeout).time
+            let local = LogTime.wallClock().millisecondsSinceEpoch
+            return .reachable(
+                clockOffsetMilliseconds: Int64(clamping: remote) - Int64(clamping: local))
+        } catch PeerError.unreachable(_, let cause) {
+            return .unreachable(cause: cause)
+        } catch {
+            return .unreachable(cause: "\(error)")
+        }
+    }
+}

@@ -1,0 +1,110 @@
+/// The response of `GET /health/report`: the cluster as the responding peer observes it.
+package struct HealthReport: Equatable, Sendable, Codable {
+    /// `healthy`, `degraded` or `unavailable`: the worst severity among the issues.
+    package var health: String
+    /// Whether the peer can commit writes. Always true for a standalone daemon.
+    package var quorum: Bool
+    /// The active version of the replicated state.
+    package var clusterVersion: Int
+    /// Worst first.
+    package var issues: [Issue]
+    /// Risks that follow from the chosen deployment. They do not affect `health`.
+    package var notes: [String]
+    /// Number of roots by health.
+    package var roots: [String: Int]
+    package var shards: ShardCounts
+    /// Whether each voter's etcd member works, by peer ID; `nil` if unknown or not peer-managed.
+    package var voters: [String: Bool]?
+
+    private enum CodingKeys: String, CodingKey {
+        case health, quorum, issues, notes, roots, shards, voters
+        case clusterVersion = "cluster_version"
+    }
+
+    package init(
+        health: String, quorum: Bool, clusterVersion: Int, issues: [Issue], notes: [String],
+        roots: [String: Int],
+        shards: ShardCounts, voters: [String: Bool]?
+    ) {
+        self.health = health
+        self.quorum = quorum
+        self.clusterVersion = clusterVersion
+        self.issues = issues
+        self.notes = notes
+        self.roots = roots
+        self.shards = shards
+        self.voters = voters
+    }
+
+    package struct Issue: Equatable, Sendable, Codable {
+        /// A stable identifier, such as `no_quorum`.
+        package var code: String
+        /// `degraded` or `unavailable`.
+        package var severity: String
+        package var message: String
+        package var remedy: String
+        /// IDs of the affected peers.
+        package var peers: [String]
+        /// Up to 100 affected roots.
+        package var roots: [NamedRoot]
+
+        package init(
+            code: String, severity: String, message: String, remedy: String, peers: [String] = [],
+            roots: [NamedRoot] = []
+        ) {
+            self.code = code
+            self.severity = severity
+            self.message = message
+            self.remedy = remedy
+            self.peers = peers
+            self.roots = roots
+        }
+    }
+
+    /// A shard that several roots share counts once for each.
+    package struct ShardCounts: Equatable, Sendable, Codable {
+        package var total: Int
+        package var unavailable: Int
+        /// Excludes unavailable shards.
+        package var underReplicated: Int
+        package var overReplicated: Int
+
+        private enum CodingKeys: String, CodingKey {
+            case total, unavailable
+            case underReplicated = "under_replicated"
+            case overReplicated = "over_replicated"
+        }
+
+        package init(total: Int, unavailable: Int, underReplicated: Int, overReplicated: Int) {
+            self.total = total
+            self.unavailable = unavailable
+            self.underReplicated = underReplicated
+            self.overReplicated = overReplicated
+        }
+    }
+}
+
+/// A root as diagnostics refer to it. Named roots sort first.
+package struct NamedRoot: Comparable, Sendable, Codable, CustomStringConvertible {
+    package var cid: String
+    /// Empty for an unnamed root.
+    package var name: String
+
+    package init(cid: String, name: String) {
+        self.cid = cid
+        self.name = name
+    }
+
+    package var description: String { name.isEmpty ? cid : "\(cid) (\(name))" }
+
+    package static func < (left: NamedRoot, right: NamedRoot) -> Bool {
+        guard left.name.isEmpty == right.name.isEmpty else { return right.name.isEmpty }
+        return (left.name, left.cid) < (right.name, right.cid)
+    }
+
+    /// The first `limit` roots, followed by the number of omitted ones.
+    package static func list(_ roots: [NamedRoot], limit: Int) -> String {
+        roots.prefix(limit).map(\.description).joined(separator: ", ")
+            + (roots.count > limit ? " and \(roots.count - limit) more" : "")
+    }
+}

@@ -1,0 +1,14 @@
+import IngestAPI
+
+extension ServiceClient {
+    /// The daemon's health assessment, or `nil` if the daemon predates health reports.
+    package func healthReport() async throws -> HealthReport? {
+        do {
+            let report: HealthReport = try await get(APIPath.healthReport)
+            return report
+        } catch ClientError.refused(let document) where document.type == ErrorCode.pathUnknown.type
+        {
+            return nil
+        }
+    }
+}

@@ -1,0 +1,36 @@
+import IngestAPI
+import ShardPlanner
+
+/// The peers and their room.
+enum PeerTable {
+    static func print(_ peers: [PeerDocument], isJSON: Bool) throws {
+        if isJSON {
+            for peer in peers { try Console.shared.printLine(JSONBody.encode(peer)) }
+            return
+        }
+        var table = TextTable([
+            "PEER", "STATE", "CAPACITY", "USED", "RESERVED", "FREE", "ZONE", "ADDRESS", "VOTER",
+        ])
+        table.rightAligned = [2, 3, 4, 5]
+        for peer in peers {
+            guard let storage = peer.storage else {
+                table.add([peerText(peer.id, peer.peername), "unknown", "", "", "", "", "", "", ""])
+                continue
+            }
+            let voter = peer.isVoter.map { $0 ? "yes" : "no" } ?? "-"
+            let sizes = [
+                storage.capacityBytes, storage.usedBytes, storage.reservedBytes, storage.freeBytes,
+            ].map { ByteCountText.text(Int(clamping: $0)) }
+            table.add(
+                [peerText(peer.id, peer.peername), state(of: peer, storage)] + sizes
+                    + [storage.zone ?? "", peer.addresses.joined(separator: " "), voter])
+        }
+        try table.print()
+    }
+
+    private static func state(of peer: PeerDocument, _ storage: PeerDocument.Storage) -> String {
+        if storage.isSpare == true { return "drained" }
+        // While most voters are down, nobody can agree on who else is.
+        return peer.error.isEmpty ? storage.state : "unreachable"
+    }
+}

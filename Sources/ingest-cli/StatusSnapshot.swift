@@ -1,0 +1,72 @@
+import IngestAPI
+import IngestClient
+
+/// What `status` shows, for the cluster or for one pin.
+struct StatusSnapshot {
+    let peers: [PeerDocument]
+    private(set) var pin: GlobalPinInfo?
+    private var report: HealthReport?
+    /// `nil` for the pin of a shard or cluster DAG, which has no shard table.
+    private var shards: HealthReport.ShardCounts?
+
+    init(root: String?, from client: ServiceClient) async throws {
+        guard let root else {
+            async let listed = client.peers()
+            let report = try await client.healthReport()
+            peers = try await listed
+            self.report = report
+            shards = report?.shards
+            if report == nil { count(try await client.shardTables()) }
+            return
+        }
+        // Listing the peers makes the daemon probe them, so the pin's status is current.
+        peers = try await client.peers()
+        pin = try await client.pin(root)
+        do {
+            count([try await client.shardTable(root)])
+        } catch ClientError.refused(let document) where document.status == 404 {
+            shards = nil
+        }
+    }
+
+    var isUnavailable: Bool { pin?.health == "unavailable" || shards?.unavailable ?? 0 > 0 }
+
+    /// What `--wait` is still waiting for.
+    var pendingWork: [String] {
+        var work: [String] = []
+        if belowMinimum > 0 {
+            work.append("\(belowMinimum.counting("shard")) still under-replicated")
+        } else if let health = pin?.health, health != "healthy" {
+            work.append("the pin is still \(health)")
+        }
+        guard pin == nil else { return work }
+        let stalls = report?.issues.filter { $0.code == "drain_stalled" } ?? []
+        let stalled = stalls.flatMap(\.peers)
+        let draining = peers.filter { $0.storage?.isSpare == false && !stalled.contains($0.id) }
+        return work + stalls.map(\.message)
+            + draining.map { "\(peerText($0.id, $0.peername)) is still draining" }
+    }
+
+    var summaryLines: [String] {
+        var lines: [String] = []
+        if let report { lines = [report.summary] + report.issues.map { "  \($0.line)" } }
+        if let health = pin?.health { lines.append("health: \(health)") }
+        if let shards {
+            lines.append(
+                "\(shards.total.counting("shard")): \(belowMinimum) under-replicated, "
+                    + "\(shards.overReplicated) over-replicated")
+        }
+        return lines
+    }
+
+    private var belowMinimum: Int { shards.map { $0.unavailable + $0.underReplicated } ?? 0 }
+
+    private mutating func count(_ tables: [ShardTable]) {
+        let peerCount = peers.count
+        let states = tables.flatMap { $0.copies(peerCount: peerCount) }
+        shards = HealthReport.ShardCounts(
+            total: states.count, unavailable: states.count { $0 == ShardTable.Copies.none },
+            underReplicated: states.count { $0 == .tooFew },
+            overReplicated: states.count { $0 == .tooMany })
+    }
+}

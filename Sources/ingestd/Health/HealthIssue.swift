@@ -1,0 +1,50 @@
+import IngestAPI
+import Multiformats
+import Pinset
+
+/// One finding of the health model.
+struct HealthIssue {
+    /// The raw values appear in reports and metric labels.
+    enum Code: String, CaseIterable {
+        case noQuorum = "no_quorum"
+        case shardsLost = "shards_lost"
+        case shardsOffline = "shards_offline"
+        case underReplicated = "under_replicated"
+        case corruptReplicas = "corrupt_replicas"
+        case peerDown = "peer_down"
+        case peerUnreachable = "peer_unreachable"
+        case tooFewVoters = "too_few_voters"
+        case voterUnreachable = "voter_unreachable"
+        case votersOnOneHost = "voters_on_one_host"
+        case clockSkew = "clock_skew"
+        case clusterTimeAhead = "cluster_time_ahead"
+        case drainStalled = "drain_stalled"
+        case nearlyFull = "nearly_full"
+        case noCapacity = "no_capacity"
+        case readOnly = "read_only"
+
+        var severity: Health {
+            switch self {
+            case .noQuorum, .shardsLost, .shardsOffline: .unavailable
+            default: .degraded
+            }
+        }
+    }
+
+    var code: Code
+    var message: String
+    var remedy: String
+    var peers: [PeerID] = []
+    var roots: [NamedRoot] = []
+
+    /// The issue as reported, with the first roots appended to its message.
+    var document: HealthReport.Issue {
+        let sorted = roots.sorted()
+        let affected =
+            " in \(roots.count.counting("root")): \(NamedRoot.list(sorted, limit: 5))"
+        return HealthReport.Issue(
+            code: code.rawValue, severity: code.severity.rawValue,
+            message: roots.isEmpty ? message : message + affected, remedy: remedy,
+            peers: peers.map(\.description), roots: Array(sorted.prefix(100)))
+    }
+}

@@ -1,0 +1,179 @@
+import ClusterCore
+import IngestAPI
+import Multiformats
+import Pinset
+
+/// Turns observations into a health report. It performs no I/O and reads no clock.
+struct HealthModel {
+    private static let nearlyFullFraction = 0.9
+
+    let observed: HealthObservations
+    let offline: Set<PeerID>
+
+    init(_ observed: HealthObservations) {
+        self.observed = observed
+        offline = observed.offline
+    }
+
+    var report: HealthReport {
+        let groups: [[HealthIssue]] = [
+            consensusIssues, dataIssues, peerIssues, clockIssues, drainIssues, capacityIssues,
+        ]
+        let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
+        let shards = observed.roots.shards
+        return HealthReport(
+            health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
+            clusterVersion: observed.clusterVersion, issues: issues.map(\.document),
+            notes: voterNotes + replicaNotes + versionNotes, roots: rootCounts,
+            shards: .init(
+                total: shards.total, unavailable: shards.unreadable,
+                underReplicated: shards.underReplicated, overReplicated: shards.overReplicated),
+            voters: observed.voters.members.map { voters in
+                Dictionary(uniqueKeysWithValues: voters.map { ($0.key.description, $0.value) })
+            })
+    }
+
+    /// A peer's name and the end of its ID, as `ingest-cli peers` shows them.
+    func label(_ peer: PeerID) -> String {
+        let name = observed.members.first { $0.peer == peer }?.name ?? ""
+        return name.isEmpty ? peer.description : "\(name) (…\(peer.description.suffix(8)))"
+    }
+
+    func labels(_ peers: [PeerID]) -> String { peers.map(label).sorted().joined(separator: ", ") }
+
+    // MARK: Data
+
+    private var rootCounts: [String: Int] {
+        let unhealthy = observed.roots.unhealthy
+        let unavailable = unhealthy.count { $0.shards.health == .unavailable }
+        return [
+            Health.healthy.rawValue: observed.roots.rootCount - unhealthy.count,
+            Health.degraded.rawValue: unhealthy.count - unavailable,
+            Health.unavailable.rawValue: unavailable,
+        ]
+    }
+
+    private var dataIssues: [HealthIssue] {
+        let repair =
+            "wait for repair, which replaces a down peer's replicas after cluster.grace-period; if it makes "
+            + "no progress, add peers or capacity, or change the pin with `ingest-cli pin update`"
+        let shards = [
+            shardIssue(
+                .shardsLost, \.lost, "without an intact replica",
+                remedy: "add the data again from its source, or remove it with `ingest-cli pin rm`"),
+            shardIssue(
+                .shardsOffline, \.offline, "unreadable",
+                remedy: "start or reconnect the peers that `ingest-cli shards ROOT` marks as lost"),
+            shardIssue(
+                .underReplicated, \.underReplicated, "under-replicated",
+                remedy: observed.hasQuorum ? repair : "restore quorum so that repair can run"),
+        ]
+        let corrupt = observed.roots.corrupt.sorted { $0.key < $1.key }.map { peer, cids in
+            HealthIssue(
+                code: .corruptReplicas,
+                message:
+                    "peer \(label(peer)) has \(cids.count.counting("corrupt or missing replica"))",
+                remedy: "check its disk; repair is automatic where an intact replica exists",
+                peers: [peer])
+        }
+        return shards.compactMap { $0 } + corrupt
+    }
+
+    private func shardIssue(
+        _ code: HealthIssue.Code, _ count: (ShardCensus) -> Int, _ condition: String, remedy: String
+    ) -> HealthIssue? {
+        let roots = observed.roots.unhealthy.filter { count($0.shards) > 0 }
+        guard !roots.isEmpty else { return nil }
+        return HealthIssue(
+            code: code, message: "\(count(observed.roots.shards).counting("shard")) \(condition)",
+            remedy: remedy, roots: roots.map { NamedRoot(cid: $0.cid.description, name: $0.name) })
+    }
+
+    private var replicaNotes: [String] {
+        let count = observed.roots.singleReplicaCount
+        guard count > 0, observed.members.count > 1 else { return [] }
+        return [
+            "\(count.counting("root")) with one replica would not survive a disk failure; add a "
+                + "replica with `ingest-cli pin update ROOT --rmin 2 --rmax 2`"
+        ]
+    }
+
+    // MARK: Peers
+
+    private var versionNotes: [String] {
+        guard observed.clusterVersion < ClusterVersion.newest else { return [] }
+        return [
+            "cluster version \(ClusterVersion.newest) is not active yet; it activates once every "
+                + "peer is up, upgraded and not held back by cluster.max-version"
+        ]
+    }
+
+    private var peerIssues: [HealthIssue] {
+        observed.members.filter { offline.contains($0.peer) }.map { member in
+            // Without quorum the recorded status is stale, and peers cannot be removed.
+            let restart = "start it, or restore the network connection to it"
+            guard member.status == .up, let cause = observed.probes[member.peer]?.failure else {
+                return HealthIssue(
+                    code: .peerDown, message: "peer \(label(member.peer)) is down",
+                    remedy: observed.hasQuorum
+                        ? "start it; if it is permanently lost, remove it with `ingest-cli peers rm`"
+                        : restart,
+                    peers: [member.peer])
+            }
+            return HealthIssue(
+                code: .peerUnreachable,
+                message:
+                    "peer \(label(member.peer)) is unreachable from \(label(observed.observer)) (\(cause))",
+                remedy: observed.hasQuorum
+                    ? "start it; if it is running, check its cluster.advertise, the firewall and both clocks"
+                    : restart,
+                peers: [member.peer])
+        }
+    }
+
+    private var drainIssues: [HealthIssue] {
+        observed.drainStalls.map { stall in
+            let remedy =
+                switch stall.cause {
+                case .allocations:
+                    "allow other peers with `ingest-cli pin update ROOT --no-allocations`"
+                case .noTarget: "start or add peers, add capacity, lower the replication factor"
+                }
+            return HealthIssue(
+                code: .drainStalled,
+                message: "the drain of \(label(stall.peer)) is stalled: no eligible peer for "
+                    + stall.shardCount.counting("shard"),
+                remedy: remedy + ", or cancel the drain with `ingest-cli peers undrain`",
+                peers: [stall.peer],
+                roots: stall.roots.map { NamedRoot(cid: $0.key.description, name: $0.value) })
+        }
+    }
+
+    private var capacityIssues: [HealthIssue] {
+        var issues = observed.members.filter(Self.isNearlyFull).map { member in
+            HealthIssue(
+                code: .nearlyFull, message: "peer \(label(member.peer)) is nearly full",
+                remedy: "remove pins, add capacity or run `ingest-cli rebalance`",
+                peers: [member.peer])
+        }
+        if let failure = observed.placementFailure, observed.hasQuorum {
+            issues.append(
+                HealthIssue(
+                    code: .noCapacity, message: "uploads with default options are rejected",
+                    remedy: failure))
+        }
+        if observed.isReadOnly {
+            issues.append(
+                HealthIssue(
+                    code: .readOnly, message: "the cluster is read-only",
+                    remedy: "allow writes with `ingest-cli read-only off`"))
+        }
+        return issues
+    }
+
+    private static func isNearlyFull(_ member: PeerRecord) -> Bool {
+        let taken = Double(member.usedByteCount) + Double(member.reservedByteCount)
+        return member.capacityByteCount == 0
+            || taken > nearlyFullFraction * Double(member.capacityByteCount)
+    }
+}

@@ -1,0 +1,132 @@
+import ClusterCore
+import IngestAPI
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// Collects observations for the health model on demand. Probes run concurrently and time out,
+/// so every method returns promptly without quorum.
+actor HealthMonitor {
+    private static let timeout = Duration.seconds(3)
+    private static let shardsPerSlice = 5_000
+
+    private let peer: LocalPeer
+    private let defaultReplicas: Int
+    private let peerProbe: SharedProbe<[PeerID: PeerProbe]>
+    private let quorumProbe: SharedProbe<Bool>
+    private let voterProbe: SharedProbe<HealthObservations.Voters>
+    private var lastSurvey: (index: LogIndex, offline: Set<PeerID>, roots: RootSurvey)?
+
+    /// - Parameter voters: Returns no voters unless the peers manage etcd themselves.
+    init(
+        peer: LocalPeer, isClustered: Bool, defaultReplicas: Int,
+        voters: @escaping @Sendable () async throws -> [PeerID: Bool]
+    ) {
+        self.peer = peer
+        self.defaultReplicas = defaultReplicas
+        peerProbe = SharedProbe(
+            isSuccess: { $0.values.allSatisfy { $0.failure == nil } },
+            load: { try await peer.probeMembers(timeout: Self.timeout) })
+        quorumProbe = SharedProbe(
+            isSuccess: { $0 },
+            load: {
+                guard isClustered else { return true }
+                return await peer.catchUp(within: Self.timeout)
+            })
+        voterProbe = SharedProbe(
+            isSuccess: { $0.members?.values.contains(false) == false },
+            load: { await Self.list(voters) })
+    }
+
+    /// - Parameter refresh: Repeat the probes even if recent results exist.
+    func report(refresh: Bool) async throws -> HealthReport {
+        async let quorum = quorumProbe.value(refresh: refresh)
+        async let listed = voters(refresh: refresh)
+        let probes = try await peerProbe.value(refresh: refresh)
+        // The quorum probe brings the local state up to date, so it completes first.
+        let hasQuorum = try await quorum
+        var observed = try await observeState()
+        observed.probes = probes
+        observed.hasQuorum = hasQuorum
+        observed.voters = try await listed
+        observed.roots = try await survey(offline: observed.offline)
+        return HealthModel(observed).report
+    }
+
+    /// Members and probe results only.
+    func reachability(refresh: Bool) async throws -> HealthObservations {
+        let probes = try await peerProbe.value(refresh: refresh)
+        let members = try await peer.driver.read { $0.members }
+        return HealthObservations(observer: peer.id, members: members, probes: probes)
+    }
+
+    /// Members whose replicas this peer cannot read.
+    func offlinePeers() async throws -> Set<PeerID> {
+        try await reachability(refresh: false).offline
+    }
+
+    func voters(refresh: Bool) async throws -> HealthObservations.Voters {
+        try await voterProbe.value(refresh: refresh)
+    }
+
+    private func observeState() async throws -> HealthObservations {
+        let policy = try AllocationPolicy(
+            replicationMin: defaultReplicas, replicationMax: defaultReplicas)
+        return try await peer.driver.read { [id = peer.id] state in
+            var observed = HealthObservations(observer: id, members: state.members)
+            observed.drainStalls = state.drainStalls
+            observed.clusterVersion = state.clusterVersion
+            observed.isReadOnly = state.modes.contains(.readOnly)
+            observed.clusterTimeOffsetMilliseconds =
+                Int64(clamping: state.logTime.millisecondsSinceEpoch)
+                - Int64(clamping: LogTime.wallClock().millisecondsSinceEpoch)
+            var planner = state.planner
+            do {
+                _ = try planner.place(.random(), number: 0, fileByteCount: 1 << 20, policy: policy)
+            } catch {
+                observed.placementFailure = "\(error)"
+            }
+            return observed
+        }
+    }
+
+    private func survey(offline: Set<PeerID>) async throws -> RootSurvey {
+        let index = try await peer.driver.read { $0.appliedIndex }
+        if let lastSurvey, lastSurvey.index == index, lastSurvey.offline == offline {
+            return lastSurvey.roots
+        }
+        var roots = RootSurvey()
+        var cursor: CID?
+        repeat {
+            let (slice, next) = try await peer.driver.read { [cursor] in
+                $0.survey(after: cursor, shardLimit: Self.shardsPerSlice, offline: offline)
+            }
+            roots.add(slice)
+            cursor = next
+        } while cursor != nil
+        lastSurvey = (index, offline, roots)
+        return roots
+    }
+
+    private static func list(
+        _ voters: @escaping @Sendable () async throws -> [PeerID: Bool]
+    ) async -> HealthObservations.Voters {
+        do {
+            return try await withThrowingTaskGroup(of: HealthObservations.Voters.self) { group in
+                let timedOut = HealthObservations.Voters.unknown(cause: "the request timed out")
+                group.addTask {
+                    let members = try await voters()
+                    return members.isEmpty ? .unmanaged : .known(members)
+                }
+                group.addTask {
+                    try await Task.sleep(for: timeout)
+                    return timedOut
+                }
+                defer { group.cancelAll() }
+                return try await group.next() ?? timedOut
+            }
+        } catch {
+            return .unknown(cause: "\(error)")
+        }
+    }
+}

@@ -1,0 +1,40 @@
+import ClusterCore
+import Multiformats
+import Pinset
+
+/// The input of the health model: what one peer knows from its state and its probes.
+struct HealthObservations: Sendable {
+    enum Voters: Equatable, Sendable {
+        /// A standalone daemon, or a cluster with an external etcd.
+        case unmanaged
+        case unknown(cause: String)
+        /// Whether each voter's etcd member responds and has a leader.
+        case known([PeerID: Bool])
+
+        var members: [PeerID: Bool]? {
+            if case .known(let members) = self { members } else { nil }
+        }
+    }
+
+    var observer: PeerID
+    var members: [PeerRecord]
+    /// Results for the other members that are recorded as up.
+    var probes: [PeerID: PeerProbe] = [:]
+    var hasQuorum = true
+    var voters = Voters.unmanaged
+    var roots = RootSurvey()
+    var drainStalls: [DrainStall] = []
+    var clusterVersion = ClusterVersion.newest
+    var isReadOnly = false
+    /// Why a small upload with default options could not be placed.
+    var placementFailure: String?
+    /// Cluster time minus the observer's clock.
+    var clusterTimeOffsetMilliseconds: Int64 = 0
+
+    /// Members that the observer cannot read from. The observer itself is always online, even
+    /// if it restarted without quorum and is still recorded as down.
+    var offline: Set<PeerID> {
+        let failed = members.filter { $0.status != .up || probes[$0.peer]?.failure != nil }
+        return Set(failed.map(\.peer)).subtracting([observer])
+    }
+}
