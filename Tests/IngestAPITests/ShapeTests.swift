@@ -272,10 +272,10 @@ struct DocumentTests {
                 shard(["stored", "stored"]), shard(["stored", "lost"]), shard([]),
                 shard(["stored", "stored", "stored"]), shard(["stored", "stored", "lost"]),
             ])
-        #expect(table.miscopied(peerCount: 3) == (2, 1))
+        #expect(table.copies(peerCount: 3) == [.asWanted, .tooFew, .none, .tooMany, .asWanted])
         table.replicationFactorMin = -1
         table.replicationFactorMax = -1
-        #expect(table.miscopied(peerCount: 3) == (4, 0))
+        #expect(table.copies(peerCount: 3) == [.tooFew, .tooFew, .none, .asWanted, .tooFew])
     }
 
     @Test func everyErrorIsInTheDocumentsWithItsStatus() throws {

@@ -61,17 +61,6 @@ extension LocalPeer {
         }
     }
 
-    /// Why this peer cannot call others that are up; the log, by which they are, may be reached in another way.
-    package func callErrors(of members: [PeerRecord]) async -> [PeerID: String] {
-        guard let client else { return [:] }
-        return await withTaskGroup(of: (peer: PeerID, error: PeerError?).self) { group in
-            for member in members where member.peer != id && member.status == .up {
-                group.addTask { (member.peer, await client.callError(of: member)) }
-            }
-            return await group.reduce(into: [:]) { $0[$1.peer] = $1.error?.description }
-        }
-    }
-
     /// Copies count on whoever is up, so nobody is before the state knows which of them are there.
     func sayUp() async throws {
         guard reconciler.hasSwept else { return }

@@ -129,16 +129,11 @@ package final class PeerClient: Sendable {
         return LogIndex(rawValue: number)
     }
 
-    /// Why the peer cannot be called, found in a few seconds; `nil` where it answers, whatever it says.
-    func callError(of peer: PeerRecord) async -> PeerError? {
-        do {
-            _ = try await appliedIndex(of: peer, within: .seconds(3))
-            return nil
-        } catch PeerError.refused {
-            return nil
-        } catch {
-            return error as? PeerError
-        }
+    /// A member's cluster info, which it serves even without quorum.
+    func clusterInfo(of peer: PeerRecord, timeout: Duration) async throws -> ClusterInfo {
+        let bytes = try await call(
+            .GET, "/peer/cluster", on: peer, timeout: timeout, limit: Self.answerByteCountLimit)
+        return try JSONDecoder().decode(ClusterInfo.self, from: Data(bytes.readableBytesView))
     }
 
     /// A transfer of a whole state may take this long.

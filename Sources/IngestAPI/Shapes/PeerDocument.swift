@@ -13,6 +13,8 @@ package struct PeerDocument: Equatable, Sendable, Codable {
     package var peername: String
     /// Nil for a peer whose storage is not known.
     package var storage: Storage?
+    /// Whether the peer votes in etcd; `nil` if that is unknown or peers do not manage etcd.
+    package var isVoter: Bool?
 
     /// Where ipfs-cluster shows the IPFS daemon behind a peer. There is none here.
     package struct IPFS: Equatable, Sendable, Codable {
@@ -69,6 +71,7 @@ package struct PeerDocument: Equatable, Sendable, Codable {
 
     private enum CodingKeys: String, CodingKey {
         case id, addresses, version, commit, error, ipfs, peername, storage
+        case isVoter = "voter"
         case clusterPeers = "cluster_peers"
         case clusterPeersAddresses = "cluster_peers_addresses"
         case rpcProtocolVersion = "rpc_protocol_version"
@@ -152,12 +155,15 @@ package struct SafeToStop: Equatable, Sendable, Codable {
     package var keepsQuorum: Bool
     /// Peers whose part of the log (etcd) does not run; `nil` from a service that does not tell.
     package var votersDown: [String]?
+    /// The names of `unreadableRoots` by CID; absent in responses of older daemons.
+    package var rootNames: [String: String]?
 
     package enum CodingKeys: String, CodingKey {
         case isSafe = "safe"
         case unreadableRoots = "unreadable_roots"
         case openUploads = "open_uploads"
         case keepsQuorum = "keeps_quorum"
+        case rootNames = "root_names"
         case votersDown = "voters_down"
     }
 

@@ -251,7 +251,7 @@ paths:
       parameters: &page
         - {name: name, in: query, description: 'List the versions with this name, newest first', schema: {type: string}}
         - *owner
-        - {name: filter, in: query, description: 'Comma-separated pin types: all, pin, meta-pin, clusterdag-pin, shard-pin', schema: {type: string}}
+        - {name: filter, in: query, description: 'Comma-separated pin types: all, pin, meta-pin, clusterdag-pin, shard-pin. /pins also filters by status: error, cluster_error, pin_error', schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 100000}}
         - {name: after, in: query, description: Pagination cursor from the X-Next-After response header, schema: {type: string}}
       responses: {"200": *lines, 4XX: *failure, 5XX: *unable}
@@ -350,11 +350,11 @@ paths:
       operationId: shardWhy
       summary: Explain the placement of a shard.
       security: [{token: [read]}]
-      parameters: [{name: replay, in: query, description: 'If true, recompute the decision from the archived log', schema: {type: boolean}}]
+      parameters: [{name: replay, in: query, description: 'If true, report replayed_equally, and fail if the history is gone', schema: {type: boolean}}]
       responses:
         "200":
-          description: The placement decision with a verdict for each peer, or the reason why the shard cannot be placed now.
-          content: {application/json: {schema: {type: object, required: [shard, chosen, verdicts, log_index]}}}
+          description: The latest decision with its original verdicts, and the current holders. If there are no verdicts, history_error gives the reason.
+          content: {application/json: {schema: {type: object, required: [shard, chosen, verdicts, holders, log_index]}}}
         4XX: *failure
         5XX: *unable
   /placement:
@@ -523,10 +523,22 @@ paths:
       responses:
         "200":
           description: Whether stopping the peer is safe, and what would be affected.
-          content: {application/json: {schema: {type: object, required: [safe, unreadable_roots, open_uploads, keeps_quorum, voters_down]}}}
+          content: {application/json: {schema: {type: object, required: [safe, unreadable_roots, root_names, open_uploads, keeps_quorum, voters_down]}}}
         4XX: *failure
         5XX: *unable
 
+  /health/report:
+    get:
+      tags: [service]
+      operationId: healthReport
+      summary: Get the cluster's health as this peer observes it. Works without quorum.
+      security: [{token: [read]}]
+      responses:
+        "200":
+          description: The report. The status is 200 even if the cluster is unhealthy.
+          content: {application/json: {schema: {$ref: '#/components/schemas/HealthReport'}}}
+        4XX: *failure
+        5XX: *unable
   /id:
     get:
       tags: [service]
@@ -654,10 +666,30 @@ components:
         shard_size: {type: integer}
         expire_at: {type: string}
         metadata: {type: object, additionalProperties: {type: string}}
+    Health: {enum: [healthy, degraded, unavailable]}
+    HealthReport:
+      type: object
+      required: [health, quorum, cluster_version, issues, notes, roots, shards]
+      properties:
+        health: {$ref: '#/components/schemas/Health'}
+        quorum: {type: boolean}
+        cluster_version: {type: integer}
+        issues:
+          type: array
+          description: Worst first. Each issue has a stable code and lists up to 100 roots by cid and name.
+          items: {type: object, required: [code, severity, message, remedy, peers, roots]}
+        notes: {type: array, items: {type: string}, description: Deployment risks that do not affect health.}
+        roots: {type: object, required: [healthy, degraded, unavailable]}
+        shards: {type: object, required: [total, unavailable, under_replicated, over_replicated]}
+        voters: {type: object, additionalProperties: {type: boolean}, description: Whether the etcd member of each voter works.}
     PinInfo:
       type: object
       required: [cid, name, allocations, created, peer_map]
       properties:
+        health: {$ref: '#/components/schemas/Health'}
+        size: {type: integer, description: Bytes of file content below a root.}
+        replication_factor_min: {type: integer}
+        replication_factor_max: {type: integer}
         peer_map: {type: object, additionalProperties: {type: object, required: [peername, status]}}
     Peer:
       type: object
@@ -665,6 +697,7 @@ components:
       properties:
         id: {type: string}
         peername: {type: string}
+        voter: {type: boolean, description: Absent if the voters are unknown or peers do not manage etcd.}
         error: {type: string, description: Why the responding peer cannot reach this peer. Empty if it is reachable.}
         storage:
           type: object
@@ -691,6 +724,8 @@ components:
       type: object
       required: [root, cluster_dag, name, replication_factor_min, replication_factor_max, shards]
       properties:
+        health: {$ref: '#/components/schemas/Health'}
+        required_replicas: {type: integer, description: Readable replicas that a shard needs to be healthy.}
         shards:
           type: array
           items:

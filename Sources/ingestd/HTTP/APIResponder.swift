@@ -50,8 +50,11 @@ struct APIResponder: HTTPResponder {
         uploads = OpenUploads(
             maker: maker, lease: configuration.uploadLease, metrics: metrics)
         resumable = UploadsRoute(uploads: uploads, maker: maker, slots: slots, metrics: metrics)
+        let monitor = HealthMonitor(
+            peer: peer, isClustered: client != nil, defaultReplicas: maker.copyCount,
+            voters: whoVotes)
         state = StateRoutes(
-            peer: peer, scrubber: scrubber, whoVotes: whoVotes, uploads: uploads, slots: slots,
+            peer: peer, scrubber: scrubber, monitor: monitor, uploads: uploads, slots: slots,
             asksForTokens: access != nil)
         var reader = reader
         reader.whenDamaged = { [metrics, log] error in
@@ -184,13 +187,13 @@ struct APIResponder: HTTPResponder {
             .text(
                 try await metrics.text(
                     peer: peer, scrubber: state.scrubber, activeUploadCount: slots.takenCount,
-                    certificateEnd: certificate?.content.end),
+                    certificateEnd: certificate?.content.end, monitor: state.monitor),
                 type: "text/plain; version=0.0.4; charset=utf-8")
         case .joinPeer:
             try await Self.refuseJoin(request, context)
         case .plans:
             try await plan(Self.body(of: request, context), QueryString.parse(target.query))
-        case .identity, .version, .stateDigest, .scrub, .beginScrub:
+        case .identity, .version, .stateDigest, .scrub, .beginScrub, .healthReport:
             try await state.respond(route, target)
         case .placement:
             try await fresh(isAtOnce: true) {
@@ -209,7 +212,8 @@ struct APIResponder: HTTPResponder {
     ) async throws -> Response {
         // Before the state is read, which may be newer then: it is sent once more, and never too seldom.
         let kept = peer.lifeSigns.values.reduce(0) { $0 &+ ($1.headroomByteCount ?? 0) }
-        let etag = "W/\"\(peer.driver.position.applied)-\(kept)\""
+        let offline = try await state.monitor.offlinePeers().sorted().map { "-\($0)" }.joined()
+        let etag = "W/\"\(peer.driver.position.applied)-\(kept)\(offline)\""
         var response = Response(status: .notModified)
         if !ContentQuery.matches(etag, request.headers[.ifNoneMatch] ?? "") {
             response = try await body()

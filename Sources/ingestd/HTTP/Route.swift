@@ -36,6 +36,7 @@ enum Route: Equatable, Sendable {
     case safeToStop(String)
     case stateDigest
     case placement
+    case healthReport
     case balance
     case modes
     case setMode(String)
@@ -110,6 +111,7 @@ enum Route: Equatable, Sendable {
         case ("ipfs", 2...): [(.get, .content(Array(path[1...])))]
         case ("state", 2) where words[1] == "digest": [(.get, .stateDigest)]
         case ("placement", 1): [(.get, .placement)]
+        case ("health", 2) where words[1] == "report": [(.get, .healthReport)]
         case ("balance", 1): [(.get, .balance)]
         case ("modes", 1): [(.get, .modes)]
         case ("modes", 2): [(.post, .setMode(words[1])), (.delete, .endMode(words[1]))]
@@ -142,7 +144,8 @@ enum Route: Equatable, Sendable {
         case .metrics: [.metrics]
         case .peers, .allocations, .allocation, .pins, .pin, .shards, .shardTable, .shardWhy,
             .uploads,
-            .receipt, .content, .safeToStop, .stateDigest, .placement, .balance, .modes, .scrub:
+            .receipt, .content, .safeToStop, .stateDigest, .placement, .healthReport, .balance,
+            .modes, .scrub:
             [.read]
         // Who sends something asks for these first, or how it goes.
         case .identity, .version, .kuboVersion, .plans, .upload, .uploadLimits: [.read, .ingest]
@@ -200,6 +203,7 @@ enum Route: Equatable, Sendable {
         case .safeToStop: "/peers/{id}/safe-to-stop"
         case .stateDigest: "/state/digest"
         case .placement: "/placement"
+        case .healthReport: "/health/report"
         case .balance: "/balance"
         case .modes: "/modes"
         case .setMode, .endMode: "/modes/{name}"

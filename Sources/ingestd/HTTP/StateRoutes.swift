@@ -9,8 +9,7 @@ import ShardPlanner
 struct StateRoutes: Sendable {
     let peer: LocalPeer
     let scrubber: Scrubber
-    /// Peers with a vote, and whether each is up; none where peers run no etcd.
-    let whoVotes: @Sendable () async throws -> [PeerID: Bool]
+    let monitor: HealthMonitor
     let uploads: OpenUploads
     let slots: UploadSlots
     /// Whoever has no token is refused.
@@ -39,6 +38,7 @@ struct StateRoutes: Sendable {
         case .shardWhy(let text):
             try .json(try await why(Self.cid(text), QueryString.parse(target.query)))
         case .placement: try .json(try await placement(QueryString.parse(target.query)))
+        case .healthReport: try .json(try await monitor.report(refresh: true))
         case .balance: try .json(try await balance())
         case .modes: try .json(try await modes())
         case .setMode(let name): try .json(try await setMode(name, isOn: true))
