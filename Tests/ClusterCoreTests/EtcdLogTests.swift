@@ -36,6 +36,30 @@ import Testing
         return entries
     }
 
+    @Test func theHeadKeyIsTrustedOnlyFromClusterVersion2() async throws {
+        let log = makeLog()
+        defer { log.close() }
+        let first = proposal(1, try Sample.join(1))
+        try await log.propose(first)
+        let head = try await log.newestIndex()
+        // A released peer appends without updating the head key.
+        let second = proposal(2, try Sample.join(2))
+        let key = EtcdLogKeys(namespace: namespace).command(second.requestID)
+        let appended = try await server.client.transact(
+            if: [], then: [.put(key, value: EtcdLogKeys.value(of: second))])
+        log.use(clusterVersion: 1)
+        #expect(try await log.newestIndex().rawValue == appended.revision)
+        log.use(clusterVersion: 2)
+        #expect(try await log.newestIndex() == head)
+
+        try await log.propose(proposal(3, try Sample.join(3)))
+        let last = try await entries(of: log, count: 3)[2].index
+        // Neither a repeated append nor a trim moves the head.
+        try await log.propose(first)
+        try await log.trim(through: last)
+        #expect(try await log.newestIndex() == last)
+    }
+
     @Test func aLogThatEndsBeforeWhatWasAppliedIsRefusedByName() async throws {
         let log = makeLog()
         defer { log.close() }

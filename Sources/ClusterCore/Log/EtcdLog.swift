@@ -35,6 +35,8 @@ package final class EtcdLog: ClusterLog {
     private let limits: Limits
     private let process: ProcessNonce
     private let compactsOnTrim: Bool
+    private let head: EtcdLogHead
+    private let newest: SharedQuery<LogIndex>
     private let feed: Mutex<EtcdLogFeed?>
     private let newestKnown: Mutex<LogIndex>
     /// As it was told last.
@@ -52,7 +54,19 @@ package final class EtcdLog: ClusterLog {
         self.compactsOnTrim = compactsOnTrim
         self.process = process
         self.client = client
-        keys = EtcdLogKeys(namespace: namespace)
+        let keys = EtcdLogKeys(namespace: namespace)
+        let head = EtcdLogHead(keys: keys)
+        self.keys = keys
+        self.head = head
+        newest = SharedQuery<LogIndex>(maximumDelay: limits.questionTimeout / 4) {
+            do {
+                let view = try await client.view(
+                    of: head.range, keys: keys, timeout: limits.questionTimeout)
+                return .success(view.newestIndex)
+            } catch {
+                return .failure(.unavailable(cause: EtcdLog.cause(of: error)))
+            }
+        }
         self.limits = limits
         feed = Mutex(nil)
         newestKnown = Mutex(.beforeFirst)
@@ -171,7 +185,8 @@ package final class EtcdLog: ClusterLog {
             }
             do {
                 let result = try await client.transact(
-                    if: [.isAbsent(key)] + [isOwn].compactMap(\.self), then: [operation],
+                    if: [.isAbsent(key)] + [isOwn].compactMap(\.self),
+                    then: [operation, .put(keys.head, value: [])],
                     otherwise: [.range(EtcdRange(.one(key)))],
                     timeout: limits.answerTimeout)
                 let known = result.ranges.first??.keyValues.first
@@ -208,16 +223,13 @@ package final class EtcdLog: ClusterLog {
     }
 
     package func newestIndex() async throws(LogError) -> LogIndex {
-        do {
-            let index = try await client.view(
-                of: keys.newestCommand, keys: keys, timeout: limits.questionTimeout
-            ).newestIndex
-            note(index)
-            return index
-        } catch {
-            throw .unavailable(cause: EtcdLog.cause(of: error))
-        }
+        let index = try await newest.enqueue().value(
+            ifCancelled: .unavailable(cause: "the caller was cancelled"))
+        note(index)
+        return index
     }
+
+    package func use(clusterVersion: Int) { head.use(clusterVersion: clusterVersion) }
 
     package var newestKnownIndex: LogIndex { newestKnown.withLock { $0 } }
 
@@ -288,7 +300,7 @@ package final class EtcdLog: ClusterLog {
             if let feed, feed.taken == index { return feed }
             feed?.close()
             let new = EtcdLogFeed(
-                client: client, keys: keys, limits: limits,
+                client: client, keys: keys, head: head, limits: limits,
                 history: known.withLock { $0?.history }, after: index)
             feed = new
             return new

@@ -21,18 +21,21 @@ final class EtcdLogFeed: Sendable {
 
     private let client: EtcdClient
     private let keys: EtcdLogKeys
+    private let head: EtcdLogHead
     private let limits: EtcdLog.Limits
     private let history: LogHistory?
     private let state: Mutex<State>
 
     /// - Parameter history: What the log has to be, where that is known.
     init(
-        client: EtcdClient, keys: EtcdLogKeys, limits: EtcdLog.Limits, history: LogHistory?,
+        client: EtcdClient, keys: EtcdLogKeys, head: EtcdLogHead, limits: EtcdLog.Limits,
+        history: LogHistory?,
         after index: LogIndex
     ) {
         self.history = history
         self.client = client
         self.keys = keys
+        self.head = head
         self.limits = limits
         state = Mutex(State(read: index, taken: index))
         let task = Task { await self.run() }
@@ -144,7 +147,7 @@ final class EtcdLogFeed: Sendable {
             group.addTask {
                 while true {
                     try await Task.sleep(for: self.limits.watchSilence)
-                    let newest = try await self.view(of: self.keys.newestCommand).newestIndex
+                    let newest = try await self.view(of: self.head.range).newestIndex
                     guard newest > self.state.withLock({ $0.read }) else { continue }
                     try await Task.sleep(for: self.limits.watchSilence)
                     guard newest <= self.state.withLock({ $0.read }) else {

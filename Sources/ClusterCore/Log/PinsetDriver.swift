@@ -72,6 +72,7 @@ package actor PinsetDriver {
         do {
             try await checkHistory()
             while true {
+                log.use(clusterVersion: state.clusterVersion)
                 if let entries = try await nextEntries(orSnapshot: fetchSnapshot != nil) {
                     try applyAndSave(entries)
                 } else if let fetchSnapshot {
