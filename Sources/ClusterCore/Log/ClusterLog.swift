@@ -62,11 +62,17 @@ package protocol ClusterLog: Sendable {
     /// Lets the engine forget entries up to and including `index`. Peers keep their archives.
     func trim(through index: LogIndex) async throws(LogError)
 
+    /// Reports the active cluster version, which tells the engine what all peers write.
+    func use(clusterVersion: Int)
+
     /// Ends the engine: everyone who waits in it is released with `closed`.
     func close()
 }
 
 extension ClusterLog {
+    /// For engines that work alike at every version.
+    package func use(clusterVersion: Int) {}
+
     /// For engines of one peer.
     package func livePeers() async throws(LogError) -> [PeerID: LifeSign]? { nil }
 

@@ -6,6 +6,8 @@ import Pinset
 struct EtcdLogKeys: Sendable {
     /// Begins the keys of commands; a request ID in hexadecimal follows.
     let commands: [UInt8]
+    /// Rewritten by each append, so its revision is the newest index; see `EtcdLogHead`.
+    let head: [UInt8]
     /// Tells, in decimal, up to which revision commands were deleted.
     let trimmed: [UInt8]
     /// Eight random bytes made with the log.
@@ -19,6 +21,7 @@ struct EtcdLogKeys: Sendable {
 
     init(namespace: String) {
         commands = Array("\(namespace)/log/".utf8)
+        head = Array("\(namespace)/head".utf8)
         trimmed = Array("\(namespace)/trimmed-to".utf8)
         generation = Array("\(namespace)/generation".utf8)
         alive = Array("\(namespace)/alive/".utf8)
@@ -138,9 +141,9 @@ struct EtcdLogView: Sendable {
     /// What the log is now; `nil` before anybody has asked for it.
     let history: LogHistory?
 
-    /// The newest index there is or was; of a view of the newest command.
+    /// The newest index there is or was; of a view of the newest command or the head key.
     var newestIndex: LogIndex {
-        LogIndex(rawValue: max(trimmed, commands.first?.createRevision ?? 0))
+        LogIndex(rawValue: max(trimmed, commands.first?.modRevision ?? 0))
     }
 }
 
