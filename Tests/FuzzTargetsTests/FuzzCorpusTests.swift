@@ -2,6 +2,7 @@ import Foundation
 import FuzzTargets
 import SeededRandom
 import Testing
+import VectorInputs
 
 /// Inputs that fuzzing has found worth keeping, and some that are near them, once more.
 struct FuzzCorpusTests {
@@ -14,9 +15,28 @@ struct FuzzCorpusTests {
         let folder = Self.corpus.appendingPathComponent(target.rawValue)
         let names = try FileManager.default.contentsOfDirectory(atPath: folder.path)
         #expect(names.count >= 3, "there is next to nothing in \(folder.path)")
+        let inputs = try names.sorted().map {
+            Array(try Data(contentsOf: folder.appendingPathComponent($0)))
+        }
+        runWithMutations(target, inputs)
+    }
+
+    @Test(
+        .enabled(if: ExternalFixtures.areAvailable),
+        arguments: [("car", ".car"), ("dag-pb", ".dag-pb"), ("unixfs", ".dag-pb")])
+    func externalFixturesAndTheirMutationsAreRead(name: String, suffix: String) throws {
+        let paths = ExternalFixtures.manifest.map { $0.member("file").text }.filter {
+            $0.hasSuffix(suffix)
+        }
+        let inputs = paths.map(ExternalFixtures.bytes).filter { $0.count <= 8192 }
+        #expect(inputs.count >= 10)
+        runWithMutations(try #require(FuzzTarget(rawValue: name)), inputs)
+    }
+
+    /// A target traps when one of its invariants is violated.
+    private func runWithMutations(_ target: FuzzTarget, _ inputs: [[UInt8]]) {
         var random = SeededGenerator(seed: 7)
-        for name in names.sorted() {
-            let bytes = Array(try Data(contentsOf: folder.appendingPathComponent(name)))
+        for bytes in inputs {
             target.run(bytes)
             for _ in 0..<20 where !bytes.isEmpty {
                 var other = bytes

@@ -58,14 +58,16 @@ def seeds():
     def load(name):
         return json.loads((VECTORS / name).read_text())['vectors']
 
-    for path in sorted((VECTORS / 'car').glob('*.car')):
-        yield 'car', path.read_bytes()
     for _, content in hexadecimal(load('car-small.json')):
         yield 'car', content
+    # Blocks of the external fixtures stay out of the corpus; FuzzCorpusTests reads them from their directory.
+    external = {bytes.fromhex(vector['hex']) for vector in load('codec.json') if vector['category'] == 'dag-pb-decode'}
     for vector in load('codec.json'):
         if vector['category'] == 'cid' and isinstance(vector.get('input'), str):
             yield 'cid', vector['input'].encode()
         for _, content in hexadecimal(vector):
+            if content in external:
+                continue
             yield ('dag-pb' if 'pb' in vector['category'] else 'cid'), content
             if 'pb' in vector['category']:
                 yield 'unixfs', content

@@ -39,7 +39,7 @@ import VectorInputs
 
     // MARK: Published CARs
 
-    @Test(arguments: ReadingDAGWalkTests.exports)
+    @Test(.enabled(if: ExternalFixtures.areAvailable), arguments: ReadingDAGWalkTests.exports)
     func completeCARsAreAcceptedInAnyOrder(_ fixture: String) throws {
         let blocks = try TestBlocks(fixture: fixture)
         if blocks.order.contains(where: { $0.codec == .dagJSON }) { return }
@@ -53,7 +53,7 @@ import VectorInputs
     }
 
     /// Sizes and kinds of roots, from the vectors for the same trees.
-    @Test(arguments: ReadingFileWalkTests.published)
+    @Test(.enabled(if: ExternalFixtures.areAvailable), arguments: ReadingFileWalkTests.published)
     func rootsHaveTheSizeAnImportPrints(_ name: String) throws {
         let blocks = try TestBlocks(fixture: "gateway-conformance/\(name).car")
         let vector = ImportVector.all.first {
@@ -64,10 +64,12 @@ import VectorInputs
         #expect(root.cumulativeByteCount == vector?.expect.tsize.map { UInt64($0) })
     }
 
-    @Test(arguments: [
-        "go-car/simple-unixfs-missing-blocks.car",
-        "gateway-conformance/trustless_gateway_car__file-3k-and-3-blocks-missing-block.car",
-    ])
+    @Test(
+        .enabled(if: ExternalFixtures.areAvailable),
+        arguments: [
+            "go-car/simple-unixfs-missing-blocks.car",
+            "gateway-conformance/trustless_gateway_car__file-3k-and-3-blocks-missing-block.car",
+        ])
     func publishedCARsWithHolesAreRefused(_ fixture: String) throws {
         let blocks = try TestBlocks(fixture: fixture)
         let hole = try missing(blocks, roots: blocks.roots)
@@ -82,12 +84,27 @@ import VectorInputs
 
     // MARK: Completeness
 
-    @Test(arguments: [
-        "go-car/simple-unixfs.car", "gateway-conformance/dir_listing__fixtures.car",
-        "gateway-conformance/path_gateway_unixfs__symlink.car",
-    ])
+    @Test(
+        .enabled(if: ExternalFixtures.areAvailable),
+        arguments: [
+            "go-car/simple-unixfs.car", "gateway-conformance/dir_listing__fixtures.car",
+            "gateway-conformance/path_gateway_unixfs__symlink.car",
+        ])
     func aCARWithoutAnyOneOfItsBlocksIsRefusedByName(_ fixture: String) throws {
-        let whole = try TestBlocks(fixture: fixture)
+        try expectEachMissingBlockIsNamed(in: TestBlocks(fixture: fixture))
+    }
+
+    @Test func aGeneratedCARIsAcceptedInAnyOrderButOnlyIfComplete() throws {
+        let blocks = TestBlocks.sampleTree
+        var random = SeededGenerator(seed: 5)
+        for _ in 0..<5 {
+            let roots = try check(blocks, order: blocks.order.shuffled(using: &random))
+            #expect(roots.map(\.cid) == blocks.roots)
+        }
+        try expectEachMissingBlockIsNamed(in: blocks)
+    }
+
+    private func expectEachMissingBlockIsNamed(in whole: TestBlocks) throws {
         for cid in whole.order {
             var blocks = whole
             blocks.remove(cid)

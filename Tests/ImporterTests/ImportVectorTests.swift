@@ -6,7 +6,12 @@ import VectorInputs
 
 /// Every import vector: blocks, sizes and CIDs as Kubo and independent programs make them.
 @Suite struct ImportVectorTests {
-    @Test(arguments: ImportVector.all)
+    @Test(.enabled(if: ExternalFixtures.areAvailable), arguments: ImportVector.external)
+    func externalInputsGiveThePublishedBlocks(vector: ImportVector) throws {
+        try check(vector)
+    }
+
+    @Test(arguments: ImportVector.generated)
     func everyVectorGivesTheBlocksOtherProgramsGave(vector: ImportVector) throws {
         try check(vector)
     }

@@ -7,7 +7,7 @@ import VectorInputs
 @testable import Importer
 
 @Suite struct ReadingDAGWalkTests {
-    @Test(arguments: GatewayVector.all)
+    @Test(.enabled(if: ExternalFixtures.areAvailable), arguments: GatewayVector.all)
     func gatewayRequestsAreAnsweredBlockForBlock(_ vector: GatewayVector) throws {
         let blocks = try TestBlocks(fixture: vector.fixture)
         let components = vector.path.split(separator: "/").map { Array($0.utf8) }
@@ -32,18 +32,29 @@ import VectorInputs
         }
     }
 
+    @Test func directoriesOnThePathPrecedeTheRequestedDAG() throws {
+        let blocks = TestBlocks.sampleTree
+        let (root, path) = (blocks.roots[0], ["inner", "file"].map { Array($0.utf8) })
+        let inner = try blocks.resolve(root, [path[0]]).terminal
+        let file = try blocks.resolve(root, path)
+        var walk = DAGWalk(
+            blocksOnTheWay: file.blocksOnTheWay, terminal: file.terminal, scope: .all,
+            listsDuplicates: false, scratch: MemoryScratch(), seed: 0)
+        let sections = try blocks.sections(&walk)
+        #expect(sections == [root, inner, file.terminal, blocks.order[0], blocks.order[1]])
+    }
+
     /// CARs that `ipfs dag export` wrote, among them dag-cbor and sharded directories.
-    static let exports: [String] = JSONTree(parsing: VectorFiles.fixture("MANIFEST.json"))
-        .member("fixtures").elements
+    static let exports: [String] = ExternalFixtures.manifest
         .filter { $0["equals_dfs_export"]?.boolean == true }.map { $0.member("file").text }
 
-    @Test(arguments: exports)
+    @Test(.enabled(if: ExternalFixtures.areAvailable), arguments: exports)
     func exportsAreReproduced(_ fixture: String) throws {
         let blocks = try TestBlocks(fixture: fixture)
         #expect(try blocks.sections(blocks.roots[0]) == blocks.order)
     }
 
-    @Test(arguments: exports)
+    @Test(.enabled(if: ExternalFixtures.areAvailable), arguments: exports)
     func forgettingOpenNodesChangesNothing(_ fixture: String) throws {
         let blocks = try TestBlocks(fixture: fixture)
         let all = try blocks.sections(blocks.roots[0], duplicates: true)
@@ -232,8 +243,7 @@ import VectorInputs
     }
 
     @Test func lookaheadIsWhatTheNextSectionsAre() throws {
-        let blocks = try TestBlocks(
-            fixture: "gateway-conformance/trustless_gateway_car__dir-with-duplicate-files.car")
+        let blocks = TestBlocks.sampleTree
         let root = blocks.roots[0]
         var walk = DAGWalk(
             terminal: root, scope: .all, listsDuplicates: true, scratch: MemoryScratch(), seed: 0)

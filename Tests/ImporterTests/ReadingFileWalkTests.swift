@@ -130,7 +130,7 @@ import VectorInputs
         "gateway-raw-block", "trustless_gateway_car__single-layer-hamt-with-multi-block-files",
     ]
 
-    @Test(arguments: published)
+    @Test(.enabled(if: ExternalFixtures.areAvailable), arguments: published)
     func publishedTreesHaveTheirNamesAndBytes(_ name: String) throws {
         let blocks = try TestBlocks(fixture: "gateway-conformance/\(name).car")
         let root = blocks.roots[0]

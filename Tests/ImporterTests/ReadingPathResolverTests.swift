@@ -56,8 +56,7 @@ import Testing
     }
 
     @Test func symlinksAreReportedNotFollowed() throws {
-        let blocks = try TestBlocks(
-            fixture: "gateway-conformance/path_gateway_unixfs__symlink.car")
+        let blocks = TestBlocks.sampleTree
         let root = blocks.roots[0]
         let link = try blocks.list(root).first { entry in
             let block = try blocks.load(entry.cid)

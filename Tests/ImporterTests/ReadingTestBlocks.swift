@@ -16,7 +16,7 @@ struct TestBlocks {
     init(fixture: String) throws {
         var reader = CARReader()
         let verifier = BlockVerifier()
-        for event in try VectorFiles.fixture(fixture).withUnsafeBytes({ try reader.feed($0) }) {
+        for event in try ExternalFixtures.bytes(fixture).withUnsafeBytes({ try reader.feed($0) }) {
             switch event {
             case .header(let header): roots = header.roots
             case .section(let section):
@@ -26,6 +26,19 @@ struct TestBlocks {
             }
         }
         try reader.finish()
+    }
+
+    /// A directory with a duplicated file, a symlink and a subdirectory with a two-block file.
+    static var sampleTree: TestBlocks {
+        var blocks = TestBlocks()
+        let (first, second) = (blocks.add(.raw, [1]), blocks.add(.raw, [2, 3]))
+        let file = blocks.add(.file([(first, 1), (second, 2)]))
+        let inner = blocks.add(.directory([("file", file)]))
+        let link = blocks.add(.symlink("foo"))
+        let root = blocks.add(
+            .directory([("bar", link), ("copy", first), ("foo", first), ("inner", inner)]))
+        blocks.roots = [root]
+        return blocks
     }
 
     subscript(cid: CID) -> [UInt8]? { blocks[cid] }

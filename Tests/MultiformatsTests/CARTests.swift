@@ -2,6 +2,7 @@ import Foundation
 import Multiformats
 import SeededRandom
 import Testing
+import VectorInputs
 
 /// One entry of car-files.json: a file of another program, and what is in it.
 struct CARFile: Decodable, CustomTestStringConvertible, Sendable {
@@ -32,7 +33,7 @@ struct CARFile: Decodable, CustomTestStringConvertible, Sendable {
 
     var testDescription: String { file }
 
-    func bytes() throws -> [UInt8] { try VectorFiles.bytes("car/\(file)") }
+    func bytes() -> [UInt8] { ExternalFixtures.bytes(file) }
 
     static let all = VectorFiles.list(CARFile.self, from: "car-files.json")
 }
@@ -83,9 +84,9 @@ struct CARTests {
         var testDescription: String { name }
     }
 
-    @Test(arguments: CARFile.all.filter(\.valid))
+    @Test(.enabled(if: ExternalFixtures.areAvailable), arguments: CARFile.all.filter(\.valid))
     func filesOfOtherProgramsAreReadWhole(file: CARFile) throws {
-        let bytes = try file.bytes()
+        let bytes = file.bytes()
         let events = try readCAR(bytes)
         #expect(headerRoots(events)?.map(\.description) == file.roots)
         let sections = sections(events)
@@ -102,22 +103,38 @@ struct CARTests {
         }
     }
 
-    @Test(arguments: CARFile.all.filter { !$0.valid })
+    @Test(.enabled(if: ExternalFixtures.areAvailable), arguments: CARFile.all.filter { !$0.valid })
     func damagedFilesOfOtherProgramsAreRefused(file: CARFile) throws {
-        let bytes = try file.bytes()
+        let bytes = file.bytes()
         #expect(throws: CARError.self) { try readCAR(bytes) }
     }
 
     /// The damaged ones too: they are refused for the same reason.
-    @Test(arguments: CARFile.all)
+    @Test(.enabled(if: ExternalFixtures.areAvailable), arguments: CARFile.all)
     func readingGoesOnElsewhere(file: CARFile) throws {
-        let bytes = try file.bytes()
+        let bytes = file.bytes()
         var random = SeededGenerator(seed: 5)
         // The heads are where there is most to keep; the rest at random.
         var cuts = Set(0...min(bytes.count, 120))
         for _ in 0..<20 { cuts.insert(Int.random(in: 0...bytes.count, using: &random)) }
         let wanted = outcome(bytes)
         for cut in cuts.sorted() { #expect(outcomeOfTwo(bytes, cutAt: cut) == wanted, "at \(cut)") }
+    }
+
+    @Test(arguments: VectorFiles.list(SmallVector.self, from: "car-small.json"))
+    func intactAndCorruptArchivesResumeAtAnyOffset(vector: SmallVector) {
+        for intact in [hex(vector.carv1Hex), hex(vector.carv2Hex)] {
+            let (truncated, corrupt) = (Array(intact.prefix(40)), [0xff] + intact.dropFirst())
+            #expect(throws: CARError.self) { try readCAR(truncated) }
+            #expect(throws: CARError.self) { try readCAR(corrupt) }
+            for bytes in [intact, truncated, corrupt] {
+                let expected = outcome(bytes)
+                #expect(outcome(bytes, pieces: [1]) == expected)
+                for cut in 0...min(bytes.count, 200) {
+                    #expect(outcomeOfTwo(bytes, cutAt: cut) == expected, "at \(cut)")
+                }
+            }
+        }
     }
 
     private func outcomeOfTwo(_ bytes: [UInt8], cutAt cut: Int) -> Result<
@@ -167,9 +184,9 @@ struct CARTests {
         #expect(sections(events).map(\.offset) == [59])
     }
 
-    @Test(arguments: CARFile.all.filter(\.valid))
+    @Test(.enabled(if: ExternalFixtures.areAvailable), arguments: CARFile.all.filter(\.valid))
     func writingWhatWasReadGivesTheSameBytes(file: CARFile) throws {
-        let bytes = try file.bytes()
+        let bytes = file.bytes()
         let events = try readCAR(bytes)
         let start = file.dataOffset ?? 0
         let payload = bytes[start..<start + (file.dataSize ?? bytes.count)]
@@ -179,9 +196,11 @@ struct CARTests {
         #expect(written == Array(payload))
     }
 
-    @Test(arguments: CARFile.all.filter { $0.indexRegeneratedIdentically == true })
+    @Test(
+        .enabled(if: ExternalFixtures.areAvailable),
+        arguments: CARFile.all.filter { $0.indexRegeneratedIdentically == true })
     func goCarIndexesAreRegeneratedByteForByte(file: CARFile) throws {
-        let bytes = try file.bytes()
+        let bytes = file.bytes()
         var index = MultihashIndexBuilder()
         let sections = sections(try readCAR(bytes))
         for section in sections {
@@ -228,10 +247,12 @@ struct CARTests {
         #expect(header.encoded == Array(file.prefix(51)))
     }
 
-    @Test(arguments: CARFile.all.filter { $0.file != "sample-wrapped-v2.car" }, UInt64(1)...4)
+    @Test(
+        .enabled(if: ExternalFixtures.areAvailable),
+        arguments: CARFile.all.filter { $0.file != "go-car/sample-wrapped-v2.car" }, UInt64(1)...4)
     func piecesOfAnySizeGiveTheSameAsTheWhole(file: CARFile, seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
-        let bytes = try file.bytes()
+        let bytes = file.bytes()
         let most = seed == 1 ? 1 : [3, 40, 2000].randomElement(using: &random) ?? 1
         let pieces = (0..<50).map { _ in Int.random(in: 1...most, using: &random) }
         #expect(outcome(bytes, pieces: pieces) == outcome(bytes))

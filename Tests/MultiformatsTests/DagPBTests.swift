@@ -1,6 +1,7 @@
 import Multiformats
 import SeededRandom
 import Testing
+import VectorInputs
 
 struct DagPBTests {
     @Test(
@@ -20,10 +21,12 @@ struct DagPBTests {
         }
     }
 
-    @Test func fixtureFilesAreTheBlocksOfTheVectors() throws {
+    @Test(.enabled(if: ExternalFixtures.areAvailable)) func fixtureFilesAreTheBlocksOfTheVectors()
+        throws
+    {
         let vectors = CodecVector.inCategory("dag-pb-decode")
         for vector in vectors {
-            let file = try VectorFiles.bytes("dag-pb/\(vector.name).dag-pb")
+            let file = ExternalFixtures.bytes("codec-fixtures/\(vector.name).dag-pb")
             #expect(hex(file) == vector.hex)
         }
     }
@@ -121,7 +124,7 @@ struct DagPBTests {
         #expect(
             DagPBError.missingHash(offset: 7).description
                 == "not a valid dag-pb block: the link at byte 7 has no hash; "
-                + "make the block again from its source")
+                + "recreate the block from its source")
     }
 
     private func randomNode(_ random: inout SeededGenerator) -> DagPBNode {

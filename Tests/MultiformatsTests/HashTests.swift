@@ -82,7 +82,7 @@ struct HashTests {
             #expect(throws: HashError.unknownName(name)) { try HashFunction.named(name) }
         }
         let sentence = HashError.unavailable(.keccak256).description
-        #expect(sentence.contains("keccak-256 is not available"))
+        #expect(sentence.contains("keccak-256 is not supported"))
         #expect(sentence.contains("choose one of sha2-256"))
         #expect(!HashFunction.availableNames.contains("keccak"))
     }

@@ -137,9 +137,10 @@ struct MultihashIndexTests {
     }
 
     @Test func anIndexOfTheOldDraftIsRefusedByName() throws {
-        let bytes = try VectorFiles.bytes("car/carv2-basic.car")
+        // The draft has no codec prefix and starts with a 32-bit bucket count.
+        let bytes = [1] + [UInt8](repeating: 0, count: 63)
         #expect(throws: MultihashIndexError.unsupportedCodec(1)) {
-            try Source(Array(bytes[499...])).open()
+            try Source(bytes).open()
         }
     }
 

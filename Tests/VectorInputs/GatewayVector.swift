@@ -1,7 +1,7 @@
 /// A trustless gateway request against a fixture, and the blocks of its CAR answer.
 package struct GatewayVector: Sendable, CustomStringConvertible {
     package let name: String
-    /// A CAR file, for `VectorFiles.fixture`.
+    /// A CAR file, for `ExternalFixtures.bytes`.
     package let fixture: String
     package let path: String
     package let query: [(name: String, value: String)]

@@ -22,8 +22,15 @@ package struct ImportVector: Sendable, CustomStringConvertible {
 
     package var description: String { name }
 
-    /// Published and oracle vectors with inputs of up to about 8 MB.
-    package static let all =
+    /// Published and oracle vectors of up to about 8 MB whose inputs are available.
+    package static let all = generated + (ExternalFixtures.areAvailable ? external : [])
+    package static let generated = small.filter { !$0.readsFixture }
+    /// Vectors whose input is one of the `ExternalFixtures`.
+    package static let external = small.filter(\.readsFixture)
+
+    private var readsFixture: Bool { inputTree["data"]?["gen"]?.text == "file" }
+
+    private static let small =
         (VectorFiles.vectors("import-published") + VectorFiles.vectors("import-oracle"))
         .map(ImportVector.init)
 

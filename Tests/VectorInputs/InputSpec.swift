@@ -56,7 +56,7 @@ package indirect enum InputSpec: Sendable {
         case .repeated(let unit, let times): unit.count * times
         case .chacha20(_, let count, _), .goMathRand(_, let count, _), .xorshift(_, let count, _):
             count
-        case .fixture(let path): VectorFiles.fixture(path).count
+        case .fixture(let path): ExternalFixtures.bytes(path).count
         case .concatenation(let parts): parts.reduce(0) { $0 + $1.byteCount }
         }
     }
@@ -78,7 +78,7 @@ package indirect enum InputSpec: Sendable {
         case .bytes(let bytes):
             try passOn(bytes, body)
         case .fixture(let path):
-            try passOn(VectorFiles.fixture(path), body)
+            try passOn(ExternalFixtures.bytes(path), body)
         case .zeros(let byteCount):
             try passOn([UInt8](repeating: 0, count: 1 << 18), cycledFor: byteCount, body)
         case .counter(let byteCount):

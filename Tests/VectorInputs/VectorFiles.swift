@@ -4,16 +4,6 @@ import Foundation
 package enum VectorFiles {
     private static let directory = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
 
-    /// A file of the published fixtures, such as `gateway-conformance/….car`.
-    package static func fixture(_ path: String) -> [UInt8] {
-        contents("Fixtures/" + path)
-    }
-
-    /// Where a fixture is on this machine.
-    package static func fixturePath(_ path: String) -> String {
-        directory.appendingPathComponent("Fixtures/" + path).path
-    }
-
     /// The vectors of `Vectors/<name>.json`.
     package static func vectors(_ name: String) -> [JSONTree] {
         JSONTree(parsing: contents("Vectors/\(name).json")).member("vectors").elements
