@@ -123,9 +123,10 @@ let package = Package(
         .target(name: "SeededRandom", path: "Tests/SeededRandom"),
         .target(
             name: "VectorInputs", dependencies: ["Importer"], path: "Tests/VectorInputs",
-            exclude: ["Vectors", "Fixtures"]),
+            exclude: ["Vectors"]),
         .testTarget(
-            name: "MultiformatsTests", dependencies: ["Multiformats", "SeededRandom"],
+            name: "MultiformatsTests",
+            dependencies: ["Multiformats", "SeededRandom", "VectorInputs"],
             exclude: ["Vectors"]),
         .testTarget(name: "SpillTests", dependencies: ["SeededRandom", "Spill"]),
         .testTarget(name: "ChunkerTests", dependencies: ["Chunker", "VectorInputs"]),
@@ -186,7 +187,8 @@ let package = Package(
                 "PosixIO", "SeededRandom", "ShardPlanner",
             ],
             path: "Tests/FuzzTargets"),
-        .testTarget(name: "FuzzTargetsTests", dependencies: ["FuzzTargets", "SeededRandom"]),
+        .testTarget(
+            name: "FuzzTargetsTests", dependencies: ["FuzzTargets", "SeededRandom", "VectorInputs"]),
         .testTarget(
             name: "ImportPipelineTests",
             dependencies: [
@@ -208,11 +210,3 @@ let package = Package(
     ],
     swiftLanguageModes: [.v6]
 )
-
-// For Scripts/test: what stands here as in a debug build, beside dependencies as in a release build, most of
-// whose time goes into two copies of BoringSSL. So they are built once for both.
-if Context.environment["INGESTD_CHECKED"] != nil {
-    for target in package.targets where target.type != .system {
-        target.swiftSettings = [.define("DEBUG"), .unsafeFlags(["-Onone", "-enable-testing"])]
-    }
-}
