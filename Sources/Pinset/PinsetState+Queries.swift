@@ -243,10 +243,15 @@ extension PinsetState {
                     isGood: $0.isGood)
             }
         }
+        return Holdings(copies: copies, drops: pendingDrops(of: peer))
+    }
+
+    /// The shard files that a peer still has to delete, by shard CID.
+    package func pendingDrops(of peer: PeerID) -> [Holdings.Drop] {
         let drops = (drops[peer] ?? [:]).filter { !$1.pending.isEmpty }.map {
             Holdings.Drop(shard: $0, generation: $1.generation)
         }
-        return Holdings(copies: copies, drops: drops.sorted { $0.shard < $1.shard })
+        return drops.sorted { $0.shard < $1.shard }
     }
 
     /// Whether a peer is still to delete copies of a shard, among them those of this generation.

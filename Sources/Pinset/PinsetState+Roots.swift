@@ -95,6 +95,7 @@ extension PinsetState {
         }
         let others = rootsOfClusterDAG[clusterDAG] ?? []
         rootsOfClusterDAG[clusterDAG] = (others + [root]).sorted()
+        indexLeaves(ofClusterDAG: clusterDAG)
         if let name = roots[root]?.options.name, !name.isEmpty {
             rootsByName[name, default: []].insert(root)
         }
@@ -106,5 +107,6 @@ extension PinsetState {
         if rootsByName[name]?.isEmpty == true { rootsByName[name] = nil }
         let others = (rootsOfClusterDAG[root.clusterDAG] ?? []).filter { $0 != root.root }
         rootsOfClusterDAG[root.clusterDAG] = others.isEmpty ? nil : others
+        if others.isEmpty { clusterDAGLeaves[root.clusterDAG] = nil }
     }
 }

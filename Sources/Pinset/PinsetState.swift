@@ -44,6 +44,8 @@ package struct PinsetState: Sendable {
     var sortedRoots: [CID] = []
     /// Roots of each cluster DAG, ascending.
     var rootsOfClusterDAG: [CID: [CID]] = [:]
+    /// Leaf nodes, in order, of the cluster DAGs that have two levels.
+    var clusterDAGLeaves: [CID: [CID]] = [:]
     /// Omits unnamed roots.
     var rootsByName: [String: Set<CID>] = [:]
     var shardsOnPeer: [PeerID: Set<CID>] = [:]
