@@ -115,20 +115,9 @@ struct StateRoutes: Sendable {
     /// The bytes of a node of a cluster DAG, which is stored nowhere but follows from the shards.
     static func listNode(_ cid: CID, of peer: LocalPeer) async -> [UInt8]? {
         guard cid.codec == .dagCBOR else { return nil }
-        let shards: [CID]? = try? await peer.driver.read { state in
-            // The pins of a cluster DAG name its root.
-            guard let pin = state.pins(for: cid).first(where: { $0.type == .clusterDAG }) else {
-                return nil
-            }
-            return state.shards(ofRoot: pin.root)?.map(\.description.cid)
-        }
-        guard let shards else { return nil }
-        let builder = ListNodeBuilder()
-        for shard in shards {
-            // A root's shards were a list before, so they fit one.
-            if let leaf = try? builder.append(shard), leaf.cid == cid { return leaf.bytes }
-        }
-        return builder.finish().blocks.first { $0.cid == cid }?.bytes
+        // A read fails only during shutdown, and the links of one node always fit one node.
+        let links: [CID]? = try? await peer.driver.read { $0.links(ofClusterNode: cid) }
+        return links.flatMap { try? ListNode.blocks(for: $0) }?.last?.bytes
     }
 }
 
