@@ -50,6 +50,6 @@ def select(checks, tier, pattern):
 def _describe(function):
     if hasattr(function, 'check'):
         return function.check
-    names = {function.__name__, function.__module__}
-    tier = 'full' if names & tiers.FULL else 'ci' if names & tiers.CI else 'default'
-    return Check(function, tier, bool(names & tiers.EXCLUSIVE), TIMEOUT_SECONDS[tier])
+    name, module = function.__name__, function.__module__
+    tier = tiers.BY_CHECK.get(name) or tiers.BY_MODULE.get(module, 'default')
+    return Check(function, tier, bool({name, module} & tiers.EXCLUSIVE), TIMEOUT_SECONDS[tier])

@@ -403,6 +403,16 @@ def a_fault_at_any_change_of_the_disk_loses_nothing_that_was_acknowledged(bench)
         cases, lambda name, fault: run(program, bench.directory / name, fault, roots, is_long=True))
 
 
+def acknowledged_uploads_survive_a_power_cut(bench):
+    """A sample of the matrix above: unsynced data, names or both are lost when the last upload is opened."""
+    program = debug_daemon(bench)
+    points, ingest = run(program, bench.directory / 'without')
+    cut = [point for point in points if point.startswith('create /uploads/ID.journal ')][-1]
+    for mode in LOSSES:
+        _, interrupted = run(program, bench.directory / mode, (mode, cut), ingest.roots)
+        expect('kept' in interrupted.roots and interrupted.failures, 'the cut at %s tested nothing', cut)
+
+
 def a_power_cut_after_a_kill_and_a_start_loses_nothing_that_was_told(bench):
     """What a killed process has not synchronised is there for the next one, and gone with the power."""
     program = debug_daemon(bench)
@@ -554,6 +564,7 @@ def a_release_build_has_no_seam(bench):
 
 
 CHECKS = [
+    acknowledged_uploads_survive_a_power_cut,
     a_fault_at_any_change_of_the_disk_loses_nothing_that_was_acknowledged,
     a_power_cut_after_a_kill_and_a_start_loses_nothing_that_was_told,
     each_synchronisation_that_is_left_out_loses_something,

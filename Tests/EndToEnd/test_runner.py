@@ -78,4 +78,4 @@ class CatalogTests(unittest.TestCase):
 
     def test_tier_lists_name_existing_checks(self):
         known = {name for check in catalog.discover() for name in (check.name, check.function.__module__)}
-        self.assertEqual((tiers.CI | tiers.FULL | tiers.EXCLUSIVE) - known, set())
+        self.assertEqual({*tiers.BY_CHECK, *tiers.BY_MODULE, *tiers.EXCLUSIVE} - known, set())

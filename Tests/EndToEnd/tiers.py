@@ -1,5 +1,121 @@
-"""Tiers of checks, by function or module name. `catalog.mark` overrides these lists; see CONTRIBUTING.md."""
+"""The tier of each check: its `catalog.mark`, else its entry here, else that of its module, else `default`."""
 
-CI = {'checks_kubo', 'checks_machines', 'checks_readme', 'checks_turns'}
-FULL = {'checks_disk', 'checks_load', 'checks_package', 'checks_soak'}
-EXCLUSIVE = {'checks_load', 'checks_machines', 'checks_soak'}
+BY_MODULE = {
+    'checks_acceptance': 'ci',
+    'checks_client': 'ci',
+    'checks_cluster': 'ci',
+    'checks_damage': 'ci',
+    'checks_kubo': 'ci',
+    'checks_lifecycle': 'ci',
+    'checks_operation': 'ci',
+    'checks_page': 'ci',
+    'checks_reading': 'ci',
+    'checks_receipt': 'ci',
+    'checks_removal': 'ci',
+    'checks_resume': 'ci',
+    'checks_resume_client': 'ci',
+    'checks_resume_protocol': 'ci',
+    'checks_space': 'ci',
+    'checks_turns': 'ci',
+    'checks_upload': 'ci',
+    'checks_disk': 'full',
+    'checks_load': 'full',
+    'checks_machines': 'full',
+    'checks_package': 'full',
+    'checks_soak': 'full',
+    'checks_voters': 'full',
+}
+
+# At least one for each guarantee in docs/promises.md.
+_DEFAULT = [
+    'a_body_that_is_cut_is_an_error_and_leaves_nothing',
+    'a_damaged_block_is_never_sent_as_good',
+    'a_killed_coordinator_goes_on_with_copies_elsewhere',
+    'a_lost_state_is_made_again_from_shards_and_records',
+    'a_peer_that_dies_during_an_upload_is_replaced',
+    'a_removed_root_can_be_brought_back_while_its_shards_stay',
+    'a_token_is_good_for_its_scopes_until_it_ends',
+    'a_tree_added_and_got_is_the_same',
+    'acknowledged_uploads_survive_a_power_cut',
+    'an_upload_that_ends_does_not_end_what_is_pinned_for_longer',
+    'an_upload_that_outgrows_the_capacity_leaves_nothing',
+    'archives_have_the_blocks_of_the_published_vectors',
+    'curl_alone_goes_on_by_the_commands_of_the_readme',
+    'every_shard_file_is_accepted_by_an_independent_reader',
+    'exit_codes_tell_what_failed',
+    'file_reads_answer_ranges',
+    'import_vectors_give_kubos_roots',
+    'long_paths_cost_no_memory',
+    'nobody_without_the_secret_gets_a_byte_from_the_peer_port',
+    'of_damaged_copies_a_whole_one_is_made',
+    'ordinary_inputs_work',
+    'raw_and_car_answers_verify',
+    'shards_of_a_lost_peer_get_new_copies_after_the_grace_period',
+    'space_that_is_known_to_lack_is_refused_before_the_first_byte',
+    'the_last_line_of_a_success_is_the_root',
+    'two_copies_are_on_two_peers_and_every_peer_reads_them',
+]
+
+_CI = [
+    'a_cluster_without_quorum_is_recovered_on_one_peer',
+    'a_coordinator_that_is_cut_off_is_told_no_false_success',
+    'a_daemon_whose_link_is_slow_still_ends_uploads',
+    'a_minority_side_answers_reads_and_says_why_it_cannot_write',
+    'a_release_build_has_no_seam',
+    'a_stranger_gets_an_alert_and_no_byte_from_any_port_of_a_cluster',
+    'an_etcd_that_dies_is_started_again',
+    'decisions_are_explained_again_and_planned_ahead',
+    'the_only_voter_hands_over_before_it_leaves',
+    'three_peers_vote_and_a_fourth_stores_only',
+    'who_may_not_join_is_told_why',
+]
+
+# Large inputs, many rounds, or waits for long timeouts.
+_FULL = [
+    'a_client_that_stops_reading_holds_nothing_for_long',
+    'a_client_whose_coordinator_is_gone_is_told',
+    'a_daemon_that_is_killed_goes_on_where_it_said',
+    'a_dataset_larger_than_any_peer_goes_in_and_reads_back',
+    'a_download_goes_on_when_the_service_was_away_for_a_moment',
+    'a_full_disk_ends_the_upload_and_nothing_else',
+    'a_limit_to_the_rate_is_kept',
+    'a_peer_that_freezes_during_an_upload_is_replaced',
+    'a_peer_that_nobody_can_replace_may_pause',
+    'a_peer_that_was_away_for_longer_than_the_log_reaches_takes_anothers_state',
+    'a_service_that_reads_no_more_is_noticed',
+    'a_shard_without_limit_reserves_more_as_it_grows_and_commits',
+    'a_thousand_uploads_are_open_at_once',
+    'adding_removing_and_reading_at_once_loses_and_leaks_nothing',
+    'copies_move_until_peers_are_equally_full',
+    'every_kind_of_damage_is_found_and_made_good',
+    'peers_stop_when_told_to_also_without_etcd',
+    'peers_that_freeze_at_once_are_replaced_by_others',
+    'pieces_of_any_size_make_the_same_root',
+    'slow_readers_together_hold_little',
+    'standard_input_survives_the_network_and_the_daemon',
+    'the_api_answers_as_it_is_described',
+    'the_client_goes_on_whatever_is_killed',
+    'the_page_shows_ten_thousand_shards_on_fifty_peers',
+    'uploads_at_once_share_the_rate_and_their_roots_keep_the_order',
+    'what_got_through_counts_before_patience_ends',
+]
+
+BY_CHECK = dict.fromkeys(_DEFAULT, 'default') | dict.fromkeys(_CI, 'ci') | dict.fromkeys(_FULL, 'full')
+
+# Checks and modules that measure time or use every core, so nothing may run beside them.
+EXCLUSIVE = {
+    'a_fault_at_any_change_of_the_disk_loses_nothing_that_was_acknowledged',
+    'a_limit_to_the_rate_is_kept',
+    'a_power_cut_after_a_kill_and_a_start_loses_nothing_that_was_told',
+    'a_request_ends_one_that_is_stuck',
+    'a_service_that_reads_no_more_is_noticed',
+    'an_upload_outlives_the_upgrade_of_the_package',
+    'checks_load',
+    'checks_machines',
+    'checks_soak',
+    'each_synchronisation_that_is_left_out_loses_something',
+    'the_death_of_the_leading_machine_stops_writing_only_for_a_moment',
+    'the_page_shows_ten_thousand_shards_on_fifty_peers',
+    'uploads_at_once_share_the_rate_and_their_roots_keep_the_order',
+    'who_asks_too_often_is_told_to_wait',
+}
