@@ -14,7 +14,7 @@ import subprocess
 import threading
 import time
 
-from client import PARTIAL, REFUSED, VERIFICATION_FAILED, Client
+from client import DONE, PARTIAL, REFUSED, VERIFICATION_FAILED, Client
 from checks_lifecycle import expect_refusal
 from checks_resume import Resumable
 from checks_upload import expect_valid_shards
@@ -320,7 +320,7 @@ def a_peer_that_freezes_during_an_upload_is_replaced(bench):
             begin = time.monotonic()
         root, seconds = upload.result(), time.monotonic() - begin
         expect(seconds < 90, 'the upload took %.0f s more', seconds)
-        expect('did not reach a peer' in ''.join(cluster.peers[0].log), 'nothing was sent to the peer that froze')
+        expect('cannot deliver a shard' in ''.join(cluster.peers[0].log), 'nothing was sent to the peer that froze')
         late = {shard: peers for shard, peers in cluster.allocations().items() if shard not in before}
         expect(late, 'all shards were sent before')
         for shard, peers in late.items():
@@ -549,7 +549,7 @@ def a_peer_that_was_away_for_longer_than_the_log_reaches_takes_anothers_state(be
         others = [cluster.add({'small': b'%d' % number}, **copies(2)) for number in range(12)]
         eventually(lambda: int(cluster.etcd.value('/trimmed-to') or 0) > reached, 'the log is not shortened')
         cluster.start()
-        expect('took the state of another peer' in away.log_text, 'it went on from the log:\n%s', away.log_text)
+        expect('installed a state snapshot' in away.log_text, 'it went on from the log:\n%s', away.log_text)
         cluster.expect_agreement()
         expect(set(away.pins()) == {root, *others}, 'the peer that was away lists %s', list(away.pins()))
         # A new peer begins with a snapshot too; its first command comes after it.
@@ -584,13 +584,13 @@ def a_wiped_peer_is_refused_and_then_taken_with_an_empty_disk(bench):
         wipe(wiped)
         expect_refusal(wiped, 'storage.id is missing')
         (wiped.directory / 'storage.id').write_text('0' * 32 + '\n')
-        expect_refusal(wiped, 'is known with storage', '--replace-storage')
+        expect_refusal(wiped, 'is registered with storage', '--replace-storage')
         wiped.kill()
         wipe(wiped)
         wiped.log.clear()
         wiped.arguments.append('--replace-storage')
         cluster.start()
-        expect('took the state of another peer' in wiped.log_text, 'it began with the log:\n%s', wiped.log_text)
+        expect('installed a state snapshot' in wiped.log_text, 'it began with the log:\n%s', wiped.log_text)
         # Its copies are gone; the other peers make new ones.
         expect_in_time(lambda: None if all(len(peers) == 2 for peers in cluster.allocations().values()) else 'copies lack')
         cluster.expect_agreement()
@@ -786,15 +786,19 @@ def expect_live_copies(cluster, number):
     expect_in_time(find)
 
 
+def status_summary(client, *roots):
+    return client.run('status', *roots, status=(DONE, PARTIAL))[0].splitlines()[-1]
+
+
 def copies_told(client, root):
     """Shards, those with too few copies and those with more than asked for, as `ingest-cli status` tells them."""
-    return tuple(map(int, re.findall(r'\d+', client.run('status', root)[0].splitlines()[-1])))
+    return tuple(map(int, re.findall(r'\d+', status_summary(client, root))))
 
 
 def expect_copies_told(client, root, *wanted):
     found = copies_told(client, root)
     expect(found == wanted, 'status of %s tells %s, not %s', root, found, wanted)
-    expect(client.run('status')[0].splitlines()[-1] == client.run('status', root)[0].splitlines()[-1], 'all have others')
+    expect(status_summary(client) == status_summary(client, root), 'all have others')
 
 
 def shards_of_a_lost_peer_get_new_copies_after_the_grace_period(bench):
@@ -875,7 +879,7 @@ def who_has_no_etcd_installed_is_told_how_to_get_it(bench):
     with VotingCluster(bench, peers=0) as cluster:
         peer = cluster.make_peer('p0', environment={'PATH': str(bench.directory / 'empty')})
         peer.init()
-        expect_refusal(peer, 'there is none on this machine', 'apt-get install etcd-server', 'cluster.etcd')
+        expect_refusal(peer, 'not found in PATH', 'apt-get install etcd-server', 'cluster.etcd')
         peer.kill()
         del peer.environment['PATH']
         cluster.peers.append(peer)
@@ -894,7 +898,7 @@ def peers_stop_when_told_to_also_without_etcd(bench):
         waiting = cluster.peers[1]
         waiting.log.clear()
         waiting.spawn()
-        eventually(lambda: 'waiting for the log' in waiting.log_text or waiting.peer_address, 'the peer does not wait')
+        eventually(lambda: re.search('waiting for the (cluster )?log', waiting.log_text) or waiting.peer_address, 'the peer does not wait')
         began = time.monotonic()
         waiting.stop()
         # Not cut off after a minute, as requests under way would be.
@@ -939,7 +943,7 @@ def an_etcd_that_asks_for_certificates_is_shown_one(bench):
         stranger = cluster.make_peer('stranger', environment={
             name: value for name, value in shown.items() if name.endswith('AUTHORITY')})
         stranger.spawn()
-        eventually(lambda: 'waiting for the log' in stranger.log_text, 'a peer without a certificate is let in')
+        eventually(lambda: re.search('waiting for the (cluster )?log', stranger.log_text), 'a peer without a certificate is let in')
         expect('listening' not in stranger.log_text.replace('listening for peers', ''), 'it listens:\n%s', stranger.log_text)
         stranger.kill()
 
@@ -957,7 +961,7 @@ def a_peer_without_its_state_in_another_cluster_removes_nothing(bench):
         # The log in etcd is the one of the secret.
         own, place = peer.arguments[:], peer.arguments.index('--cluster-secret') + 1
         peer.arguments[place] = str(make_secret(bench.directory / 'other'))
-        expect_refusal(peer, '%d shards' % len(shards), 'connect the cluster that they are of')
+        expect_refusal(peer, '%d shards' % len(shards), 'connect to their original cluster')
         expect(peer.names('shards') == shards, 'shards were removed')
         # In its own cluster, the log and the shards are enough.
         peer.arguments = own
@@ -974,12 +978,12 @@ def status_waits_for_copies_and_tells_by_its_exit_code_whether_they_came(bench):
         root = cluster.add(dataset('waited for', 5 * MIB), name='waited for', **copies(2))
         client, count = Client(bench, first.api), len(cluster.allocations())
         told = client.run('status', '--wait', '1m', root)[0]
-        expect('0 with too few copies' in told, 'it says %s', told)
+        expect('0 under-replicated' in told, 'it says %s', told)
         expect('\n%s\n' % ('■' * count) in client.run('shards', '--map')[0], 'the picture is another one')
         second.kill()
         expect_in_time(lambda: None if 'down' in first.states().values() else 'nobody is down')
         told, error = client.run('status', '--wait', '1s', root, status=PARTIAL)
-        expect('%d with too few copies' % count in told and 'too few copies' in error, 'it says %s %s', told, error)
+        expect('%d under-replicated' % count in told and 'under-replicated' in error, 'it says %s %s', told, error)
         expect('\n%s\n' % ('▲' * count) in client.run('shards', '--map', root)[0], 'the picture is another one')
         waiting = client.start('status', '--wait', '5m', root)
         second.start()
@@ -994,7 +998,7 @@ def a_peer_that_others_cannot_call_is_named(bench):
         errors = {member['peername']: member['error'] for member in cluster.peers[0].api.get_lines('/peers')}
         expect(errors['apart'] and not errors['p0'], 'the peers are listed with %s', errors)
         told = client.run('health', status=PARTIAL)[0]
-        expect('the peer that was asked cannot call apart' in told, 'health says: %s', told)
+        expect(re.search(r'peer apart .* is unreachable from', told), 'health says: %s', told)
         expect(re.search(r'apart.* unreachable ', client.run('peers')[0]), 'the list does not tell')
         # The other one can.
         errors = [member['error'] for member in apart.api.get_lines('/peers')]

@@ -276,7 +276,7 @@ def a_lost_state_is_made_again_from_shards_and_records(bench):
         path = max(daemon.shard_paths, key=lambda path: path.stat().st_size)
         path.unlink()
         out = rebuild(0)
-        expect(path.name.split('.')[0] in out and 'former' in out, 'it does not tell all: %s', out)
+        expect(path.name.split('.')[0] in out and 'previous state' in out, 'it does not tell all: %s', out)
         daemon.start()
         expect(everything(daemon.api) == before, 'the pins are %s, not %s', everything(daemon.api), before)
         expect(states(daemon.api)['damaged'] == 1, 'the copies are %s', states(daemon.api))
@@ -284,7 +284,7 @@ def a_lost_state_is_made_again_from_shards_and_records(bench):
         daemon.stop()
         next((daemon.directory / 'roots').iterdir()).unlink()
         shards = {path.name for path in daemon.shard_paths}
-        expect('no record' in rebuild(0), 'nobody is told of shards without a root')
+        expect('no recorded pin' in rebuild(0), 'nobody is told of shards without a root')
         daemon.start()
         aside = {path.name for path in daemon.directory.glob('former-state-*/*.car')}
         left = {path.name for path in daemon.shard_paths}
@@ -309,7 +309,7 @@ def a_state_that_is_older_than_what_is_stored_removes_nothing(bench):
         time.sleep(1.1)
         second = add(daemon.api, [Entry('file-1', files['file-1'])]).root
         daemon.stop()
-        expect('older than 1 roots' in call('state import', text, status=1), 'an older state is taken')
+        expect('older than 1 local roots' in call('state import', text, status=1), 'an older state is taken')
         forget_state(daemon)
         shutil.copy(old / 'state.sqlite', daemon.directory)
         daemon.spawn()

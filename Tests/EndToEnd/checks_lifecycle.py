@@ -304,7 +304,7 @@ def a_renewed_certificate_is_shown_without_a_restart(bench):
         expect(answers(former) and not answers(latter), 'another certificate is shown than the one of the settings')
         # The one file comes before the other; until then both stay what they were.
         os.replace(renewed, shown)
-        eventually(lambda: 'the former certificates stay valid' in ''.join(daemon.log), 'nobody says that the key is another one')
+        eventually(lambda: 'keeping the previous certificates' in ''.join(daemon.log), 'nobody says that the key is another one')
         expect(answers(former), 'a certificate is shown without its key')
         os.replace(its_key, key)
         eventually(lambda: answers(latter), 'the renewed certificate is not shown')
@@ -421,7 +421,7 @@ def a_token_is_good_for_its_scopes_until_it_ends(bench):
         save(tokens['admin'])
         eventually(lambda: status('GET /pins', bearer(tokens['read'])) == 401, 'a token that was taken back is good')
         save('short')
-        eventually(lambda: 'the former tokens stay valid' in ''.join(daemon.log), 'nobody says that the file is wrong')
+        eventually(lambda: 'keeping the previous tokens' in ''.join(daemon.log), 'nobody says that the file is wrong')
         expect(status('GET /pins', bearer(tokens['admin'])) == 200, 'nobody may do anything any more')
         bench.note = '%d operations' % len(found)
 
@@ -505,7 +505,7 @@ def a_token_of_the_cluster_is_good_on_every_peer_until_it_is_taken_back(bench):
         other.run('tokens', 'rm', listed.splitlines()[1].split()[0])
         eventually(lambda: users[0].request('GET', '/pins').status == 401, 'a token that was taken back is good')
         _, error = other.run('tokens', 'rm', '00000000', status=REFUSED)
-        expect('no token' in error, 'the client says %s', error)
+        expect('no cluster-wide token' in error, 'the client says %s', error)
 
 
 CHECKS = [

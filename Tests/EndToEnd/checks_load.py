@@ -181,7 +181,7 @@ def upload_sixteen(bench, cluster, root, kept, shard_size, other_reason=None):
 
 def expect_refused_before_a_shard(message, shard_size):
     """It must be the room for a whole new shard that lacked, not room for one that was under way, nor a disk."""
-    found = re.match(r'shard of (\d+) bytes needs (\d+) peers? with room, found (\d+) ', message)
+    found = re.match(r'shard of (\d+) bytes needs (\d+) peers? with enough free space, found (\d+) ', message)
     expect(found and int(found[1]) > shard_size and int(found[3]) < int(found[2]), 'refused for: %s', message)
 
 
@@ -309,7 +309,7 @@ def fill_is_spread_as_well_as_the_best_placement_found(bench):
                     row['cid']: row['file_bytes'] for table in cluster.peers[0].api.get_lines('/shards')
                     for row in table['shards']}
                 stop_together(cluster)
-            if not any('did not reach a peer' in line for peer in cluster.peers for line in peer.log):
+            if not any('cannot deliver a shard' in line for peer in cluster.peers for line in peer.log):
                 break
         bench.directory = above
         fills = [

@@ -96,10 +96,14 @@ def pins_of_an_ipfs_cluster_are_taken_over(bench):
         expect((pins[first]['name'], pins[first]['metadata']) == ('a name', {'zone': 'x'}), 'a pin is %s', pins[first])
         expect(pins[second]['expire_at'][:4] in ('2089', '2090'), 'a pin is %s', pins[second])
         daemon.expect_reads(first, contents[0])
-        with export.open('a') as file:
-            file.write(json.dumps({**common, 'cid': lost, 'type': 2, 'name': ''}))
+        text = export.read_text()
+        for encoding in 'utf-16', 'utf-8-sig':
+            export.write_text(text, encoding=encoding, newline='\r\n')
+            done = take_over()
+            expect(done.returncode == 0 and '2 there before' in done.stdout, 'with %s: %s', encoding, done)
+        export.write_text(text + json.dumps({**common, 'cid': lost, 'type': 2, 'name': ''}))
         done = take_over()
-        expect(done.returncode == 1 and 'not taken over: ' + lost in done.stderr, 'a pin that is nowhere is %s', done)
+        expect(done.returncode == 1 and 'not imported: ' + lost in done.stderr, 'a pin that is nowhere is %s', done)
 
 
 def a_state_is_written_out_and_read_back(bench):

@@ -482,7 +482,7 @@ def a_request_with_an_idempotency_key_opens_one_upload(bench):
             again = ask(peer, 'a key')
             expect(again.status == 201 and again.headers['location'] == first.headers['location'], 'another answer: %s', again)
         another = cluster.peers[1].api.request('POST', query('/uploads', filename='g'), [('Idempotency-Key', 'a key')])
-        expect(another.status == 409 and 'key of its own' in another.json['message'], 'another file with that key: %s', another)
+        expect(another.status == 409 and 'unique key' in another.json['message'], 'another file with that key: %s', another)
         other = ask(cluster.peers[1], 'b key')
         expect(other.headers['location'] != first.headers['location'], 'two keys open one upload')
         expect(len(cluster.peers[2].api.get_lines('/uploads')) == 2, 'not two uploads are open')
@@ -689,7 +689,7 @@ def a_client_of_tus_goes_on_after_the_daemon_was_killed(bench):
 def curl_alone_goes_on_by_the_commands_of_the_readme(bench):
     content, path = random_bytes('curl', 5 * MIB), bench.directory / 'big.tar'
     path.write_bytes(content)
-    readme = pathlib.Path(__file__).parents[2].joinpath('README.md').read_text()
+    readme = pathlib.Path(__file__).parents[2].joinpath('docs' / 'uploading.md').read_text()
     opening, asking, sending = re.search(r'```sh\n(U=.*)\n(O=.*)\n(tail .*)\n```', readme).groups()
     with bench.daemon() as daemon:
         def shell(*commands):

@@ -19,8 +19,8 @@ def a_holder_that_reaches_nobody_keeps_no_other_from_repairing(bench):
         third.peer.start()
         eventually(
             lambda: all(len(peers) == 3 for peers in cluster.allocations().values()), 'the third peer gets no copies')
-        expect(any('made another copy' in line for line in second.peer.log), 'who made the copies?')
-        expect(not any('made another copy' in line for line in first.peer.log), 'the first holder reaches the third')
+        expect(any('created a replica' in line for line in second.peer.log), 'who made the copies?')
+        expect(not any('created a replica' in line for line in first.peer.log), 'the first holder reaches the third')
         with first.namespace.entered():
             run_ip('rule', 'del', *rule)
         cluster.expect_reads(root, files)
