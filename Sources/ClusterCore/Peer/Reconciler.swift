@@ -186,7 +186,7 @@ package final class Reconciler: Sendable {
         let present = store.copies.filter { !store.isClaimed($0) }
         let records = roots.uploads
         let (copies, uploads) = try await driver.read { [peer] state in
-            let dropped = Set(state.holdings(of: peer).drops.map(\.shard))
+            let dropped = Set(state.pendingDrops(of: peer).map(\.shard))
             return (
                 present.filter { state.shard($0.shard) == nil && !dropped.contains($0.shard) },
                 records.filter { !state.knows($0) }
@@ -376,7 +376,7 @@ package final class Reconciler: Sendable {
     private func dropWhatIsNotNeeded(isServing: Bool) async throws {
         let read = store.rootsBeingRead
         let (drops, kept) = try await driver.read { [peer] state in
-            let drops = state.holdings(of: peer).drops.map {
+            let drops = state.pendingDrops(of: peer).map {
                 (
                     DroppedShard(shard: $0.shard, generation: $0.generation),
                     isNeeded: state.isNeededByRoot($0.shard)
