@@ -85,9 +85,8 @@ struct Setting: Sendable {
     static let etcd = Setting(
         name: "cluster.etcd", defaultValue: "",
         help: """
-            Comma-separated client URLs of an external etcd for the cluster log. Use a dedicated
-            etcd: trimming the log compacts the history of all its keys. Empty: the peers manage
-            etcd (ingestd init --cluster and --join).
+            Comma-separated client URLs of an external etcd for the cluster log. If it is shared,
+            see cluster.etcd-compact. Empty: the peers manage etcd (init --cluster and --join).
             """)
     static let etcdAuthority = Setting(
         name: "cluster.etcd-authority", defaultValue: "",

@@ -69,7 +69,7 @@ struct APIResponder: HTTPResponder {
         let requestID = Self.requestID(request.headers[.requestID])
         let request = Self.overridden(request, requestID: requestID)
         var route: Route?
-        var caller = context.channel.remoteAddress?.ipAddress ?? "somebody"
+        var caller = context.channel.remoteAddress?.ipAddress ?? "unknown"
         var response: Response
         do {
             var target = try Self.target(of: request)
