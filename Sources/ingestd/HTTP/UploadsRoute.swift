@@ -95,7 +95,8 @@ struct UploadsRoute: Sendable {
         let task = Task {
             try await uploads.using(id) {
                 try await $0.abort(
-                    reason: "its client was not told where it is, and failed: \(error)")
+                    reason:
+                        "the first request failed before the client got the upload URL: \(error)")
             }
         }
         do {
@@ -234,7 +235,7 @@ struct UploadsRoute: Sendable {
     ) async throws -> Response {
         try await here(request, text, context) { id, dialect in
             try await uploads.using(id) {
-                try await $0.abort(reason: "the client has aborted it")
+                try await $0.abort(reason: "cancelled by the client")
             }
             return dialect.aborted
         }
