@@ -1,0 +1,184 @@
+#!/usr/bin/env python3
+"""Saves data directories written by a release, and checks that another build finds everything in them.
+
+    Tests/EndToEnd/release_fixtures.py DIRECTORY_OF_RELEASED_PROGRAMS VERSION
+
+writes earlier/VERSION-standalone.tar.xz and earlier/VERSION-cluster.tar.xz. Each archive also holds manifest.json,
+with what the release reported about its data. Keys and tokens in the archives are generated for these tests.
+
+The cluster has three peers and one external etcd member, because a single member can restart on other ports.
+"""
+import argparse
+import json
+import pathlib
+import tarfile
+import tempfile
+
+from bench import Bench
+from checks_resume import Resumable
+from client import Client
+from cluster import Cluster, copies, dataset, entries
+from daemon import expect
+from forms import Entry, Form, add, random_bytes
+from wire import API, query
+
+FOLDER = pathlib.Path(__file__).with_name('earlier')
+ADMIN_TOKEN = 'admin-token-of-the-release-fixtures'
+# About 170 years, so that nothing in a fixture expires.
+LIFETIME = '1500000h'
+SHARDING = {'shard_size': 5000, 'chunker': 'size-2000'}
+SENT_BYTES = 9000
+LISTINGS = ('/allocations', '/allocations?filter=unpinning', '/tokens')
+
+
+def bearer(token):
+    return [('Authorization', f'Bearer {token}')]
+
+
+def with_token(daemon, token):
+    return API(daemon.api.host, daemon.api.port, bearer(token))
+
+
+def require_tokens(bench, daemons):
+    """Configures daemons that have not started yet to require tokens."""
+    path = bench.directory / 'tokens'
+    path.touch(mode=0o600)
+    path.write_text(ADMIN_TOKEN + '\n')
+    for number, daemon in enumerate(daemons):
+        daemon.headers = bearer(ADMIN_TOKEN)
+        daemon.environment |= {'INGESTD_API_TOKEN_FILE': str(path), 'INGESTD_PEER_HOST': f'host-{number}'}
+
+
+def call(api, method, path, **parameters):
+    answer = api.request(method, query(path, **parameters))
+    expect(answer.status < 300, '%s %s: %s', method, path, answer)
+    return answer
+
+
+def files_of(name):
+    return dataset(name, 0, 100, 6000)
+
+
+def upload_of(kind):
+    """(headers, body, path below the root, file content) of a resumable upload."""
+    content = random_bytes(kind, 14_000)
+    if kind == 'file':
+        return [], content, '', content
+    form = Form([Entry('d', kind='directory'), Entry('d/a', b'first'), Entry('d/b', content)])
+    form.boundary = 'release-fixture'
+    return [('Content-Type', f'multipart/form-data; boundary={form.boundary}')], form.bytes, '/b', content
+
+
+def populate(daemons):
+    """Creates tokens, pins, a removed root and open uploads. Returns the manifest."""
+    first, last = daemons[0], daemons[-1]
+    options = SHARDING | copies(min(2, len(daemons)))
+    tokens = {
+        name: call(first.api, 'POST', '/tokens', name=name, scopes='read,ingest', **extra).json
+        for name, extra in (('uploader', {'quota': 1 << 30, 'expire_in': LIFETIME}), ('revoked', {}))}
+    call(first.api, 'DELETE', '/tokens/' + tokens['revoked']['id'])
+    roots = {}
+    for name, api, extra in (
+            ('unnamed', first.api, {}),
+            ('named', last.api, {'name': 'Größe 1', 'meta_project': 'atlas', 'meta_note': 'a b'}),
+            ('expiring', first.api, {'name': 'expiring', 'expire_in': LIFETIME}),
+            ('owned', with_token(last, tokens['uploader']['token']), {'name': 'owned'}),
+            ('removed', first.api, {'name': 'removed'})):
+        added = add(api, entries(files_of(name)), **options, **extra)
+        expect(added.root, 'cannot add %s: %s', name, added)
+        roots[name] = added.root
+    call(first.api, 'DELETE', '/pins/' + roots['removed'], keep_for=LIFETIME)
+    uploads = {}
+    for kind, daemon, extra in (('file', first, {'filename': 'f'}), ('form', last, {})):
+        headers, body, _, _ = upload_of(kind)
+        upload = Resumable(daemon, headers, name=kind, **options, **extra)
+        answer = upload.patch(0, body[:SENT_BYTES])
+        expect(answer.status == 204, 'cannot start the %s upload: %s', kind, answer)
+        uploads[kind] = {'path': upload.path, 'offset': upload.head()[0]}
+    return {
+        'roots': roots, 'uploads': uploads, 'tokens': {name: token['token'] for name, token in tokens.items()},
+        'listings': {path: first.api.get_lines(path) for path in LISTINGS}}
+
+
+def expect_listings(daemon, manifest):
+    """Every field that the release reported must have the same value. New fields are allowed."""
+    for path, saved in manifest['listings'].items():
+        found = daemon.api.get_lines(path)
+        expect(saved and len(found) == len(saved), '%s lists %d items, expected %d', path, len(found), len(saved))
+        for old, new in zip(saved, found, strict=True):
+            expect(new | old == new, '%s lists %s, expected %s', path, new, old)
+
+
+def expect_usable(bench, daemons, manifest):
+    """Compares the listings, uses the tokens, restores the removed root, resumes the uploads and reads all data."""
+    for daemon in daemons:
+        expect_listings(daemon, manifest)
+        for name, status in (('uploader', 200), ('revoked', 401)):
+            answer = with_token(daemon, manifest['tokens'][name]).get('/allocations')
+            expect(answer.status == status, 'token %s: %s', name, answer)
+    daemon = daemons[0]
+    call(daemon.api, 'POST', '/pins/' + manifest['roots']['removed'])
+    for name, root in manifest['roots'].items():
+        for path, content in files_of(name).items():
+            daemon.expect_reads(f'{root}/{path}', content)
+    for kind, saved in manifest['uploads'].items():
+        _, body, path, content = upload_of(kind)
+        upload = Resumable(daemon, path=saved['path'])
+        offset = upload.head()[0]
+        expect(offset == saved['offset'] > 0, 'the %s upload is at %d, expected %d', kind, offset, saved['offset'])
+        answer = upload.patch(offset, body[offset:], is_last=True)
+        expect(answer.status == 200, 'cannot resume the %s upload: %s', kind, answer)
+        root = answer.headers['upload-root']
+        daemon.expect_reads(root + path, content)
+        expect(daemon.pins()[root]['name'] == kind, 'the %s upload lost its name', kind)
+    Client(bench, daemon.api).run('verify', '--all')
+
+
+def pack(directory, manifest, path):
+    def portable(member):
+        member.uid, member.gid, member.uname, member.gname = 0, 0, '', ''
+        # etcd's text log and its preallocated spare WAL segment are not data.
+        return None if member.name.endswith(('etcd/log', '.tmp')) else member
+
+    (directory / 'manifest.json').write_text(json.dumps(manifest, indent=1))
+    with tarfile.open(path, 'w:xz') as archive:
+        archive.add(directory, '.', filter=portable)
+
+
+def unpack(name, directory):
+    """Extracts a fixture and returns its manifest."""
+    with tarfile.open(FOLDER / f'{name}.tar.xz') as archive:
+        archive.extractall(directory)
+    # The lease of an open upload runs from the modification time of its journal.
+    for journal in directory.rglob('*.journal'):
+        journal.touch()
+    return json.loads((directory / 'manifest.json').read_text())
+
+
+def generate(bench, version):
+    daemon, cluster = bench.make_daemon('--name', 'standalone'), Cluster(bench)
+    require_tokens(bench, [*cluster.peers, daemon])
+    manifest = populate([daemon.start()])
+    daemon.stop()
+    pack(daemon.directory, manifest, FOLDER / f'{version}-standalone.tar.xz')
+    with cluster:
+        manifest = populate(cluster.peers)
+    pack(cluster.directory, manifest, FOLDER / f'{version}-cluster.tar.xz')
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument('programs', type=pathlib.Path)
+    parser.add_argument('version')
+    given = parser.parse_args()
+    options = argparse.Namespace(daemon=given.programs / 'ingestd', cli=given.programs / 'ingest-cli', seed=0)
+    with tempfile.TemporaryDirectory() as directory:
+        bench = Bench(options, directory)
+        try:
+            generate(bench, given.version)
+        finally:
+            bench.end()
+
+
+if __name__ == '__main__':
+    main()
