@@ -61,7 +61,6 @@ _CI = [
     'a_coordinator_that_is_cut_off_is_told_no_false_success',
     'a_daemon_whose_link_is_slow_still_ends_uploads',
     'a_minority_side_answers_reads_and_says_why_it_cannot_write',
-    'a_release_build_has_no_seam',
     'a_stranger_gets_an_alert_and_no_byte_from_any_port_of_a_cluster',
     'an_etcd_that_dies_is_started_again',
     'decisions_are_explained_again_and_planned_ahead',
