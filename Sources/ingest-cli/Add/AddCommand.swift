@@ -15,10 +15,10 @@ struct AddCommand: AsyncParsableCommand {
             Each path is a separate upload with its own root, unless -w wraps all paths in one \
             directory. If any file is unreadable, all such files are listed and nothing is sent.
 
-            Symlinks are stored as symlinks, unless an argument ends with a slash or a \
-            --dereference option applies. Entries whose names start with a dot are skipped unless \
-            --hidden is set. Sockets, FIFOs and devices inside a directory are skipped with a \
-            warning and exit code 3.
+            Symlinks are stored as symlinks, except with --dereference-symlinks, \
+            --dereference-args or a trailing slash on an argument. Entries whose names start with \
+            a dot are skipped unless --hidden is set. Sockets, FIFOs and devices inside a directory \
+            are skipped with a warning and exit code 3.
 
             The client also computes the root and fails if the service's root differs. Rerun an \
             interrupted command to resume it (not possible for standard input and pipes). Adding a \

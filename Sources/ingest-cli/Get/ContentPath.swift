@@ -5,8 +5,8 @@ import Multiformats
 
 /// A root and an optional path below it. The root is a CID, optionally after `/ipfs/`, or a name.
 struct ContentPath {
-    let root: CID
-    let names: [[UInt8]]
+    var root: CID
+    var names: [[UInt8]]
     /// The default name for a download: the last component of the argument.
     let lastName: [UInt8]
 

@@ -11,6 +11,12 @@ struct Download {
 
     init(_ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter) async throws {
         let workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
+        var path = path
+        // The HTTP client drops a URL path that is not UTF-8, so such a path is resolved here.
+        if path.names.contains(where: { String(validating: $0, as: UTF8.self) == nil }) {
+            let terminal = try await path.terminal { try await client.loadVerifiedBlock($0) }
+            (path.root, path.names) = (terminal, [])
+        }
         let stream = try await client.openArchive(
             path.root, path: path.names, listsDuplicates: true)
         let source = BlockSource(VerifiedArchive(stream, workers: workers, meter: meter), client)
