@@ -33,7 +33,6 @@ let package = Package(
             dependencies: [
                 "CMalloc", "Multiformats", "Pinset", "PosixIO", "SeededRandom", "ShardPlanner",
             ]),
-        .executableTarget(name: "raw-sender", dependencies: ["PosixIO"]),
     ],
     swiftLanguageModes: [.v6]
 )

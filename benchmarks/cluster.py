@@ -4,14 +4,13 @@ import contextlib
 import json
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
 import time
 import urllib.error
 import urllib.request
 
-from service import Daemon, note, output
+from service import Daemon, output
 
 sys.path.append(str(pathlib.Path(__file__).parent.parent / "Tests/EndToEnd"))
 from ports import free_port
@@ -21,9 +20,6 @@ class Etcd:
     """An etcd of one member."""
 
     def __init__(self, directory):
-        if shutil.which("etcd") is None:
-            note("installing etcd-server")
-            output("apt-get", "install", "-y", "--no-install-recommends", "etcd-server")
         os.mkdir(directory, mode=0o700)
         self.url, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
         self.log_path = os.path.join(directory, "log")
@@ -42,7 +38,7 @@ class Etcd:
                     return
             time.sleep(0.1)
         with open(self.log_path, encoding="utf-8", errors="replace") as log:
-            raise SystemExit("etcd does not answer:\n" + log.read()[-2000:])
+            raise SystemExit("etcd did not start:\n" + log.read()[-2000:])
 
     def stop(self):
         self.process.terminate()

@@ -1,5 +1,6 @@
 """A daemon to measure, and what its process has used."""
 
+import argparse
 import json
 import os
 import re
@@ -72,6 +73,9 @@ class Daemon:
         """Members that it lists as up."""
         return sum(peer["storage"]["state"] == "up" for peer in self.get_lines("/peers"))
 
+    def shard_files(self):
+        return [entry.path for entry in os.scandir(os.path.join(self.data, "shards"))]
+
     def used_bytes(self):
         return self.get_lines("/id")[0]["storage"]["used_bytes"]
 
@@ -90,6 +94,12 @@ class Daemon:
             time.sleep(0.05)
 
 
+def positive_integer(text):
+    if not text.isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError(f"expected a positive integer, got {text!r}")
+    return int(text)
+
+
 def note(text):
     print(text, file=sys.stderr, flush=True)
 
@@ -97,11 +107,13 @@ def note(text):
 def describe_machine(directory):
     """One line: processor, cores, memory, kernel, file system."""
     with open("/proc/cpuinfo") as file:
-        model = re.search(r"model name\s*:\s*(.*)", file.read())
+        processor = file.read()
+    model = re.search(r"model name\s*:\s*(.*)", processor)
+    sha = "with" if re.search(r"\b(sha_ni|sha2)\b", processor) else "without"
     with open("/proc/meminfo") as file:
         memory = int(re.search(r"MemTotal:\s+(\d+)", file.read())[1]) / (1 << 20)
     system = output("findmnt", "-no", "FSTYPE", "-T", directory).strip()
-    return (f"{model[1] if model else 'unknown processor'}, {os.cpu_count()} cores, "
+    return (f"{model[1] if model else 'unknown processor'} {sha} SHA extensions, {os.cpu_count()} cores, "
             f"{memory:.0f} GiB, Linux {os.uname().release}, {system}")
 
 

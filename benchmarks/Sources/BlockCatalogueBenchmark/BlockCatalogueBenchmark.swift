@@ -27,7 +27,7 @@ enum BlockCatalogueBenchmark {
 
         let catalogueFigures = try measure(catalogue, workload)
         let tableFigures = try measure(table, workload)
-        print("\(shardCount) shards of \(blockCount) blocks: figure, catalogue, SQLite, ratio")
+        print("\(shardCount) shards of \(blockCount) blocks: metric, catalogue, SQLite, ratio")
         for (ours, theirs) in zip(catalogueFigures, tableFigures) {
             let ratio = theirs.value / ours.value
             print("\(ours.name), \(short(ours.value)), \(short(theirs.value)), \(short(ratio))")

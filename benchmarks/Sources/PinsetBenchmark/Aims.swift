@@ -12,7 +12,7 @@ struct Aims {
     private let shardCount = 100_000
 
     func run() throws {
-        printRow("Figure", "Median", "Largest", "Aim", "Verdict")
+        printRow("Measurement", "Median", "Maximum", "Target", "Verdict")
         printRow("---", "---", "---", "---", "---")
         var cluster = Cluster(
             try PinsetState(rows: LargeState(peerCount: peerCount, shardCount: shardCount)),
@@ -23,11 +23,11 @@ struct Aims {
         let few = try fillAndEmpty(&small, shardCount: 10_000, runs: 1)
         line("reserve among 12 peers", few.filling.reserve, Self.shardCommand)
         line("seal among 12 peers", few.filling.seal, Self.shardCommand)
-        line("confirm a dropped copy among 12 peers", few.confirm, Self.shardCommand)
+        line("confirm a drop among 12 peers", few.confirm, Self.shardCommand)
         let root = try fillAndEmpty(&cluster, shardCount: 10_000, runs: 3)
         line("reserve among \(peerCount) peers, the decision included", root.filling.reserve)
         line("seal among \(peerCount) peers", root.filling.seal, Self.shardCommand)
-        line("confirm a dropped copy among \(peerCount) peers", root.confirm, Self.shardCommand)
+        line("confirm a drop among \(peerCount) peers", root.confirm, Self.shardCommand)
         printRoot(root, shardCount: 10_000)
         printRoot(try fillAndEmpty(&cluster, shardCount: 100_000, runs: 1), shardCount: 100_000)
     }
@@ -44,7 +44,7 @@ struct Aims {
             try alike.time { try Cluster.decide(number, among: empty) }
         }
         line("decision among \(peerCount) peers, \(shardCount) shards", apart, Self.decision)
-        line("decision among \(peerCount) peers that are alike", alike, Self.decision)
+        line("decision among \(peerCount) identical peers", alike, Self.decision)
     }
 
     private func printQueries(_ cluster: Cluster) {
@@ -57,7 +57,7 @@ struct Aims {
         }
         _ = digest.time { cluster.state.digest() }
         line("a page of 1000 pins", page)
-        line("what a peer's disk should hold", holdings)
+        line("list a peer's replicas", holdings)
         perShard("digest of the state", digest, shardCount, hasAim: false)
     }
 
@@ -90,9 +90,9 @@ struct Aims {
 
     private func printRoot(_ times: RootTimes, shardCount: Int) {
         perShard("commit a root of \(shardCount) shards", times.commit, shardCount)
-        perShard("its changed rows", times.commitRows, shardCount, hasAim: false)
+        perShard("encode the commit's rows", times.commitRows, shardCount, hasAim: false)
         perShard("unpin a root of \(shardCount) shards", times.unpin, shardCount)
-        perShard("its changed rows", times.unpinRows, shardCount, hasAim: false)
+        perShard("encode the unpin's rows", times.unpinRows, shardCount, hasAim: false)
     }
 
     // MARK: - Lines
@@ -106,7 +106,7 @@ struct Aims {
     {
         let share = times.median / Double(shardCount)
         row(
-            name, "\(text(share)) a shard", "\(text(times.largest)) in all", share,
+            name, "\(text(share)) per shard", "\(text(times.largest)) total", share,
             hasAim ? Self.rootCommandPerShard : nil)
     }
 

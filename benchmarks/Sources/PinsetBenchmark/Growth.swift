@@ -15,8 +15,8 @@ enum Growth {
 
     static func run(_ sizes: [Size] = usual) throws {
         printRow(
-            "Peers", "Shards", "Decision", "Reserve", "Seal", "Commit, a shard", "Unpin, a shard",
-            "Memory, a shard")
+            "Peers", "Shards", "Decision", "Reserve", "Seal", "Commit per shard", "Unpin per shard",
+            "Memory per shard")
         printRow("---", "---", "---", "---", "---", "---", "---", "---")
         for size in sizes {
             try printLine(size)

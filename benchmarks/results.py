@@ -1,0 +1,64 @@
+"""Benchmark samples and the tables made from them."""
+
+import json
+import statistics
+
+Row = dict[str, str]
+
+
+class Series:
+    """The samples of one measurement, one per run."""
+
+    def __init__(self) -> None:
+        self.values: list[float] = []
+
+    def add(self, value: float) -> None:
+        self.values.append(value)
+
+    @property
+    def median(self) -> float:
+        return statistics.median(self.values)
+
+    def text(self, unit: str = "") -> str:
+        digits = 0 if self.median >= 100 else 2 if self.median >= 0.1 else 3
+        median, lowest, highest = (
+            f"{value:,.{digits}f}" for value in (self.median, min(self.values), max(self.values)))
+        return f"{median} {unit}".rstrip() + f" ({lowest}–{highest})"
+
+
+class Table:
+    """Results with their baselines and targets."""
+
+    def __init__(self) -> None:
+        self.rows: list[Row] = []
+        self.is_missed = False
+
+    def add(self, name: str, result: str, *, baseline: str = "", ratio: str = "", target: str = "") -> None:
+        self.rows.append(
+            {"Measurement": name, "Result": result, "Baseline": baseline, "Ratio": ratio, "Target": target})
+
+    def add_ratio(self, name: str, result: Series, baseline_name: str, baseline: Series,
+                  minimum: float | None = None, unit: str = "GB/s") -> None:
+        ratio = result.median / baseline.median
+        self.add(name, result.text(unit), baseline=f"{baseline_name}: {baseline.text(unit)}", ratio=f"{ratio:.2f}",
+                 target="" if minimum is None else self._verdict(f"≥ {minimum:g}", ratio >= minimum))
+
+    def add_bounded(self, name: str, result: str, value: float, maximum: float | None) -> None:
+        self.add(name, result, target="" if maximum is None else self._verdict(f"≤ {maximum:g}", value <= maximum))
+
+    def add_cost(self, name: str, cost: Series, maximum: float | None = None) -> None:
+        self.add_bounded(f"{name}: daemon CPU", cost.text("s/GiB"), cost.median, maximum)
+
+    def text(self, heading: str, as_json: bool) -> str:
+        return json.dumps(self.rows) if as_json else f"{heading}\n\n{markdown(self.rows)}"
+
+    def _verdict(self, target: str, is_met: bool) -> str:
+        self.is_missed |= not is_met
+        return f"{target}: {'met' if is_met else 'missed'}"
+
+
+def markdown(rows: list[Row]) -> str:
+    """Formats rows as a table, without the columns that are empty in every row."""
+    columns = [column for column in rows[0] if any(row[column] for row in rows)]
+    lines = [columns, ["---"] * len(columns), *([row[column] for column in columns] for row in rows)]
+    return "\n".join(f"| {' | '.join(cells)} |" for cells in lines)
