@@ -1,7 +1,6 @@
 """Three daemons and an etcd on one machine, to measure what they do together."""
 
 import contextlib
-import json
 import os
 import pathlib
 import subprocess
