@@ -1,75 +1,104 @@
-"""What the README tells people to paste, pasted."""
-import os
-import pathlib
+"""Runs the examples in the README and the manual. Those with fixed ports run in a network namespace."""
 import re
-import subprocess
 
+from catalog import mark
 from daemon import expect
-from forms import random_bytes
 from machines import Namespace
+from manual import Shell, examples
+from packages import install
 
-REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
-MIB = 1 << 20
-
-
-def shell(bench, script, namespace=None):
-    """Runs commands in the repository with the programs of this run; what they printed."""
-    programs = bench.directory / 'bin'
-    if not programs.exists():
-        programs.mkdir()
-        for name, program in (('ingestd', bench.options.daemon), ('ingest-cli', bench.options.cli)):
-            (programs / name).symlink_to(program.resolve())
-    environment = {name: value for name, value in os.environ.items() if not name.startswith('INGEST')}
-    # Where many use one network, the ports of the README are somebody else's.
-    with (namespace or Namespace()).entered():
-        done = subprocess.run(
-            ['bash', '-ec', script.replace('$PWD/.build/release', str(programs))], cwd=REPOSITORY,
-            stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300,
-            env={**environment, 'INGESTD_BIN': str(programs), 'TMPDIR': str(bench.directory)})
-    expect(done.returncode == 0, '%s\nended with status %d: %s%s', script, done.returncode, done.stdout, done.stderr)
-    return done.stdout
+WAIT_FOR = '''
+wait_for() {
+    local deadline=$((SECONDS + 120))
+    until eval "$1" > wait.log 2>&1; do
+        [ $SECONDS -lt $deadline ] || { echo "timed out: $1"; tail ./*.log; return 1; }
+        sleep 1
+    done
+}
+'''
 
 
-def make_tree(bench):
-    tree = bench.directory / 'dataset'
-    tree.mkdir()
-    for number in range(3):
-        (tree / str(number)).write_bytes(random_bytes('readme %d' % number, 50 * MIB))
-    return tree
+def without_peer_identities(output):
+    """Peer IDs are random, and so is the placement among equally full peers."""
+    return re.sub(r'12D3Koo\w+|…\w+|peer\d', 'PEER', output).split()
 
 
-def blocks_of_the_readme():
-    """The commands, one text for each place where the README has some."""
-    return re.findall(r'```sh\n(.*?)\n```', (REPOSITORY / 'README.md').read_text(), re.DOTALL)
-
-
+@mark('default')
 def the_first_command_of_the_readme_reads_back_what_it_added(bench):
-    command = blocks_of_the_readme()[0]
-    expect(command.startswith('Scripts/quickstart /'), 'the first command is %s', command)
-    tree = make_tree(bench)
-    told = shell(bench, 'Scripts/quickstart %s' % tree)
-    expect(told.endswith('identical to %s\n' % tree), 'it says %s', told)
+    shell = Shell(bench)
+    shell.write_sample_files()
+    command = examples('README.md')[0].splitlines()[0]
+    output = shell.run(command.replace('/usr/share/doc', 'dataset'))
+    expect(output.endswith(f'identical to {shell.directory.resolve()}/dataset\n'), 'unexpected output: %s', output)
 
 
-def three_lines_of_the_readme_make_a_cluster_and_add_to_it_with_two_copies(bench):
-    block = next(block for block in blocks_of_the_readme() if 'Scripts/cluster' in block)
-    expect(len(block.splitlines()) == 3, 'it takes other than three lines: %s', block)
-    cluster, namespace = bench.directory / 'cluster', Namespace()
-    block = block.replace('./cluster', str(cluster)).replace('/usr/share/doc', str(make_tree(bench)))
-    try:
-        told = shell(bench, block, namespace)
-        rows = [line for line in told.splitlines() if re.match(r' *\d+ ', line)]
-        # 150 MiB in shards of 100.
-        expect(len(rows) == 2, 'it shows %s', told)
-        for row in rows:
-            expect(len(set(re.findall(r'peer\d', row))) == 2, 'a shard is not on two peers: %s', row)
-        # What it holds is there again the next time.
-        again = block.splitlines()[0] + '\ningest-cli verify --all'
-        shell(bench, 'Scripts/cluster --stop %s\n%s' % (cluster, again), namespace)
-    finally:
-        shell(bench, 'Scripts/cluster --stop %s || true' % cluster, namespace)
+@mark('ci')
+def the_readme_tour_prints_the_output_it_shows(bench):
+    shell = Shell(bench)
+    start, finish = examples('README.md', 'Try it')
+    with Namespace().entered():
+        try:
+            shell.run(start)
+            for transcript in examples('README.md', 'Try it', ['console']):
+                output = shell.run('exec 2>&1\n' + '\n'.join(re.findall(r'(?m)^\$ (.*)', transcript)))
+                shown = re.sub(r'(?m)^\$ .*', '', transcript)
+                expect(without_peer_identities(output) == without_peer_identities(shown),
+                       'the README shows:\n%s\nbut the output is:\n%s', transcript, output)
+            rows = re.findall(r'(?m)^ *\d+ +baf.*', output)
+            expect([len(set(re.findall(r'peer\d', row))) for row in rows] == [2, 2, 2],
+                   'expected three shards on two peers each:\n%s', output)
+            shell.run(finish)
+            shell.run(start + 'ingest-cli verify numbers')
+        finally:
+            shell.run('[ ! -d cluster/peer0 ] || Scripts/cluster --stop cluster')
+
+
+@mark('default')
+def the_upload_and_download_examples_run(bench):
+    with bench.daemon() as daemon:
+        shell = Shell(bench, daemon)
+        shell.write_sample_files()
+        for page, section in (
+                ('uploading', 'ingest-cli'), ('uploading', 'curl'), ('reading', None), ('pins', 'Find a pin'),
+                ('pins', 'Remove and restore')):
+            shell.run(''.join(examples(f'docs/{page}.md', section)))
+        shell.run('diff -r dataset restored; cmp photos.car export.car; ingest-cli cat archive | cmp - big.tar')
+
+
+@mark('ci')
+def the_python_examples_upload_their_input(bench):
+    python = install('tuspy==1.1.0')  # Depends on requests.
+    with bench.daemon() as daemon:
+        shell = Shell(bench, daemon)
+        shell.write_sample_files()
+        programs = examples('docs/uploading.md', languages=['python'])
+        for program, source in zip(programs, ('dataset', 'big.tar', 'big.tar'), strict=True):
+            root = shell.run(program, interpreter=[python]).strip()
+            shell.run(f'ingest-cli get {root} -o copy; diff -r {source} copy; rm -r copy')
+
+
+@mark('full')
+def the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer(bench):
+    shell = Shell(bench)
+    shell.write_sample_files()
+    *_, check_cluster, add = examples('docs/cluster.md', 'Set up three peers with TLS')
+    list_peers, _, drain, remove, verify = (
+        step.replace('three', 'peer3') for step in examples('docs/recovery.md', 'Replace a dead peer'))
+    steps = [
+        WAIT_FOR, "trap 'kill $(jobs -pr); wait' EXIT",
+        *examples('docs/cluster.md', 'Three peers on one machine'),
+        'wait_for "ingest-cli health"', check_cluster, add,
+        *examples('docs/pins.md', 'Change a pin'), *examples('docs/security.md', 'Cluster-wide tokens'),
+        'kill -9 $(cat peer3.pid)', 'wait_for "ingest-cli peers | grep -w down"', list_peers,
+        'ingestd init --data peer4 --join 127.0.0.1:9196 --secret-file peer1/cluster.secret --tls localhost:9494',
+        'start_peer 4', drain, remove, 'wait_for "ingest-cli health"', verify,
+        'ingest-cli shards photos | grep peer4',
+        'ingest-cli get photos -o copy --api https://localhost:9494', 'diff -r dataset copy']
+    with Namespace().entered():
+        shell.run('\n'.join(steps))
 
 
 CHECKS = [
-    the_first_command_of_the_readme_reads_back_what_it_added,
-    three_lines_of_the_readme_make_a_cluster_and_add_to_it_with_two_copies]
+    the_first_command_of_the_readme_reads_back_what_it_added, the_readme_tour_prints_the_output_it_shows,
+    the_upload_and_download_examples_run, the_python_examples_upload_their_input,
+    the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer]

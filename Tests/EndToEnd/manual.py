@@ -1,0 +1,72 @@
+"""Reads the project's Markdown pages and runs their examples."""
+import os
+import pathlib
+import re
+import subprocess
+import textwrap
+
+from daemon import expect
+
+REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
+CODE_BLOCK = re.compile(r'^ *```(\w*)\n(.*?)^ *```$', re.DOTALL | re.MULTILINE)
+
+
+def files(*patterns):
+    paths = []
+    for pattern in patterns:
+        matches = sorted(path for path in REPOSITORY.glob(pattern) if path.is_file())
+        expect(matches, 'no file matches %s', pattern)
+        paths += matches
+    return paths
+
+
+def pages():
+    return files('*.md', 'docs/*.md', 'rfcs/*.md', 'benchmarks/*.md')
+
+
+def examples(page, section=None, languages=('sh',)):
+    """The code blocks of a page, or of one of its second-level sections."""
+    text = (REPOSITORY / page).read_text()
+    if section:
+        text = text.partition(f'\n## {section}\n')[2].partition('\n## ')[0]
+    blocks = [textwrap.dedent(code) for language, code in CODE_BLOCK.findall(text) if language in languages]
+    expect(blocks, '%s has no examples (section: %s)', page, section)
+    return blocks
+
+
+class Shell:
+    """Runs commands in a directory that looks like a checkout with the programs under test already built."""
+
+    def __init__(self, bench, daemon=None):
+        self.directory = bench.directory / 'checkout'
+        programs = self.directory / '.build/release'
+        programs.mkdir(parents=True)
+        (programs / 'ingestd').symlink_to(bench.options.daemon.resolve())
+        (programs / 'ingest-cli').symlink_to(bench.options.cli.resolve())
+        (self.directory / 'Scripts').symlink_to(REPOSITORY / 'Scripts')
+        self._environment = {
+            **{name: value for name, value in os.environ.items() if not name.startswith('INGEST')},
+            'PATH': f'{programs}:{os.environ["PATH"]}', 'INGESTD_BIN': str(programs),
+            'TMPDIR': str(bench.directory), 'XDG_STATE_HOME': str(bench.directory)}
+        if daemon:
+            self._environment['INGEST_API'] = daemon.api.url
+
+    def run(self, script, interpreter=('bash', '-e')):
+        """Returns the standard output. Fails the check if a command fails."""
+        if api := self._environment.get('INGEST_API'):
+            script = script.replace('http://127.0.0.1:9094', api)
+        result = subprocess.run(
+            [*interpreter, '-c', script], cwd=self.directory, env=self._environment, capture_output=True, text=True)
+        expect(result.returncode == 0, '%s\nexited with status %d:\n%s%s',
+               script, result.returncode, result.stdout, result.stderr)
+        return result.stdout
+
+    def write_sample_files(self):
+        """Creates the inputs that the examples refer to."""
+        self.run('''
+            mkdir -p dataset/2025
+            seq 1000 > dataset/notes.txt
+            seq 400000 > 'dataset/2025/50% + more.txt'
+            tar -cf big.tar dataset
+            echo a > a.txt
+            echo b > b.txt''')
