@@ -30,5 +30,5 @@ struct IngestCommand: AsyncParsableCommand {
 }
 
 enum Version {
-    static let text = "0.1.0"
+    static let text = "0.2.0"
 }

@@ -87,5 +87,5 @@ struct RunCommand: AsyncParsableCommand {
 }
 
 enum Version {
-    static let text = "0.1.0"
+    static let text = "0.2.0"
 }
