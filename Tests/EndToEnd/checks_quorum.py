@@ -5,6 +5,7 @@ import subprocess
 import time
 
 from catalog import mark
+from client import PARTIAL, Client
 from cluster import MIB, Cluster, VotingCluster, copies, dataset, members
 from daemon import eventually, expect
 from ports import free_port
@@ -38,7 +39,11 @@ def expect_reads_only(peer, root):
 
 def a_peer_with_stale_state_serves_reads_and_deletes_nothing(bench):
     old, new, remote = (dataset(name, MIB) for name in ('old', 'new', 'remote'))
-    with Cluster(bench, peers=2) as cluster:
+    cluster = Cluster(bench, peers=2)
+    for peer in cluster.peers:
+        # A peer cannot announce a new address without quorum.
+        peer.arguments = [*peer.arguments, '--peer-listen', f'127.0.0.1:{free_port()}']
+    with cluster:
         stale, other = cluster.peers
         old_root = cluster.add(old, **copies(2))
         remote_root = cluster.add(remote, user_allocations=other.id)
@@ -74,7 +79,7 @@ def a_peer_with_stale_state_serves_reads_and_deletes_nothing(bench):
         cluster.expect_agreement()
 
 
-@mark('ci')
+@mark('full')
 def the_last_voter_restarts_without_quorum(bench):
     files = dataset('last voter', MIB)
     with VotingCluster(bench) as cluster:
@@ -87,6 +92,8 @@ def the_last_voter_restarts_without_quorum(bench):
         start_without_quorum(last)
         cluster.expect_reads(root, files)
         expect_reads_only(last, root)
+        report, _ = Client(bench, last.api).run('health', status=PARTIAL)
+        expect('has no quorum' in report, 'health reports: %s', report)
         cluster.start()
         eventually(lambda: last.api.get('/readyz').status == 200, 'not ready with quorum')
         cluster.add({'small': b'after the outage'}, **copies(3))
