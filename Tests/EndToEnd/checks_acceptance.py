@@ -34,10 +34,11 @@ def run_script(bench, name, arguments, least=1):
 
 
 def import_vectors_give_kubos_roots(bench):
-    arguments = [] if bench.options.limit_bytes is None else ['--limit-bytes', str(bench.options.limit_bytes)]
+    limit = bench.options.limit_bytes
+    arguments = [] if limit is None else ['--small-trees', '--limit-bytes', str(limit)]
     with bench.daemon() as daemon:
         skipped = run_script(bench, 'import_vectors.py', ['--api', daemon.api.url, '--dialect', 'cluster', '--unpin'] + arguments)
-        if bench.options.limit_bytes is None and EXTERNAL_FIXTURES.is_dir():
+        if limit is None and EXTERNAL_FIXTURES.is_dir():
             expect(skipped == 0, '%d vectors were skipped', skipped)
         else:
             bench.note += ', %d skipped (input too large or external)' % skipped
