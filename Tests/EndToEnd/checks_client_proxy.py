@@ -8,10 +8,12 @@ import socket
 import ssl
 import threading
 
+from catalog import mark
 from checks_lifecycle import make_certificate
 from client import LOCAL, Client
 from daemon import expect
 from forms import random_bytes
+from nginx import nginx
 
 MIB = 1 << 20
 PREFIX = '/ingest'
@@ -109,6 +111,23 @@ def the_client_adapts_to_a_body_limit_under_a_prefix(bench):
         expect(not daemon.api.get_lines('/uploads'), 'an upload remains open')
 
 
+@mark('ci')
+def the_client_adapts_to_the_default_body_limit_of_nginx(bench):
+    """nginx responds with 413 while the client is still sending."""
+    source = bench.directory / 'file'
+    with bench.daemon() as daemon:
+        location = f'location /limited/ {{ client_max_body_size 1m; proxy_pass {daemon.api.url}/; }}'
+        with nginx(bench, daemon, location) as api:
+            client = Client(bench, api)
+            client.address += '/limited'
+            for size, argument in (3 * MIB, source), (20 * MIB, source), (21 * MIB, '-'):
+                source.write_bytes(random_bytes('nginx', size))
+                with open(source, 'rb') as stdin:
+                    out, error = client.run('add', '-Q', argument, stdin=stdin)
+                expect('sending 1 MiB per request' in error, 'unexpected messages: %s', error)
+                daemon.expect_reads(out.strip(), source.read_bytes())
+
+
 @contextlib.contextmanager
 def tls_daemon(bench):
     certificate, key = make_certificate(bench.directory)
@@ -153,4 +172,4 @@ def tls_mistakes_get_clear_errors(bench):
 
 CHECKS = [
     the_client_adapts_to_a_body_limit_under_a_prefix, the_client_honours_proxy_variables,
-    tls_mistakes_get_clear_errors]
+    the_client_adapts_to_the_default_body_limit_of_nginx, tls_mistakes_get_clear_errors]
