@@ -134,6 +134,8 @@ def a_clock_jump_neither_freezes_time_nor_expires_pins(bench):
 
     with Cluster(bench) as cluster:
         peer = min(cluster.peers, key=lambda peer: peer.id)  # This one expires pins.
+        # libfaketime's first setenv hides a Swift program's arguments; let it happen in env instead.
+        peer.prefix = ('env',)
         peer.environment.update(
             LD_PRELOAD=libraries[0], FAKETIME_TIMESTAMP_FILE=str(offset), FAKETIME_NO_CACHE='1',
             FAKETIME_DONT_FAKE_MONOTONIC='1', FAKETIME_FORCE_MONOTONIC_FIX='0')
