@@ -89,7 +89,7 @@ def populate(daemons):
         roots[name] = added.root
     call(first.api, 'DELETE', '/pins/' + roots['removed'], keep_for=LIFETIME)
     uploads = {}
-    for kind, daemon, extra in (('file', first, {'filename': 'f'}), ('form', last, {})):
+    for kind, daemon, extra in (('file', first, {'filename': 'f'}), ('form', last, {'format': 'multipart'})):
         headers, body, _, _ = upload_of(kind)
         upload = Resumable(daemon, headers, name=kind, **options, **extra)
         answer = upload.patch(0, body[:SENT_BYTES])
@@ -106,7 +106,11 @@ def expect_listings(daemon, manifest):
         found = daemon.api.get_lines(path)
         expect(saved and len(found) == len(saved), '%s lists %d items, expected %d', path, len(found), len(saved))
         for old, new in zip(saved, found, strict=True):
-            expect(new | old == new, '%s lists %s, expected %s', path, new, old)
+            changed = {key: new.get(key) for key in old if new.get(key) != old[key]}
+            if old.get('type') in ('meta-pin', 'clusterdag-pin'):
+                # Release 0.1.0 reports 0 instead of the shard size of the upload.
+                expect(changed.pop('shard_size', 0) in (0, SHARDING['shard_size']), 'wrong shard size in %s', new)
+            expect(not changed, '%s lists %s for %s', path, changed, old)
 
 
 def expect_usable(bench, daemons, manifest):
@@ -156,7 +160,9 @@ def unpack(name, directory):
 
 
 def generate(bench, version):
-    daemon, cluster = bench.make_daemon('--name', 'standalone'), Cluster(bench)
+    daemon = bench.make_daemon('--name', 'standalone')
+    # The state keeps these addresses until each peer restarts. On 127.0.0.1, another check could own their ports.
+    cluster = Cluster(bench, arguments=['--peer-listen', '127.0.10.1:0'])
     require_tokens(bench, [*cluster.peers, daemon])
     manifest = populate([daemon.start()])
     daemon.stop()
