@@ -49,7 +49,7 @@ def send_then_read(daemon, target, form, is_chunked):
 def clients_that_send_before_reading_get_the_root_or_the_error(bench):
     # Every directory on this path gets a response line: 8 MB in total.
     deep = Entry('d/' + '/'.join(['n' * 60] * 520), b'x')
-    entries = [deep, Entry('d/twice', b'one'), large_file('d/large')]
+    entries = [deep, Entry('d/twice', b'one'), large_file('d/large'), large_file('d/more')]
     conflicting = [*entries, Entry('d/twice', b'two'), large_file('d/unread')]
     with bench.daemon() as daemon:
         for target, is_chunked, error_status in ('/add', False, 409), ('/add?progress=true', True, 200):
@@ -116,7 +116,8 @@ def curl_and_kubo_upload_through_nginx(bench):
     root = kubo.run('add', '--only-hash', '-rQ', str(tree)).strip()
     form = [f'-Ffile=@{path};filename=tree/{path.name}' for path in sorted(tree.iterdir())]
     with authenticated_daemon(bench) as daemon:
-        for directives in '', 'proxy_http_version 1.1;':
+        unbuffered = 'proxy_request_buffering off; proxy_set_header X-Forwarded-For $remote_addr;'
+        for directives in '', 'proxy_http_version 1.1;', 'proxy_http_version 1.1; ' + unbuffered:
             with nginx(bench, daemon, directives) as proxy:
                 lines = curl('--oauth2-bearer', TOKEN, *form, f'{proxy.url}{PREFIX}/add')
                 expect(len(lines) == 302 and lines[-1].get('cid') == root, 'curl: %s', lines[-1])
