@@ -61,7 +61,9 @@ def clients_that_send_before_reading_get_the_root_or_the_error(bench):
         daemon.expect_empty()
 
 
-def upload_with_requests(bench, count):
+@mark('full', timeout=900)
+def python_requests_uploads_100000_files_in_one_form(bench):
+    count = 100_000
     python = packages.install('requests==2.34.2')
     with bench.daemon() as daemon:
         lines = run(python, '-c', REQUESTS_CLIENT, daemon.api.url + '/add', str(count)).splitlines()
@@ -71,11 +73,6 @@ def upload_with_requests(bench, count):
             daemon.expect_reads(f'{root}/{number // 1000}/{number}.txt', b'%d' % number)
         bench.note = f'peak memory {daemon.peak_memory >> 20} MiB'
         expect(daemon.peak_memory <= 256 << 20, bench.note)
-
-
-@mark('ci')
-def python_requests_uploads_100000_files_in_one_form(bench):
-    upload_with_requests(bench, 100_000)
 
 
 def curl_file_list_is_stored_as_separate_files(bench):

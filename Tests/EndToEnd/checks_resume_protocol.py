@@ -302,7 +302,7 @@ def a_damaged_journal_of_a_complete_upload_keeps_nobody_from_starting(bench):
         journal.write_bytes(content)
         daemon.start()
         daemon.expect_reads(root, b'all of it')
-        expect('cannot be shortened' in daemon.log_text, 'nobody is told')
+        expect('cannot truncate the journal' in daemon.log_text, 'nobody is told')
 
 
 CHECKS = [
