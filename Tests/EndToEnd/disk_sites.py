@@ -13,7 +13,7 @@ SCOPE = re.compile(r'\b(?:func (\w+)|(init|deinit)[(<? ]|var (\w+)[^=]*\{$)')
 NOT_REACHED = {
     'a peer of a cluster alone does it': (
         'SnapshotFiles takeTransient: removeFile', 'PeerClient saveState: FileDescriptor', 'PeerClient saveState: writeAll',
-        'PeerClient saveState: synchronize', 'ClusterFile save: saveFile', 'IngestDaemon run: saveFile 2',
+        'PeerClient saveState: synchronize', 'ClusterFile save: saveFile', 'InitCommand run: saveFile',
         'Reconciler setAsideWhatIsUnknown: makeDirectory',
         'Reconciler setAsideWhatIsUnknown: makeDirectory 2', 'RootRecords setAside: rename',
         'RootRecords setAside: synchronizeDirectory', 'RootRecords setAside: synchronizeDirectory 2'),
@@ -45,6 +45,7 @@ NOT_REACHED = {
         'UploadJournal next: truncate'),
     'the archive is trimmed after a million commands': ('SnapshotFiles removeOld: removeFile',),
     'scratch that is collected; what is written of it at once is come to': ('DiskScratch flush: writeAll',),
+    'only `init --tls` does it': ('APICredentials save: saveFile',),
     'it never makes a file': ('UploadJournal open: FileDescriptor',),
 }
 # Calls that it comes to when the process happens to be stopped between the name of a shard and its seal.
