@@ -23,6 +23,9 @@ struct BackupCommand: ParsableCommand {
     var folder: String
 
     func run() throws {
+        // The backup is written under a sibling name first.
+        var folder = self.folder
+        while folder.count > 1, folder.hasSuffix("/") { folder.removeLast() }
         guard try FileSystem.loadStatus(folder) == nil else {
             throw ValidationError("\(folder) already exists; use a new directory for each backup")
         }
@@ -45,7 +48,8 @@ struct RestoreCommand: AsyncParsableCommand {
             A standalone peer gets the backup's state, updated with any newer root records on \
             disk. The output lists each pin and token that was recovered, revived or lost. \
             Tokens return to their state in the backup, including those revoked since. An \
-            elapsed expiry is discarded, so that its data is not deleted at the next start.
+            elapsed expiry is discarded, so that its data is not deleted at the next start. A corrupt state is moved to \
+            former-state-N in the data directory.
 
             Example:
               ingestd restore --data /var/lib/ingestd /backups/monday
@@ -64,6 +68,10 @@ struct RestoreCommand: AsyncParsableCommand {
 
     func run() async throws {
         let directory = settings.data.directory
+        guard try FileSystem.loadStatus("\(folder)/\(PeerIdentity.fileName)") != nil else {
+            throw RebuildError.badBackup(
+                path: folder, cause: "it is not a directory created by `ingestd backup`")
+        }
         let saved = try PeerIdentity.load(from: folder)
         try FileSystem.makeDirectory(directory, permissions: 0o700)
         let lock = try DirectoryLock(directory)
@@ -91,7 +99,7 @@ struct RestoreCommand: AsyncParsableCommand {
         let configuration = try await settings.load()
         if configuration.cluster != nil {
             print("pins and tokens were not restored: this peer gets them from the cluster")
-        } else if try await hasNoState(settings.data.stateFile) {
+        } else if try hasNoUsableState(settings.data.stateFile) {
             try await RebuildCommand.rebuild(
                 directory, peer: saved.peer, named: configuration.peerName,
                 backup: try loadBackupState())
@@ -104,13 +112,22 @@ struct RestoreCommand: AsyncParsableCommand {
         print("start: ingestd --data \(directory)")
     }
 
-    /// Whether there is none, or the one of a start that was refused.
-    private func hasNoState(_ path: String) async throws -> Bool {
+    /// Whether the state is missing, corrupt, or the empty one that a refused start leaves.
+    private func hasNoUsableState(_ path: String) throws -> Bool {
         guard try FileSystem.loadStatus(path) != nil else { return true }
-        let store = try StateStore(path: path)
-        let isEmpty = try store.loadState().members.isEmpty
-        try store.close()
-        return isEmpty
+        do throws(StateStoreError) {
+            let store = try StateStore(path: path)
+            let isEmpty = try store.loadState().members.isEmpty
+            try store.close()
+            return isEmpty
+        } catch {
+            switch error {
+            case .damaged, .notAStateFile:
+                print("\(path) is corrupt")
+                return true
+            default: throw error
+            }
+        }
     }
 
     private func loadBackupState() throws -> PinsetState? {

@@ -84,7 +84,7 @@ struct RecoveryReport {
             "any tokens created with `ingest-cli tokens add`\(scope) are lost and cannot be listed")
         if state.clusterVersion < 2 {
             warnings.append(
-                "root records of cluster version 1 do not show removals, so roots removed\(scope) "
+                "root records of cluster version 1 do not show removals, so removed roots "
                     + "may be pinned again")
         }
         return warnings.map { "warning: \($0)" }

@@ -27,7 +27,7 @@ def populated_daemon(bench):
     daemon, backup = bench.make_daemon(), bench.directory / 'backup'
     require_tokens(bench, [daemon])
     manifest = populate([daemon.start()])
-    run(daemon, 'backup', backup)
+    run(daemon, 'backup', f'{backup}/')
     return daemon, manifest, backup
 
 
@@ -54,6 +54,7 @@ def restore_lists_the_differences_from_an_older_backup(bench):
     pins = daemon.pins()
     daemon.stop()
     forget_state(daemon)
+    (daemon.directory / 'state.sqlite').write_bytes(b'corrupt' * 1000)
     token_lines = (f'recovered token {token["id"]} "uploader"', 'even if it was revoked')
     expect_report(
         run(daemon, 'restore', backup), f'lost pin {roots["unnamed"]}', f'revived pin {roots["removed"]}',
@@ -61,6 +62,7 @@ def restore_lists_the_differences_from_an_older_backup(bench):
     expect(daemon.start().pins() == pins, 'the pins are %s, expected %s', daemon.pins(), pins)
     daemon.stop()
     expect_report(run(bench.make_daemon(), 'restore', backup), 'shards missing', *token_lines)
+    expect_report(run(daemon, 'restore', backup / 'missing', status=1), 'ingestd backup')
     (backup / 'state.sqlite').write_bytes(b'corrupt' * 1000)
     forget_state(daemon)
     expect_report(run(daemon, 'restore', backup, status=1), str(backup), 'ingestd rebuild')
