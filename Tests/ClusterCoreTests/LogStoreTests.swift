@@ -21,10 +21,27 @@ import Testing
         #expect(journal == "wal")
     }
 
+    @Test func theFileFormatFollowsTheClusterVersion() throws {
+        let harness = try LogHarness()
+        let store = try StateStore(path: harness.statePath)
+        func format() throws -> Int64? { try store.pool.read { try StateStore.meta($0, .format) } }
+        #expect(try format() == 1)
+        let command = Command.activateVersion(2, members: [])
+        let proposal = Proposal(
+            requestID: RequestID(proposerIndex: .beforeFirst, high: 0, low: 1), time: .wallClock(),
+            command: command, commandBytes: command.encoded)
+        var state = PinsetState()
+        _ = state.apply(LogEntry(index: LogIndex(rawValue: 1), proposal: proposal))
+        try store.save(state.drainChanges(), entries: [])
+        #expect(try format() == 2)
+        try store.replace(with: PinsetState())
+        #expect(try format() == 1)
+    }
+
     @Test func aNewerFormatIsRefusedByName() throws {
         let harness = try LogHarness()
-        try harness.alter("UPDATE meta SET value = 2 WHERE name = 'format'")
-        let refusal = StateStoreError.newerFormat(path: harness.statePath, found: 2, known: 1)
+        try harness.alter("UPDATE meta SET value = 3 WHERE name = 'format'")
+        let refusal = StateStoreError.newerFormat(path: harness.statePath, found: 3, known: 2)
         #expect(throws: refusal) { try StateStore(path: harness.statePath) }
         #expect(refusal.description.contains(harness.statePath))
     }

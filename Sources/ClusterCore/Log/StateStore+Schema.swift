@@ -1,4 +1,6 @@
 import GRDB
+import Multiformats
+import Pinset
 import PosixIO
 
 extension StateStore {
@@ -56,11 +58,19 @@ extension StateStore {
                         ) STRICT;
                         PRAGMA application_id = \(applicationID);
                         """)
-                try setMeta(db, .format, Int64(formatVersion))
+                try setMeta(db, .format, Int64(ClusterVersion.first))
                 try setMeta(db, .isSettled, 0)
                 return .commit
             }
         }
+    }
+
+    /// Lets an older program report a newer format before it mistakes unknown rows for corruption.
+    static func recordFormat(ofHeader header: StateRow, _ db: Database) throws {
+        guard let format = try CBOR(decoding: header.value)["format"]?.integerValue,
+            try meta(db, .format) != format
+        else { return }
+        try setMeta(db, .format, format)
     }
 
     static func meta(_ db: Database, _ name: MetaName) throws -> Int64? {

@@ -12,8 +12,8 @@ import Synchronization
 ///
 /// Not isolated by itself. Only `PinsetDriver` writes, on its own queue.
 package final class StateStore: Sendable {
-    /// The newest file format this program reads and the one it writes.
-    static let formatVersion: UInt64 = 1
+    /// The newest file format this program reads. A file's format is its active cluster version.
+    static let formatVersion = UInt64(ClusterVersion.newest)
 
     package let path: String
     let pool: DatabasePool
@@ -243,6 +243,7 @@ extension StateStore {
             case .upsert(let row):
                 try upsert.execute(
                     arguments: [Int64(row.table.rawValue), Data(row.key), Data(row.value)])
+                if row.table == .header { try recordFormat(ofHeader: row, db) }
             case .delete(let table, let key):
                 try delete.execute(arguments: [Int64(table.rawValue), Data(key)])
             }
