@@ -239,7 +239,7 @@ struct DocumentTests {
                 error: ErrorDocument(.bodyCut, "cut")),
             """
             {"coordinator":"p","error":{"code":400,"detail":"cut","message":"cut","status":400,\
-            "title":"The body ended too early","type":"urn:ingestd:error:body-cut"},"id":"u",\
+            "title":"The body is truncated","type":"urn:ingestd:error:body-cut"},"id":"u",\
             "name":"n","opened":"1970-01-01T00:00:00Z","reserved_bytes":0,"shards_sealed":0,\
             "state":"aborted"}
             """)
