@@ -1,3 +1,4 @@
+import Foundation
 import Multiformats
 import Pinset
 
@@ -20,7 +21,11 @@ extension LocalPeer {
         return await withTaskGroup(of: [PeerID: PeerProbe].self) { group in
             for member in members where member.peer != id && member.status == .up {
                 group.addTask {
-                    let probe = await Self.probe(member, through: client, timeout: timeout)
+                    var probe = await Self.probe(member, through: client, timeout: timeout)
+                    // One slow handshake or stale connection must not mark data as unavailable.
+                    if probe.failure != nil {
+                        probe = await Self.probe(member, through: client, timeout: timeout)
+                    }
                     return [member.peer: probe]
                 }
             }
@@ -39,7 +44,12 @@ extension LocalPeer {
             return .reachable(
                 clockOffsetMilliseconds: Int64(clamping: remote) - Int64(clamping: local))
         } catch PeerError.unreachable(_, let cause) {
-            return .unreachable(cause: cause)
+            // The HTTP client describes the common causes in its own jargon.
+            let plain = [
+                ("Connection refused", "connection refused"), ("Timeout", "timed out"),
+                ("deadlineExceeded", "timed out"),
+            ]
+            return .unreachable(cause: plain.first { cause.contains($0.0) }?.1 ?? cause)
         } catch {
             return .unreachable(cause: "\(error)")
         }

@@ -40,7 +40,8 @@ extension GlobalPinInfo {
         var peerMap: [String: PeerState] = [:]
         for member in state.members {
             let (pinState, error) = status(on: member.peer)
-            var since = created
+            // An error whose start is not recorded carries the time of its observation.
+            var since = error.isEmpty ? created : WallTime.now
             if pinState == .clusterError, case .down(let time) = member.status {
                 since = WallTime(milliseconds: time.millisecondsSinceEpoch)
             }

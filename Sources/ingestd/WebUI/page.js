@@ -78,7 +78,12 @@ async function watchHealth() {
   try {
     const report = await get("/health/report");
     // Redrawing would clear the selection of a user who is copying a CID.
-    if (JSON.stringify(report) !== JSON.stringify(health)) showHealth(report);
+    if (JSON.stringify(report) !== JSON.stringify(health)) {
+      const isChange = report.health !== health?.health;
+      showHealth(report);
+      // The map must not contradict the report until its next poll, which also shows any error.
+      if (isChange) update().catch(() => {});
+    }
   } catch (error) {
     showHealth(null, error.message);
   }
