@@ -212,11 +212,14 @@ struct APIResponder: HTTPResponder {
     ) async throws -> Response {
         // Before the state is read, which may be newer then: it is sent once more, and never too seldom.
         let kept = peer.lifeSigns.values.reduce(0) { $0 &+ ($1.headroomByteCount ?? 0) }
-        let offline = try await state.monitor.offlinePeers().sorted().map { "-\($0)" }.joined()
-        let etag = "W/\"\(peer.driver.position.applied)-\(kept)\(offline)\""
+        let offline = try await state.monitor.offlinePeers()
+        let suffix = offline.sorted().map { "-\($0)" }.joined()
+        let etag = "W/\"\(peer.driver.position.applied)-\(kept)\(suffix)\""
         var response = Response(status: .notModified)
         if !ContentQuery.matches(etag, request.headers[.ifNoneMatch] ?? "") {
             response = try await body()
+            // Reachability can change back, so the tag must not cover a body from another probe.
+            guard try await state.monitor.offlinePeers() == offline else { return response }
         }
         response.headers[.eTag] = etag
         return response
