@@ -52,9 +52,6 @@ struct DiskSeamTests {
             "ingestd/StateCommand.swift: FileHandle.standardError.write(Data(\"Error: \\(error)\\n\".utf8))",
             "ingestd/JSONLogHandler.swift: try? FileHandle.standardError.write(contentsOf: Data(line(event, at: .now)))",
         ],
-        "a path for the reader of settings": [
-            "ingestd/Configuration/SettingValues+Sources.swift: import SystemPackage"
-        ],
         "transactions pass the seam": [
             "ClusterCore/Log/StateStore.swift: let pool = try DatabasePool(path: path, configuration: configuration)",
             "ClusterCore/Log/StateStore.swift: try pool.writeWithoutTransaction { db in",
