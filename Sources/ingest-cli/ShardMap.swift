@@ -20,8 +20,9 @@ enum ShardMap {
         for index in tables.indices.sorted(by: { (lacking[$1], $0) < (lacking[$0], $1) }) {
             let table = tables[index]
             try Console.shared.printLine(table.root + (table.name.isEmpty ? "" : "  \(table.name)"))
-            try lines(of: table.copies(peerCount: peerCount), isColoured: isColoured)
-                .forEach { try Console.shared.print(Array(($0 + "\n").utf8)) }
+            for line in lines(of: table.copies(peerCount: peerCount), isColoured: isColoured) {
+                try Console.shared.print(Array((line + "\n").utf8))
+            }
         }
         try Console.shared.printLine(
             "■ healthy  ▲ under-replicated  ✖ unavailable  ● over-replicated")
