@@ -83,8 +83,9 @@ def pins_expire_at_their_time_and_others_stay(bench):
     with Cluster(bench) as cluster:
         stays = cluster.add(kept, **copies(2))
         later = cluster.add(dataset('later', MIB), expire_in='1h')
-        ends = cluster.add(expiring, expire_in='1s', **copies(2))
+        ends = cluster.add(expiring, expire_in='1h', **copies(2))
         cluster.expect_reads(ends, expiring)
+        Client(bench, cluster.peers[0].api).run('pin', 'update', ends, '--expire-in', '1s')
         for peer in cluster.peers:
             eventually(lambda: ends not in peer.pins(), 'a pin outlives its time')
         expect(set(cluster.peers[0].pins()) == {stays, later}, 'pinned are %s', cluster.peers[0].pins())
