@@ -201,7 +201,7 @@ class Ingest:
     def verify(self, roots):
         """On a disk that works again. `roots`: what every content's root is."""
         settings = (self.daemon.directory / 'ingestd.yaml').read_text()
-        expect(settings.startswith('# Configuration of ingestd'), 'the settings that init wrote are lost: %r', settings[:80])
+        expect(settings.startswith('# ingestd configuration'), 'the settings that init wrote are lost: %r', settings[:80])
         pins = set(self.daemon.pins())
         for name, root in self.roots.items():
             expect(root == roots[name], 'root of %s is %s', name, root)
@@ -316,6 +316,9 @@ def run(program, directory, fault=None, roots=None, lie=None, then=None, is_long
         if roots:
             daemon.environment = {}
             try:
+                # Checked before the start, because the daemon rewrites corrupt root records.
+                for record in data.glob('roots/*.car'):
+                    expect(record.stat().st_size, '%s is empty', record.name)
                 daemon.start()
                 ingest.verify(roots)
             except TookTooLong:

@@ -157,7 +157,7 @@ import VectorInputs
         options.maxDirectoryLinks = 2
         driver = try ImportDriver(ImportOptions(options))
         for number in 0..<3 { try driver.addFile("top/\(number)") }
-        expectError("has 3 entries, max-directory-links allows 2") { _ = try driver.finish() }
+        expectError("has 3 entries, but max-directory-links allows 2") { _ = try driver.finish() }
     }
 
     @Test func blocksBeyondTheLimitAreRefused() throws {

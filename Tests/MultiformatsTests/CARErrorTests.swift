@@ -224,7 +224,7 @@ struct CARErrorTests {
             .unavailableHash(strange.hashFunction, strange, offset: 7001),
             .blockTooLarge(cid, byteCount: 8 << 20, limit: 2 << 20, offset: 7001),
         ]
-        let advice = ["send the whole file", "check that", "write", "convert", "import"]
+        let advice = ["send the whole file", "check that", "export", "convert", "import"]
         for sentence in errors.map(\.description) {
             #expect(sentence.contains("byte 7001") || sentence.contains("ends after 21"))
             #expect(advice.contains { sentence.contains($0) })
