@@ -18,6 +18,8 @@ package struct Timers: Sendable {
     package var voters: Duration = .seconds(2)
     /// Before an etcd learner that has not caught up is removed.
     package var learnerTimeout: Duration = .seconds(30)
+    /// Limit for connecting to another peer, including the TLS handshake.
+    package var connect: Duration = .seconds(2)
 
     package init() {}
 }

@@ -50,8 +50,10 @@ package final class PeerClient: Sendable {
     private let workers: WorkerPool
     private let lines = Mutex<[PeerID: Line]>([:])
     private let silent = Mutex(SilentPeers())
+    private let connectTimeout: TimeAmount
 
-    package init(credentials: PeerCredentials, workers: WorkerPool) {
+    package init(credentials: PeerCredentials, workers: WorkerPool, timers: Timers = Timers()) {
+        connectTimeout = TimeAmount(timers.connect)
         self.credentials = credentials
         self.workers = workers
     }
@@ -164,7 +166,7 @@ package final class PeerClient: Sendable {
         settings.tlsConfiguration?.certificateVerification = .noHostnameVerification
         settings.httpVersion = .http1Only
         settings.redirectConfiguration = .disallow
-        settings.timeout = .init(connect: .seconds(3))
+        settings.timeout = .init(connect: max(.seconds(3), connectTimeout))
         let http = HTTPClient(eventLoopGroupProvider: .singleton, configuration: settings)
         defer { http.shutdown { _ in } }
         do {
@@ -301,7 +303,7 @@ package final class PeerClient: Sendable {
             settings.dnsOverride = [PeerCredentials.serverName(of: peer): host]
             settings.httpVersion = .http1Only
             settings.redirectConfiguration = .disallow
-            settings.timeout = .init(connect: .seconds(2))
+            settings.timeout = .init(connect: connectTimeout)
             // More than all uploads and reads take at once: what waited for a connection would fail as if
             // the peer did not answer.
             settings.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 4096

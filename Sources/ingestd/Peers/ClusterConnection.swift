@@ -28,7 +28,7 @@ struct ClusterConnection: Sendable {
         credentials = try PeerCredentials(
             secret: settings.secret, identity: identity,
             addresses: [host, "127.0.0.1", "localhost"], now: Date())
-        peers = PeerClient(credentials: credentials, workers: workers)
+        peers = PeerClient(credentials: credentials, workers: workers, timers: configuration.timers)
         let file: ClusterFile
         switch settings.etcd {
         case .given(let access, let tls):
