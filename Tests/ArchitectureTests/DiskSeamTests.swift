@@ -196,6 +196,9 @@ struct DiskSeamTests {
         return text.split(separator: "\n").compactMap { line in
             let code = line.drop { $0 == " " }
             if code.hasPrefix("//") { return nil }
+            // Swift's Regex is slow, so it only sees lines that could match.
+            let whole = NSRange(location: 0, length: code.utf16.count)
+            guard pattern.firstMatch(in: String(code), range: whole) != nil else { return nil }
             let calls = code.replacing(others, with: "")
             let range = NSRange(calls.startIndex..., in: calls)
             return pattern.firstMatch(in: String(calls), range: range) == nil ? nil : String(code)
