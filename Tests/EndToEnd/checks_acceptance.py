@@ -62,6 +62,15 @@ def bad_inputs_are_answered_and_leave_nothing(bench):
         daemon.expect_empty()
 
 
+def small_bad_inputs_are_rejected(bench):
+    """The cases of the check above that a debug build handles quickly."""
+    small = '^(?!.*(MiB|GiB|100KiB|0000|slow-|never-reads|idle))'
+    with bench.daemon() as daemon:
+        arguments = ['--api', daemon.api.url, '--daemon-pid', str(daemon.process.pid), '--only', small]
+        run_script(bench, 'bad_inputs.py', arguments, least=180)
+        daemon.expect_empty()
+
+
 def ordinary_inputs_work(bench):
     for name, program in ('ingestd', bench.options.daemon), ('ingest-cli', bench.options.cli):
         (bench.directory / name).symlink_to(program)
@@ -70,4 +79,4 @@ def ordinary_inputs_work(bench):
 
 CHECKS = [
     import_vectors_give_kubos_roots, shards_are_those_of_ipfs_cluster, bad_inputs_are_answered_and_leave_nothing,
-    ordinary_inputs_work]
+    small_bad_inputs_are_rejected, ordinary_inputs_work]

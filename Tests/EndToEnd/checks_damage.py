@@ -120,14 +120,14 @@ def every_kind_of_damage_is_found_and_made_good(bench):
         cluster.expect_agreement()
         clients = [Client(bench, peer.api) for peer in cluster.peers]
         for client in clients:
-            expect(' 0 damaged' in scrub(client), 'what is whole is said to be damaged')
+            expect(' 0 corrupt' in scrub(client), 'what is whole is said to be damaged')
         victim = max(cluster.peers, key=lambda peer: len(peer.shard_paths))
         whole = {path.name.split('.')[0]: path.read_bytes() for peer in cluster.peers for path in peer.shard_paths}
         before = states(victim.api)
         done = damage_everything([path for path in victim.shard_paths if path.stat().st_size > MIB], control)
         count = sum(map(len, done.values()))
         found = scrub(clients[cluster.peers.index(victim)], status=VERIFICATION_FAILED)
-        expect(' %d damaged' % count in found, 'of %s it found: %s', done, found)
+        expect(' %d corrupt' % count in found, 'of %s it found: %s', done, found)
 
         def find():
             told = states(victim.api)
@@ -136,7 +136,7 @@ def every_kind_of_damage_is_found_and_made_good(bench):
         cluster.expect_agreement()
         # The place on the disk is still bad; its file is another one.
         for client in clients:
-            expect(' 0 damaged' in scrub(client), 'not all is made good')
+            expect(' 0 corrupt' in scrub(client), 'not all is made good')
         for peer in cluster.peers:
             for path in peer.shard_paths:
                 expect(path.read_bytes() == whole[path.name.split('.')[0]], '%s has other bytes', path)
@@ -187,7 +187,7 @@ def of_damaged_copies_a_whole_one_is_made(bench):
         eventually(lambda: states(cluster.peers[0].api) == whole, 'the shard is not made whole')
         cluster.expect_agreement()
         for peer in cluster.peers:
-            expect(' 0 damaged' in scrub(Client(bench, peer.api)), 'a copy is still damaged')
+            expect(' 0 corrupt' in scrub(Client(bench, peer.api)), 'a copy is still damaged')
         cluster.expect_reads(root, files)
 
 

@@ -18,9 +18,11 @@ PASSED, FAILED, SKIPPED = 'passed', 'FAILED', 'skipped'
 # Time that an interrupted check has to unmount disks and report before it is killed.
 CLEANUP_SECONDS = 20
 # Checks of the full tier keep the production timers.
-FAST_TIMERS = {
+TEST_TIMERS = {
     'INGESTD_TIMERS_LIVENESS': '1s', 'INGESTD_TIMERS_REPAIR': '1s', 'INGESTD_TIMERS_REPAIR_RETRY': '5s',
     'INGESTD_TIMERS_HOUSEKEEPING': '1s', 'INGESTD_TIMERS_CAPACITY': '2s', 'INGESTD_TIMERS_HISTORY': '2s',
+    # Longer than in production: TLS handshakes are slow in a debug build that shares its cores.
+    'INGESTD_TIMERS_CONNECT': '20s',
 }
 
 
@@ -113,7 +115,7 @@ def _work(check, bench, reports):
     for number in signal.SIGINT, signal.SIGTERM:
         signal.signal(number, signal.default_int_handler)
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-    Daemon.timers = {} if check.tier == 'full' else FAST_TIMERS
+    Daemon.timers = {} if check.tier == 'full' else TEST_TIMERS
     outcome, detail = _perform(check, bench)
     reports.send((outcome, detail, sum(os.times()[:4])))
 
