@@ -277,7 +277,7 @@ import Testing
         let error = await #expect(throws: LogError.self) {
             while true { index = try await log.nextEntries(after: index).last!.index }
         }
-        #expect(error?.description.contains("format 2, and this daemon knows 1") == true)
+        #expect(error?.description.contains("format 2, but this daemon supports 1") == true)
     }
 
     @Test func withoutAnyMemberAProposalIsCertainlyRefused() async throws {
