@@ -6,7 +6,7 @@ import Testing
 @testable import ClusterCore
 
 /// Who votes, one step after the other, over an etcd that is a list.
-@Suite struct VoterPlanTests {
+@Suite(.serialized) struct VoterPlanTests {
     /// What etcd and the cluster are, as the plan sees them; steps change it as etcd would.
     private struct World {
         var members: [EtcdMember] = []
