@@ -20,7 +20,7 @@ def a_receipt_proves_where_a_root_is_without_the_service(bench):
         ids = cluster.ids
     path.write_text(text)
     said, _ = client.run('receipt', 'verify', path)
-    expect('%s: %d shards, each on 2 or more of 3 peers' % (root, count) in said, 'it says: %s', said)
+    expect('%s: %d shards, each on 2 or more of 3 signing peers' % (root, count) in said, 'it says: %s', said)
     client.run('receipt', 'verify', path, '--peer', ids[0], '--peer', ids[1])
     # A stranger may sign what he likes.
     client.run('receipt', 'verify', path, '--peer', '12D3KooWPJgAADPQ4ZqAcmGwdu2RVLbhSV1JvhewHj7grqdrY9ia', status=VERIFICATION_FAILED)

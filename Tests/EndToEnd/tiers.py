@@ -105,6 +105,7 @@ _FULL = [
     'the_page_shows_ten_thousand_shards_on_fifty_peers',
     'uploads_at_once_share_the_rate_and_their_roots_keep_the_order',
     'what_comes_through_a_peer_that_is_behind_comes_whole',
+    'what_follows_a_head_that_was_passed_on_is_answered',
     'what_got_through_counts_before_patience_ends',
     'what_was_acknowledged_in_a_window_is_kept_although_the_request_was_not_answered',
 ]
