@@ -9,6 +9,7 @@ import PosixIO
 enum Program {
     static func main() async {
         StandardStreams.open()
+        StreamInput.recordClosedDescriptors()
         // Pieces of 1 MiB are reused instead of being mapped anew.
         cshims_tune_malloc(64 << 20, 128 << 20, 2)
         // A closed pipe is an error of the write that meets it.

@@ -5,11 +5,19 @@ import Synchronization
 /// Input that can be read only once: standard input, an inherited descriptor or a named pipe.
 final class StreamInput: Sendable {
     private static let areAllCancelled = Atomic(false)
+    private static let closedAtStart = Mutex<Set<Int32>>([])
 
     private let path: RawArgument
     private let isCancelled = Atomic(false)
 
     init(_ path: RawArgument) { self.path = path }
+
+    /// Records the descriptor numbers that were not inherited. Call it before opening anything:
+    /// `/dev/fd/N` must not read one of this process's own, and not all of those have FD_CLOEXEC.
+    static func recordClosedDescriptors() {
+        let numbers: Range<Int32> = 0..<1024
+        closedAtStart.withLock { $0 = Set(numbers.filter { fcntl($0, F_GETFD) < 0 }) }
+    }
 
     /// Whether an argument of `add` is a stream.
     ///
@@ -33,7 +41,8 @@ final class StreamInput: Sendable {
         if let number = Self.descriptor(named: path) {
             let name = number == STDIN_FILENO ? "standard input" : path.description
             // A descriptor with FD_CLOEXEC belongs to this process and was not inherited.
-            guard fcntl(number, F_GETFD) == 0 else { throw IOError("read", name, .system(EBADF)) }
+            guard fcntl(number, F_GETFD) == 0, !Self.closedAtStart.withLock({ $0.contains(number) })
+            else { throw IOError("read", name, .system(EBADF)) }
             let copy = fcntl(number, F_DUPFD_CLOEXEC, 0)
             guard copy >= 0 else { throw IOError.current("open", name) }
             file = FileDescriptor(owning: copy, path: name)

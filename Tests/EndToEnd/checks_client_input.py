@@ -43,7 +43,8 @@ def pipes_given_as_paths_are_read(bench):
             expect(found == roots, '%s printed %s', script, found)
         for script, message in (
                 ('"$0" add -w <(echo hello) file', 'cannot combine the pipe'),
-                ('"$0" add /dev/fd/3', 'Bad file descriptor'),
+                # The client's own event loops use some of these numbers.
+                *((f'"$0" add /dev/fd/{number}', 'Bad file descriptor') for number in range(3, 10)),
                 ('echo hello | "$0" add --token-file /dev/stdin -', 'only once')):
             error = shell(bench, client, script, LOCAL).stderr
             expect(message in error, '%s printed %s', script, error)
