@@ -43,9 +43,9 @@ def anchors(page):
 
 def user_facing_text():
     """Yields (path, text) for the documentation and the messages of the programs."""
-    for path in pages() + files('Sources/ingestd/Description/*', 'packaging/monitoring/*'):
+    for path in pages() + files('Sources/WebAssets/Description/*', 'packaging/monitoring/*'):
         yield path, path.read_text()
-    for path in files('Sources/ingestd/WebUI/*'):
+    for path in files('Sources/WebAssets/WebUI/*'):
         yield path, re.sub(r'(?s)/\*.*?\*/|(?<!:)//[^\n]*', '', path.read_text())
     for path in files('Scripts/*', 'packaging/*'):
         yield path, re.sub(r'(?m)^\s*#.*', '', path.read_text())
