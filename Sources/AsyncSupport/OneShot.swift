@@ -1,49 +1,49 @@
 import Synchronization
 
-/// A value that arrives once and is awaited by one task, which may be cancelled.
+/// A result that arrives once and is awaited by one task at a time. The first resolution wins.
 ///
-/// The first resolution wins. A lock and not an actor, because it is resolved from cancellation
-/// handlers and from inside other locks' owners, where nothing may wait.
-final class OneShot<Value: Sendable>: Sendable {
-    private enum State {
-        case open
-        case awaited(CheckedContinuation<Result<Value, LogError>, Never>)
-        case resolved(Result<Value, LogError>)
-    }
+/// It uses a lock because cancellation handlers and worker threads resolve it synchronously.
+package final class OneShot<Value: Sendable, Failure: Error>: Sendable {
+    private typealias Waiter = CheckedContinuation<Result<Value, Failure>, Never>
 
-    private let state = Mutex(State.open)
+    private let state = Mutex<(result: Result<Value, Failure>?, waiter: Waiter?)>((nil, nil))
 
-    func resolve(_ result: Result<Value, LogError>) {
-        let waiting = state.withLock {
-            state -> CheckedContinuation<Result<Value, LogError>, Never>? in
-            switch state {
-            case .open:
-                state = .resolved(result)
-                return nil
-            case .awaited(let continuation):
-                state = .resolved(result)
-                return continuation
-            case .resolved:
-                return nil
-            }
+    package init() {}
+
+    package var isDone: Bool { state.withLock { $0.result != nil } }
+
+    package func resolve(_ result: Result<Value, Failure>) {
+        let waiter = state.withLock { state -> Waiter? in
+            guard state.result == nil else { return nil }
+            defer { state = (result, nil) }
+            return state.waiter
         }
-        waiting?.resume(returning: result)
+        waiter?.resume(returning: result)
     }
 
-    /// Waits for the resolution; a cancelled task gets `cancelled` at once.
-    func value(ifCancelled cancelled: LogError) async throws(LogError) -> Value {
+    /// Waits for the result even if the task is cancelled, e.g. while a worker uses its buffers.
+    package func value() async throws(Failure) -> Value {
+        try await result().get()
+    }
+
+    /// Waits for the result. Cancelling the task resolves it with `failure`.
+    package func value(ifCancelled failure: Failure) async throws(Failure) -> Value {
         let result = await withTaskCancellationHandler {
-            await withCheckedContinuation { continuation in
-                let ready = state.withLock { state -> Result<Value, LogError>? in
-                    if case .resolved(let result) = state { return result }
-                    state = .awaited(continuation)
-                    return nil
-                }
-                if let ready { continuation.resume(returning: ready) }
-            }
+            await self.result()
         } onCancel: {
-            resolve(.failure(cancelled))
+            resolve(.failure(failure))
         }
         return try result.get()
+    }
+
+    private func result() async -> Result<Value, Failure> {
+        await withCheckedContinuation { waiter in
+            let result = state.withLock { state in
+                precondition(state.waiter == nil, "two tasks await the same result")
+                if state.result == nil { state.waiter = waiter }
+                return state.result
+            }
+            if let result { waiter.resume(returning: result) }
+        }
     }
 }

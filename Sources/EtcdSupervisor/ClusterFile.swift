@@ -33,7 +33,7 @@ package struct ClusterFile: Codable, Equatable, Sendable {
             directory + "/" + Self.name, Array(JSONEncoder().encode(self)), permissions: 0o600)
     }
 
-    enum CodingKeys: String, CodingKey {
+    package enum CodingKeys: String, CodingKey {
         case joins, endpoints
         case hasMember = "has_member"
     }

@@ -1,6 +1,8 @@
 import AsyncHTTPClient
+import ClusterCore
 import EtcdClient
 import Logging
+import PeerTransport
 
 /// Detects and explains conflicts between etcd versions.
 package enum EtcdCompatibility {

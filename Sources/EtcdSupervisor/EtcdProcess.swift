@@ -1,8 +1,11 @@
+import ClusterCore
 import Foundation
 import Glibc
 import Multiformats
+import PeerTransport
 import Pinset
 import PosixIO
+import ReplicatedLog
 
 /// How this peer's own etcd is run.
 package struct EtcdSettings: Sendable {
@@ -45,8 +48,8 @@ package struct EtcdSettings: Sendable {
         key = credentials.keyPEM
     }
 
-    var name: String { peer.description }
-    var directory: String { dataDirectory + "/etcd" }
+    package var name: String { peer.description }
+    package var directory: String { dataDirectory + "/etcd" }
     package var space: EtcdSpace { EtcdSpace(directory: directory) }
     private var memberName = "data"
     private var memberDirectory: String { directory + "/" + memberName }
@@ -188,7 +191,9 @@ package struct EtcdSettings: Sendable {
     }
 
     /// Starts the member.
-    func start(_ beginning: Beginning, by process: ProcessNonce) async throws -> ChildProcess {
+    package func start(_ beginning: Beginning, by process: ProcessNonce) async throws
+        -> ChildProcess
+    {
         guard let program = EtcdProgram("etcd") else { throw EtcdProcessError.notInstalled }
         try FileSystem.makeDirectory(directory, permissions: 0o700)
         let files = [("ca.pem", authority), ("cert.pem", certificate), ("key.pem", key)]

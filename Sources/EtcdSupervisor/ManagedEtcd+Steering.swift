@@ -1,3 +1,4 @@
+import ClusterCore
 import EtcdClient
 import Foundation
 import Logging
@@ -18,13 +19,13 @@ extension ManagedEtcd {
     private static let learnerBytesPerSecond = 1 << 20
 
     /// Says that this peer can have a vote, and decides when its member leads, until the task is cancelled.
-    package func steer(by driver: PinsetDriver) async throws {
+    package func steer(by driver: any ReplicatedState) async throws {
         try await steer(by: driver, isLeaving: false)
     }
 
     /// Gives up this peer's vote after it was removed from the cluster. Until the others can agree without
     /// it, its member votes on, and where it leads, this peer goes on deciding who votes.
-    package func leave(by driver: PinsetDriver) async throws {
+    package func leave(by driver: any ReplicatedState) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await self.steer(by: driver, isLeaving: true) }
             group.addTask { try await self.waitUntilGone() }
@@ -51,7 +52,7 @@ extension ManagedEtcd {
         }
     }
 
-    private func steer(by driver: PinsetDriver, isLeaving: Bool) async throws {
+    private func steer(by driver: any ReplicatedState, isLeaving: Bool) async throws {
         var isKnown = isLeaving
         var learners = LearnerMonitor()
         var failureCount = 0
@@ -119,7 +120,7 @@ extension ManagedEtcd {
     }
 
     private func nextStep(
-        by driver: PinsetDriver, own: EtcdStatus, _ learners: inout LearnerMonitor
+        by driver: any ReplicatedState, own: EtcdStatus, _ learners: inout LearnerMonitor
     ) async throws -> VoterStep? {
         let members = try await client.listMembers(at: settings.clientURL)
         await observe(members.first(where: \.isLearner), leader: own, &learners)
@@ -220,7 +221,7 @@ extension ManagedEtcd {
     /// - Throws: `EtcdError` also when a member that was to get a vote does not answer.
     ///
     /// - Parameter leader: The base URL of the member that decides.
-    static func take(
+    package static func take(
         _ step: VoterStep, through client: EtcdClient, at leader: String
     ) async throws {
         switch step {

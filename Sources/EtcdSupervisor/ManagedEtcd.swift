@@ -1,17 +1,21 @@
+import AsyncSupport
+import ClusterCore
 import EtcdClient
 import Foundation
 import Glibc
 import Logging
 import Multiformats
+import PeerTransport
 import Pinset
 import PosixIO
+import ReplicatedLog
 import Synchronization
 
 /// This peer's own etcd: starts it when the cluster asks for it, keeps it running, and tells the client
 /// where the voters are. RFC 0008 has the states.
 package final class ManagedEtcd: Sendable {
     /// Time between two looks at who the members are.
-    static let interval = Duration.seconds(1)
+    package static let interval = Duration.seconds(1)
     /// Looks without any answer after which nobody is taken to be there: between two leaders etcd does not
     /// answer either.
     private static let silentLimit = 3
@@ -19,16 +23,16 @@ package final class ManagedEtcd: Sendable {
     private static let stopPatience = Duration.seconds(10)
 
     package let settings: EtcdSettings
-    let client: EtcdClient
-    let keys: EtcdLogKeys
-    let timers: Timers
-    let log: Logger
+    package let client: EtcdClient
+    package let keys: EtcdLogKeys
+    package let timers: Timers
+    package let log: Logger
     private let peerClient: PeerClient
     private let cluster: String
     private let process: ProcessNonce
     private let file: Mutex<ClusterFile>
     /// The member's own word, when it last ended, that it was removed.
-    let isRemoved = Mutex(false)
+    package let isRemoved = Mutex(false)
     /// The running etcd, with its member ID if it was started to join. Shared with the steering task.
     let running = Mutex<(child: ChildProcess, joinedID: UInt64?)?>(nil)
 

@@ -6,8 +6,10 @@ import IngestAPI
 import Logging
 import Multiformats
 import NIOCore
+import PeerTransport
 import Pinset
 import ShardPlanner
+import UploadService
 
 /// Answers every request of the API: finds the route, asks for the token, turns errors into answers.
 struct APIResponder: HTTPResponder {
@@ -61,7 +63,7 @@ struct APIResponder: HTTPResponder {
             if case BlockReadError.corrupt = error { metrics.foundCorruptBlock() }
             log.error("cannot read a local block", metadata: ["error": "\(error)"])
         }
-        content = ContentRoute(reader: reader, scratch: peer.scratch, metrics: metrics)
+        content = ContentRoute(reader: reader, scratch: peer.storage.scratch, metrics: metrics)
     }
 
     func respond(to request: Request, context: APIContext) async throws -> Response {
@@ -211,7 +213,7 @@ struct APIResponder: HTTPResponder {
         to request: Request, _ body: () async throws -> Response
     ) async throws -> Response {
         // Before the state is read, which may be newer then: it is sent once more, and never too seldom.
-        let kept = peer.lifeSigns.values.reduce(0) { $0 &+ ($1.headroomByteCount ?? 0) }
+        let kept = peer.liveness.lifeSigns.values.reduce(0) { $0 &+ ($1.headroomByteCount ?? 0) }
         let offline = try await state.monitor.offlinePeers()
         let suffix = offline.sorted().map { "-\($0)" }.joined()
         let etag = "W/\"\(peer.driver.position.applied)-\(kept)\(suffix)\""
@@ -265,12 +267,12 @@ struct APIResponder: HTTPResponder {
     ) async throws -> Response {
         guard hasOthers else { return try await body() }
         var isFresh = false
-        if isAtOnce { isFresh = await peer.catchUp(within: Self.freshnessPatience) }
+        if isAtOnce { isFresh = await peer.driver.catchUp(within: Self.freshnessPatience) }
         do {
             return try await body()
         } catch {
             guard !isFresh, Problem(error).status == .notFound else { throw error }
-            guard await peer.catchUp(within: Self.freshnessPatience) else {
+            guard await peer.driver.catchUp(within: Self.freshnessPatience) else {
                 throw Problem(
                     .unavailable,
                     "not found on this peer, but its state may be stale because the "

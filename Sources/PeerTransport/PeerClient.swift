@@ -1,4 +1,5 @@
 import AsyncHTTPClient
+import ClusterCore
 import Foundation
 import Multiformats
 import NIOCore
@@ -6,29 +7,13 @@ import NIOHTTP1
 import Pinset
 import PosixIO
 import ShardPlanner
+import ShardStorage
 import Synchronization
-
-/// A shard on its way to peers.
-package struct OutgoingShard: Sendable {
-    package let upload: UploadID
-    package let number: Int
-    package let description: ShardDescription
-    package let file: ShardFile
-
-    package init(
-        upload: UploadID, number: Int, description: ShardDescription, file: ShardFile
-    ) {
-        self.upload = upload
-        self.number = number
-        self.description = description
-        self.file = file
-    }
-}
 
 /// Calls other peers on their peer ports.
 ///
 /// Each peer has connections of its own, on which its certificate must name that very peer.
-package final class PeerClient: Sendable {
+package final class PeerClient: PeerNetwork {
     private struct Line {
         let address: String
         let calling: HTTPClient
@@ -96,7 +81,7 @@ package final class PeerClient: Sendable {
     }
 
     /// What a peer signs of a root, if it agrees.
-    func signature(under statement: String, of peer: PeerRecord) async throws -> [UInt8] {
+    package func signature(under statement: String, of peer: PeerRecord) async throws -> [UInt8] {
         let bytes = try await call(
             .POST, "/peer/receipts", on: peer,
             body: .bytes(ByteBuffer(string: statement)), timeout: Self.patience, limit: 64)
@@ -119,7 +104,7 @@ package final class PeerClient: Sendable {
     }
 
     /// What the peer has applied and saved of the log.
-    func appliedIndex(
+    package func appliedIndex(
         of peer: PeerRecord, within patience: Duration = patience
     ) async throws -> LogIndex {
         let bytes = try await call(
@@ -132,7 +117,7 @@ package final class PeerClient: Sendable {
     }
 
     /// A member's cluster info, which it serves even without quorum.
-    func clusterInfo(of peer: PeerRecord, timeout: Duration) async throws -> ClusterInfo {
+    package func clusterInfo(of peer: PeerRecord, timeout: Duration) async throws -> ClusterInfo {
         let bytes = try await call(
             .GET, "/peer/cluster", on: peer, timeout: timeout, limit: Self.answerByteCountLimit)
         return try JSONDecoder().decode(ClusterInfo.self, from: Data(bytes.readableBytesView))
@@ -143,7 +128,7 @@ package final class PeerClient: Sendable {
 
     /// Brings the state of a peer, as the lines of a snapshot, into a new file. The snapshot is not
     /// checked.
-    func saveState(of peer: PeerID, at address: String, to path: String) async throws {
+    package func saveState(of peer: PeerID, at address: String, to path: String) async throws {
         try await stream(
             .GET, "/peer/state", on: peer, at: address, timeout: Self.statePatience, mayPause: true
         ) { body in

@@ -1,3 +1,4 @@
+import AsyncSupport
 import CShims
 import Glibc
 import Synchronization
@@ -40,14 +41,14 @@ package final class ChildProcess: Sendable {
             defer { for word in words { free(word) } }
             let number = cshims_spawn(path, words + [nil], output.number)
             guard number > 0 else {
-                started.finish(.failure(IOError("start", path, .system(-number))))
+                started.resolve(.failure(IOError("start", path, .system(-number))))
                 return
             }
-            started.finish(.success(number))
+            started.resolve(.success(number))
             var status: Int32 = 0
             while waitpid(number, &status, 0) < 0, errno == EINTR {}
             let signal = status & 0x7F
-            ended.finish(
+            ended.resolve(
                 .success(signal == 0 ? .exited(status >> 8 & 0xFF) : .killed(signal: signal)))
         }
         withExtendedLifetime(thread) {}

@@ -1,3 +1,5 @@
+import AsyncSupport
+import ClusterCore
 import EtcdClient
 import Multiformats
 import Pinset
@@ -115,9 +117,9 @@ struct EtcdLiveness: Sendable {
 /// A random number of one process's life. It begins the value of its key among the live ones; the address
 /// follows.
 package struct ProcessNonce: Equatable, Sendable {
-    static let byteCount = 8
+    package static let byteCount = 8
 
-    let bytes: [UInt8]
+    package let bytes: [UInt8]
 
     package init() {
         var random = SystemRandomNumberGenerator()
@@ -125,15 +127,15 @@ package struct ProcessNonce: Equatable, Sendable {
     }
 
     /// In hexadecimal.
-    var text: String { Hexadecimal.text(bytes) }
+    package var text: String { Hexadecimal.text(bytes) }
 
-    init?(text: String) {
+    package init?(text: String) {
         guard let bytes = Hexadecimal.bytes(text), bytes.count == Self.byteCount else { return nil }
         self.bytes = bytes
     }
 
     /// Whether a live peer's key was made by this process.
-    func made(_ value: [UInt8]) -> Bool { value.starts(with: bytes) }
+    package func made(_ value: [UInt8]) -> Bool { value.starts(with: bytes) }
 }
 
 /// Another process lives under this peer's identity.

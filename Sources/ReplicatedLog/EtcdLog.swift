@@ -1,3 +1,5 @@
+import AsyncSupport
+import ClusterCore
 import EtcdClient
 import Multiformats
 import Pinset
@@ -338,7 +340,7 @@ package final class EtcdLog: ClusterLog {
         throw .closed(cause: Self.closedCause)
     }
 
-    static func cause(of error: any Error) -> String {
+    package static func cause(of error: any Error) -> String {
         (error as? EtcdError)?.description ?? String(describing: error)
     }
 
@@ -357,23 +359,4 @@ package struct LogBeginsLater: Error, CustomStringConvertible {
         the highest applied index (see ingestd state check)
         """
     }
-}
-
-/// Growing pauses between attempts.
-struct Backoff {
-    private var pause = Duration.milliseconds(20)
-    private static let limit = Duration.seconds(1)
-
-    /// - Returns: `false` when the task was cancelled.
-    mutating func wait() async -> Bool {
-        do {
-            try await Task.sleep(for: pause)
-        } catch {
-            return false
-        }
-        pause = min(pause * 2, Self.limit)
-        return true
-    }
-
-    mutating func reset() { self = Backoff() }
 }

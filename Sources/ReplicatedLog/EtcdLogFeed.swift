@@ -1,3 +1,5 @@
+import AsyncSupport
+import ClusterCore
 import EtcdClient
 import Pinset
 import Synchronization
@@ -14,8 +16,8 @@ final class EtcdLogFeed: Sendable {
         var read: LogIndex
         var taken: LogIndex
         var end: LogError?
-        var taker: OneShot<Void>?
-        var reader: OneShot<Void>?
+        var taker: OneShot<Void, LogError>?
+        var reader: OneShot<Void, LogError>?
         var task: Task<Void, Never>?
     }
 
@@ -54,9 +56,11 @@ final class EtcdLogFeed: Sendable {
         }
     }
 
-    private func takeOrWait() throws(LogError) -> (entries: [LogEntry], wait: OneShot<Void>?) {
+    private func takeOrWait() throws(LogError) -> (
+        entries: [LogEntry], wait: OneShot<Void, LogError>?
+    ) {
         let (entries, end, wait, reader) = state.withLock {
-            state -> ([LogEntry], LogError?, OneShot<Void>?, OneShot<Void>?) in
+            state -> ([LogEntry], LogError?, OneShot<Void, LogError>?, OneShot<Void, LogError>?) in
             if let last = state.entries.last {
                 let entries = state.entries
                 state.entries = []
@@ -65,7 +69,7 @@ final class EtcdLogFeed: Sendable {
                 return (entries, nil, nil, state.reader.take())
             }
             if let end = state.end { return ([], end, nil, nil) }
-            let wait = OneShot<Void>()
+            let wait = OneShot<Void, LogError>()
             state.taker = wait
             return ([], nil, wait, nil)
         }
@@ -78,7 +82,7 @@ final class EtcdLogFeed: Sendable {
 
     private func finish(_ end: LogError) {
         let (task, taker, reader) = state.withLock {
-            state -> (Task<Void, Never>?, OneShot<Void>?, OneShot<Void>?) in
+            state -> (Task<Void, Never>?, OneShot<Void, LogError>?, OneShot<Void, LogError>?) in
             if state.end == nil { state.end = end }
             return (state.task.take(), state.taker.take(), state.reader.take())
         }
@@ -188,10 +192,10 @@ final class EtcdLogFeed: Sendable {
         taker?.resolve(.success(()))
     }
 
-    private func roomToWaitFor() -> OneShot<Void>? {
+    private func roomToWaitFor() -> OneShot<Void, LogError>? {
         state.withLock { state in
             guard state.byteCount >= limits.bufferedByteCount, state.end == nil else { return nil }
-            let room = OneShot<Void>()
+            let room = OneShot<Void, LogError>()
             state.reader = room
             return room
         }

@@ -1,25 +1,26 @@
+import ClusterCore
 import EtcdClient
 import Multiformats
 import Pinset
 
 /// The keys of one log in etcd, and what their values say.
-struct EtcdLogKeys: Sendable {
+package struct EtcdLogKeys: Sendable {
     /// Begins the keys of commands; a request ID in hexadecimal follows.
     let commands: [UInt8]
     /// Rewritten by each append, so its revision is the newest index; see `EtcdLogHead`.
-    let head: [UInt8]
+    package let head: [UInt8]
     /// Tells, in decimal, up to which revision commands were deleted.
-    let trimmed: [UInt8]
+    package let trimmed: [UInt8]
     /// Eight random bytes made with the log.
-    let generation: [UInt8]
+    package let generation: [UInt8]
     /// Begins the keys of live peers; the peer ID follows. They go with their peer's lease.
-    let alive: [UInt8]
+    package let alive: [UInt8]
 
     /// Begins the keys of peers that can have a vote; the peer ID follows. Their values are the URLs of
     /// their members for other members.
-    let voters: [UInt8]
+    package let voters: [UInt8]
 
-    init(namespace: String) {
+    package init(namespace: String) {
         commands = Array("\(namespace)/log/".utf8)
         head = Array("\(namespace)/head".utf8)
         trimmed = Array("\(namespace)/trimmed-to".utf8)
@@ -28,24 +29,24 @@ struct EtcdLogKeys: Sendable {
         voters = Array("\(namespace)/voters/".utf8)
     }
 
-    func command(_ requestID: RequestID) -> [UInt8] {
+    package func command(_ requestID: RequestID) -> [UInt8] {
         commands + Array(Hexadecimal.text(requestID.bytes).utf8)
     }
 
-    func life(of peer: PeerID) -> [UInt8] { alive + Array(peer.description.utf8) }
+    package func life(of peer: PeerID) -> [UInt8] { alive + Array(peer.description.utf8) }
 
     /// Its value is a number of bytes, in decimal.
-    func headroom(of peer: PeerID) -> [UInt8] { life(of: peer) + Self.headroomEnd }
+    package func headroom(of peer: PeerID) -> [UInt8] { life(of: peer) + Self.headroomEnd }
 
     private static let headroomEnd = Array("/headroom".utf8)
 
     /// Its value is the highest cluster version that the peer accepts, in decimal.
-    func version(of peer: PeerID) -> [UInt8] { life(of: peer) + Self.versionEnd }
+    package func version(of peer: PeerID) -> [UInt8] { life(of: peer) + Self.versionEnd }
 
     private static let versionEnd = Array("/version".utf8)
 
     /// What keys of live peers say. Those of other forms, which a newer program may have, say nothing.
-    func lifeSigns(in keyValues: [EtcdKeyValue]) -> [PeerID: LifeSign] {
+    package func lifeSigns(in keyValues: [EtcdKeyValue]) -> [PeerID: LifeSign] {
         var signs: [PeerID: LifeSign] = [:]
         func peer(_ name: some Sequence<UInt8>) -> PeerID? {
             try? PeerID(String(decoding: Array(name), as: UTF8.self))
@@ -82,7 +83,7 @@ struct EtcdLogKeys: Sendable {
     private static let version: UInt8 = 1
 
     /// Version, the proposer's clock (8 bytes, big-endian), the command.
-    static func value(of proposal: Proposal) -> [UInt8] {
+    package static func value(of proposal: Proposal) -> [UInt8] {
         let time = withUnsafeBytes(of: proposal.time.millisecondsSinceEpoch.bigEndian, Array.init)
         return [version] + time + proposal.commandBytes
     }
@@ -90,7 +91,7 @@ struct EtcdLogKeys: Sendable {
     /// Reads a command back.
     ///
     /// - Throws: `closed`, which stops the peer by name: it must not skip what others apply.
-    func entry(of keyValue: EtcdKeyValue) throws(LogError) -> LogEntry {
+    package func entry(of keyValue: EtcdKeyValue) throws(LogError) -> LogEntry {
         let index = LogIndex(rawValue: keyValue.createRevision)
         let digits = keyValue.key.dropFirst(commands.count)
         guard let bytes = Hexadecimal.bytes(String(decoding: digits, as: UTF8.self)),
@@ -124,7 +125,7 @@ extension LogHistory {
     /// - Parameters:
     ///   - cluster: ID of the etcd cluster.
     ///   - generation: Of the log in it.
-    init(cluster: UInt64, generation: [UInt8]) {
+    package init(cluster: UInt64, generation: [UInt8]) {
         self.init(name: "etcd \(String(cluster, radix: 16)) \(Hexadecimal.text(generation))")
     }
 }

@@ -1,12 +1,39 @@
+import AsyncSupport
+import ClusterCore
 import Logging
 import Multiformats
 import Pinset
 import PosixIO
 import ShardPlanner
+import Synchronization
 
 /// The log is short and the archive of each peer long: who was away for longer than the log reaches
 /// back goes on from another peer's state.
-extension LocalPeer {
+package final class LogArchive: StateHistory {
+    private let id: PeerID
+    private let driver: PinsetDriver
+    private let snapshots: SnapshotFiles
+    private let client: (any PeerNetwork)?
+    private let keptCommandCount: Int
+    private let workers: WorkerPool
+    private let timers: Timers
+    private let log: Logger
+    private let isReplaying = Mutex(false)
+
+    package init(
+        id: PeerID, driver: PinsetDriver, snapshots: SnapshotFiles, client: (any PeerNetwork)?,
+        keptCommandCount: Int, workers: WorkerPool, timers: Timers, log: Logger
+    ) {
+        self.id = id
+        self.driver = driver
+        self.snapshots = snapshots
+        self.client = client
+        self.keptCommandCount = keptCommandCount
+        self.workers = workers
+        self.timers = timers
+        self.log = log
+    }
+
     /// Bytes of commands the log keeps at most; an etcd has two gibibytes for everything.
     private static let keptByteCount = 256 << 20
     /// Commands between two snapshots of the state. The archive holds twice as many, so one of them is
@@ -14,7 +41,7 @@ extension LocalPeer {
     private static let snapshotDistance = DiskSeam.limit(500_000, "SNAPSHOT")
 
     /// Applies the log, for as long as the peer runs.
-    func applyLog() async throws {
+    package func applyLog() async throws {
         guard client != nil else { return try await driver.run() }
         try await driver.run { try await self.fetchSnapshot() }
     }
@@ -98,7 +125,7 @@ extension LocalPeer {
 
     /// Shortens the log when this peer is the one to do it, and keeps a snapshot that the archive
     /// continues.
-    func keepHistory() async throws {
+    package func keepHistory() async throws {
         while true {
             do {
                 try await snapshotIfFar()
@@ -137,18 +164,13 @@ extension LocalPeer {
                 keptCommandCount * 4, byteCount: Self.keptByteCount * 2) ?? .beforeFirst
         for member in members where member.peer != id && end > floor {
             do {
-                end = min(end, max(floor, try await client.appliedIndex(of: member)))
+                end = min(
+                    end, max(floor, try await client.appliedIndex(of: member, within: .seconds(30)))
+                )
             } catch is PeerError {
                 end = floor
             }
         }
         try await driver.trimLog(through: end)
-    }
-}
-
-/// Somebody else asks about the past at the moment.
-package struct HistoryInUse: Error, CustomStringConvertible {
-    package var description: String {
-        "another request is replaying the history; retry in a moment"
     }
 }

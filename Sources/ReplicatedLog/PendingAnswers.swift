@@ -1,3 +1,5 @@
+import AsyncSupport
+import ClusterCore
 import Pinset
 import Synchronization
 
@@ -7,8 +9,8 @@ import Synchronization
 /// in a transaction.
 final class PendingAnswers: Sendable {
     private struct Waiting {
-        var outcomes: [RequestID: [OneShot<Outcome>]] = [:]
-        var positions: [(index: LogIndex, reached: OneShot<Void>)] = []
+        var outcomes: [RequestID: [OneShot<Outcome, LogError>]] = [:]
+        var positions: [(index: LogIndex, reached: OneShot<Void, LogError>)] = []
         var applied: LogIndex
         var closed: LogError?
     }
@@ -23,8 +25,8 @@ final class PendingAnswers: Sendable {
     var applied: LogIndex { waiting.withLock { $0.applied } }
 
     /// Takes a place for the outcome of a request; several callers may wait for one.
-    func expect(_ requestID: RequestID) throws(LogError) -> OneShot<Outcome> {
-        let place = OneShot<Outcome>()
+    func expect(_ requestID: RequestID) throws(LogError) -> OneShot<Outcome, LogError> {
+        let place = OneShot<Outcome, LogError>()
         let closed = waiting.withLock { waiting in
             if waiting.closed == nil { waiting.outcomes[requestID, default: []].append(place) }
             return waiting.closed
@@ -34,7 +36,7 @@ final class PendingAnswers: Sendable {
     }
 
     /// Gives the place back, also after an answer.
-    func leave(_ place: OneShot<Outcome>, of requestID: RequestID) {
+    func leave(_ place: OneShot<Outcome, LogError>, of requestID: RequestID) {
         waiting.withLock { waiting in
             waiting.outcomes[requestID]?.removeAll { $0 === place }
             if waiting.outcomes[requestID]?.isEmpty == true { waiting.outcomes[requestID] = nil }
@@ -42,11 +44,11 @@ final class PendingAnswers: Sendable {
     }
 
     /// What to wait for until `index` is applied; `nil` when it is.
-    func expect(_ index: LogIndex) throws(LogError) -> OneShot<Void>? {
-        let (closed, place) = waiting.withLock { waiting -> (LogError?, OneShot<Void>?) in
+    func expect(_ index: LogIndex) throws(LogError) -> OneShot<Void, LogError>? {
+        let (closed, place) = waiting.withLock { waiting -> (LogError?, OneShot<Void, LogError>?) in
             if let closed = waiting.closed { return (closed, nil) }
             if waiting.applied >= index { return (nil, nil) }
-            let place = OneShot<Void>()
+            let place = OneShot<Void, LogError>()
             waiting.positions.append((index, place))
             return (nil, place)
         }
@@ -55,7 +57,7 @@ final class PendingAnswers: Sendable {
     }
 
     /// Gives the place back, also after it was reached.
-    func leave(_ place: OneShot<Void>) {
+    func leave(_ place: OneShot<Void, LogError>) {
         waiting.withLock { $0.positions.removeAll { $0.reached === place } }
     }
 

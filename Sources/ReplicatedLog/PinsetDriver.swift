@@ -1,3 +1,4 @@
+import ClusterCore
 import Logging
 import Multiformats
 import Pinset
@@ -7,12 +8,12 @@ import Synchronization
 ///
 /// An actor on a queue of its own, so that its blocking transactions stay off the cooperative pool
 /// and a read never sees a state that is not on disk: reads run between batches.
-package actor PinsetDriver {
+package actor PinsetDriver: ReplicatedState {
     /// The largest command any engine takes, in encoded bytes; wider work is split.
     package static let commandByteLimit = 512 << 10
 
     private let executor: QueueExecutor
-    nonisolated let store: StateStore
+    package nonisolated let store: StateStore
     private let log: any ClusterLog
     private let clock: @Sendable () -> LogTime
     private let logger: Logger
@@ -207,62 +208,28 @@ extension PinsetDriver {
     }
 }
 
-// MARK: - Commands that must not be given up
+// MARK: - The log and the state file
 
 extension PinsetDriver {
-    /// Appends a command once, however long the log cannot be reached, until this peer stops.
-    @discardableResult
-    nonisolated func appendPersistently(
-        _ command: Command, logger: Logger
-    ) async throws -> Outcome {
-        let requestID = makeRequestID()
-        return try await persistently(logger) { () async throws(LogError) in
-            try await self.append(command, as: requestID)
-        }
-    }
+    package nonisolated var statePath: String { store.path }
 
-    /// Waits until everything is applied that was in the log when this began.
-    nonisolated func catchUp(logger: Logger) async throws {
-        let newest = try await persistently(logger) { () async throws(LogError) in
-            try await self.log.newestIndex()
-        }
-        try await waitUntilApplied(newest)
-    }
+    package nonisolated func isSettled() throws -> Bool { try store.isSettled() }
 
-    private nonisolated func persistently<Result: Sendable>(
-        _ logger: Logger, _ body: () async throws(LogError) -> Result
-    ) async throws(LogError) -> Result {
-        try await repeating(body) { error in
-            logger.warning("waiting for the log", metadata: ["cause": "\(error)"])
-            return true
-        }
-    }
+    package nonisolated func markSettled() throws { try store.settle() }
 
-    /// Repeats what the engine does not answer, with growing pauses.
-    ///
-    /// - Parameter goesOn: Whether to try again after an error that may pass.
-    nonisolated func repeating<Result: Sendable>(
-        _ body: () async throws(LogError) -> Result, while goesOn: (LogError) -> Bool
-    ) async throws(LogError) -> Result {
-        var backoff = Backoff()
-        while true {
-            do throws(LogError) {
-                return try await body()
-            } catch {
-                guard error.isPassing, goesOn(error), await backoff.wait() else { throw error }
-            }
-        }
+    package nonisolated func newestIndex() async throws(LogError) -> LogIndex {
+        try await log.newestIndex()
     }
 
     /// Shows others that `peer` is there until the task is cancelled; see `ClusterLog`.
-    nonisolated func keepAlive(
+    package nonisolated func keepAlive(
         _ peer: PeerID, showing sign: LifeSign,
         began: @escaping @Sendable (UInt64) async throws -> Void
     ) async throws {
         try await log.keepAlive(peer, showing: sign, began: began)
     }
 
-    nonisolated func livePeers() async throws(LogError) -> [PeerID: LifeSign]? {
+    package nonisolated func livePeers() async throws(LogError) -> [PeerID: LifeSign]? {
         var responded = false
         defer { logResponded.store(responded, ordering: .relaxed) }
         let peers = try await log.livePeers()
@@ -271,17 +238,17 @@ extension PinsetDriver {
     }
 
     /// Whether the latest liveness query succeeded. If not, peer statuses in the state may be stale.
-    nonisolated var isLogReachable: Bool { logResponded.load(ordering: .relaxed) }
+    package nonisolated var isLogReachable: Bool { logResponded.load(ordering: .relaxed) }
 
     /// Whether the log responds now.
-    nonisolated func probeLog() async -> Bool {
+    package nonisolated func probeLog() async -> Bool {
         // The tasks that wait for the log report the cause.
         _ = try? await livePeers()
         return isLogReachable
     }
 
     /// Lets the log forget what is saved here and by everyone who may need it; see `ClusterLog`.
-    nonisolated func trimLog(through index: LogIndex) async throws(LogError) {
+    package nonisolated func trimLog(through index: LogIndex) async throws(LogError) {
         try await log.trim(through: index)
     }
 }
@@ -297,7 +264,7 @@ extension PinsetDriver {
     /// - Throws: `LogError.closed` after a failure, since the state in memory may then be ahead of
     ///   the disk; or what `body` throws.
     package func read<Result: Sendable>(
-        _ level: ReadLevel = .plain, _ body: @Sendable (PinsetState) throws -> Result
+        _ level: ReadLevel, _ body: @Sendable (PinsetState) throws -> Result
     ) async throws -> Result {
         if level == .linearizable {
             try await waitUntilApplied(log.newestIndex())

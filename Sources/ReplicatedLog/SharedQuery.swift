@@ -1,10 +1,12 @@
+import AsyncSupport
+import ClusterCore
 import Synchronization
 
 /// Lets concurrent callers share one query. A caller only receives the result of a query that
 /// started after it arrived, which keeps reads linearizable.
 final class SharedQuery<Value: Sendable>: Sendable {
     private struct State {
-        var waiting: [OneShot<Value>] = []
+        var waiting: [OneShot<Value, LogError>] = []
         var isDispatching = false
     }
 
@@ -22,8 +24,8 @@ final class SharedQuery<Value: Sendable>: Sendable {
     }
 
     /// Registers for the result of the next query.
-    func enqueue() -> OneShot<Value> {
-        let result = OneShot<Value>()
+    func enqueue() -> OneShot<Value, LogError> {
+        let result = OneShot<Value, LogError>()
         let wasDispatching = state.withLock { state -> Bool in
             state.waiting.append(result)
             defer { state.isDispatching = true }
@@ -47,8 +49,8 @@ final class SharedQuery<Value: Sendable>: Sendable {
         }
     }
 
-    private func takeBatch() -> [OneShot<Value>]? {
-        state.withLock { state -> [OneShot<Value>]? in
+    private func takeBatch() -> [OneShot<Value, LogError>]? {
+        state.withLock { state -> [OneShot<Value, LogError>]? in
             let batch = state.waiting
             state.waiting = []
             state.isDispatching = !batch.isEmpty

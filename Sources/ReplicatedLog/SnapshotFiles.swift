@@ -32,7 +32,7 @@ package final class SnapshotFiles: Sendable {
     }
 
     /// The newest snapshot from which an archive that begins after `trimmed` leads to `last`.
-    func newest(from trimmed: LogIndex, through last: LogIndex?) throws -> PinsetState? {
+    package func newest(from trimmed: LogIndex, through last: LogIndex?) throws -> PinsetState? {
         let index = known.withLock { known in
             known.filter { $0 >= trimmed && $0 <= last ?? $0 }.max()
         }
@@ -59,7 +59,7 @@ package final class SnapshotFiles: Sendable {
     /// Takes a snapshot that another peer sends.
     ///
     /// - Parameter body: Writes the file of that name, and keeps it.
-    func receive<Result>(_ body: (String) async throws -> Result) async throws -> Result {
+    package func receive<Result>(_ body: (String) async throws -> Result) async throws -> Result {
         try await writing(unfinishedPath(Self.arrivingName), body)
     }
 
@@ -85,7 +85,7 @@ package final class SnapshotFiles: Sendable {
     }
 
     /// Keeps a file that was written whole.
-    func keep(_ path: String, at index: LogIndex) throws {
+    package func keep(_ path: String, at index: LogIndex) throws {
         try FileSystem.rename(path, to: self.path(of: index))
         try FileSystem.synchronizeDirectory(directory)
         known.withLock { _ = $0.insert(index) }
@@ -104,7 +104,7 @@ package final class SnapshotFiles: Sendable {
         known.withLock { $0.filter { $0 >= trimmed }.min() }
     }
 
-    var newestIndex: LogIndex? { known.withLock { $0.max() } }
+    package var newestIndex: LogIndex? { known.withLock { $0.max() } }
 
     private func path(of index: LogIndex) -> String {
         directory + "/" + String(index.rawValue) + Self.suffix

@@ -1,3 +1,5 @@
+import AsyncSupport
+import ClusterCore
 import Pinset
 import Synchronization
 
@@ -30,9 +32,9 @@ package final class SoloLog: ClusterLog {
         var newest = LogIndex.beforeFirst
         var isClosed = false
         /// The driver, when it waits for work.
-        var consumer: OneShot<Void>?
+        var consumer: OneShot<Void, LogError>?
         /// Proposers that found the queue full.
-        var blocked: [OneShot<Void>] = []
+        var blocked: [OneShot<Void, LogError>] = []
     }
 
     package init(limits: Limits = Limits()) {
@@ -53,12 +55,12 @@ package final class SoloLog: ClusterLog {
     }
 
     /// Queues the proposal, or answers what to wait for before trying again.
-    private func offer(_ proposal: Proposal) throws(LogError) -> OneShot<Void>? {
+    private func offer(_ proposal: Proposal) throws(LogError) -> OneShot<Void, LogError>? {
         let (isClosed, room, consumer) = queue.withLock {
-            queue -> (Bool, OneShot<Void>?, OneShot<Void>?) in
+            queue -> (Bool, OneShot<Void, LogError>?, OneShot<Void, LogError>?) in
             if queue.isClosed { return (true, nil, nil) }
             if queue.proposals.count >= limits.queuedCommands {
-                let room = OneShot<Void>()
+                let room = OneShot<Void, LogError>()
                 queue.blocked.append(room)
                 return (false, room, nil)
             }
@@ -82,15 +84,15 @@ package final class SoloLog: ClusterLog {
 
     private enum Batch {
         case entries([LogEntry])
-        case wait(OneShot<Void>)
+        case wait(OneShot<Void, LogError>)
         case closed
     }
 
     private func takeBatch(after index: LogIndex) -> Batch {
-        let (batch, unblocked) = queue.withLock { queue -> (Batch, [OneShot<Void>]) in
+        let (batch, unblocked) = queue.withLock { queue -> (Batch, [OneShot<Void, LogError>]) in
             if queue.isClosed { return (.closed, []) }
             if queue.proposals.isEmpty {
-                let work = OneShot<Void>()
+                let work = OneShot<Void, LogError>()
                 queue.consumer = work
                 return (.wait(work), [])
             }
@@ -113,7 +115,7 @@ package final class SoloLog: ClusterLog {
     package func trim(through index: LogIndex) {}
 
     package func close() {
-        let waiting = queue.withLock { queue -> [OneShot<Void>] in
+        let waiting = queue.withLock { queue -> [OneShot<Void, LogError>] in
             queue.isClosed = true
             queue.proposals = []
             defer { queue.blocked = [] }

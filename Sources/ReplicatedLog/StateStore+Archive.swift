@@ -1,3 +1,4 @@
+import ClusterCore
 import Foundation
 import GRDB
 import Pinset
@@ -89,7 +90,7 @@ extension StateStore {
         }
     }
 
-    static func archive(_ entries: [ArchivedEntry], _ db: Database) throws {
+    package static func archive(_ entries: [ArchivedEntry], _ db: Database) throws {
         let insert = try db.cachedStatement(
             sql: """
                 INSERT INTO archive (log_index, log_time, request_id, command) VALUES (?, ?, ?, ?)

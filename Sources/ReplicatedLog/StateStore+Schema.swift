@@ -1,3 +1,4 @@
+import ClusterCore
 import GRDB
 import Multiformats
 import Pinset
@@ -73,7 +74,7 @@ extension StateStore {
         try setMeta(db, .format, format)
     }
 
-    static func meta(_ db: Database, _ name: MetaName) throws -> Int64? {
+    package static func meta(_ db: Database, _ name: MetaName) throws -> Int64? {
         let statement = try db.cachedStatement(sql: "SELECT value FROM meta WHERE name = ?")
         return try Int64.fetchOne(statement, arguments: [name.rawValue])
     }

@@ -1,3 +1,4 @@
+import ClusterCore
 import Foundation
 import GRDB
 import Pinset
@@ -159,7 +160,7 @@ extension StateStore {
 
     /// Saves one batch. Durable when it returns; when it throws, it may be saved or not, and only a
     /// new look at the file can tell.
-    func save(
+    package func save(
         _ changes: [RowChange], entries: [ArchivedEntry]
     ) throws(StateStoreError) {
         try transaction { db in
@@ -212,11 +213,11 @@ extension StateStore {
 
     /// Whether the disk was once put in order by what this file has. It may have begun a moment ago, in the place of one
     /// that knew more.
-    func isSettled() throws(StateStoreError) -> Bool {
+    package func isSettled() throws(StateStoreError) -> Bool {
         try Self.naming(path) { try pool.read { try Self.meta($0, .isSettled) != 0 } }
     }
 
-    func settle() throws(StateStoreError) {
+    package func settle() throws(StateStoreError) {
         try transaction { try Self.setMeta($0, .isSettled, 1) }
     }
 

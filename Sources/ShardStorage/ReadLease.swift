@@ -3,10 +3,10 @@ import Synchronization
 /// A read that is under way; it ends when nobody refers to it any more.
 package final class ReadLease: Sendable {
     /// Reads are counted through the life of the store.
-    let number: UInt64
+    package let number: UInt64
     private let end: @Sendable () -> Void
 
-    init(number: UInt64, _ end: @escaping @Sendable () -> Void) {
+    package init(number: UInt64, _ end: @escaping @Sendable () -> Void) {
         self.number = number
         self.end = end
     }

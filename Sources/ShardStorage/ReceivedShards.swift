@@ -10,7 +10,7 @@ import Synchronization
 /// tells that a shard file the state does not name yet belongs to an upload that may still be open.
 package final class ReceivedShards: Sendable {
     /// One shard of an upload.
-    struct Place: Hashable {
+    package struct Place: Hashable {
         let upload: UploadID
         let number: Int
 
@@ -82,12 +82,12 @@ package final class ReceivedShards: Sendable {
     }
 
     /// Uploads that brought something here.
-    var uploads: Set<UploadID> { state.withLock { Set($0.places.map(\.upload)) } }
+    package var uploads: Set<UploadID> { state.withLock { Set($0.places.map(\.upload)) } }
 
     /// Notes durably that a shard is about to arrive.
     ///
     /// - Returns: `false` while the same one is arriving already.
-    func begin(_ place: Place, shard: CID) async throws -> Bool {
+    package func begin(_ place: Place, shard: CID) async throws -> Bool {
         let isFirst = state.withLock { state in
             guard state.arriving.insert(place).inserted else { return false }
             state.places.insert(place)
@@ -110,7 +110,7 @@ package final class ReceivedShards: Sendable {
     }
 
     /// Notes durably that a shard of an upload of this peer is about to get its name here.
-    func announce(_ upload: UploadID, number: Int, shard: CID) async throws {
+    package func announce(_ upload: UploadID, number: Int, shard: CID) async throws {
         let place = Place(upload: upload, number: number)
         state.withLock { _ = $0.places.insert(place) }
         try await save(shard, at: place)
@@ -128,7 +128,7 @@ package final class ReceivedShards: Sendable {
     ///
     /// - Returns: Copies for the same place whose claims are of no more use: another shard, what was dropped
     ///   since, or the copy itself where it was there before.
-    func arrived(_ place: Place, _ copy: ShardCopyID) -> [ShardCopyID] {
+    package func arrived(_ place: Place, _ copy: ShardCopyID) -> [ShardCopyID] {
         state.withLock { state in
             state.arriving.remove(place)
             let former = (state.copies[place] ?? []).filter {
@@ -140,23 +140,23 @@ package final class ReceivedShards: Sendable {
     }
 
     /// Takes over a claimed copy that is released when its upload has ended.
-    func adopt(_ copy: ShardCopyID, _ place: Place) {
+    package func adopt(_ copy: ShardCopyID, _ place: Place) {
         // Who goes on with an upload has made a claim of its own.
         if state.withLock({ $0.put(copy, at: place) }) { _ = store.release(copy) }
     }
 
-    func isArriving(_ upload: UploadID) -> Bool {
+    package func isArriving(_ upload: UploadID) -> Bool {
         state.withLock { state in state.arriving.contains { $0.upload == upload } }
     }
 
-    func failed(_ place: Place) {
+    package func failed(_ place: Place) {
         state.withLock { _ = $0.arriving.remove(place) }
     }
 
     /// Forgets an upload that has ended.
     ///
     /// - Returns: Copies whose claims are to be released.
-    func forget(_ upload: UploadID) async throws -> [ShardCopyID] {
+    package func forget(_ upload: UploadID) async throws -> [ShardCopyID] {
         let places = state.withLock { state in
             state.places.filter { $0.upload == upload && !state.arriving.contains($0) }
         }

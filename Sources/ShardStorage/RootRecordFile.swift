@@ -12,7 +12,7 @@ package struct RootRecordFile: Equatable, Sendable {
     /// The format of a record that includes `sequenced`.
     package static let sequencedVersion: UInt64 = 3
     /// The longest one read.
-    static let byteLimit = 1 << 30
+    package static let byteLimit = 1 << 30
 
     package struct Shard: Equatable, Sendable {
         package var description: ShardDescription
@@ -47,7 +47,7 @@ package struct RootRecordFile: Equatable, Sendable {
     }
 
     /// The sequenced record of a committed upload; `nil` if no pin uses its shards.
-    init?(_ upload: UploadID, in state: PinsetState, on peer: PeerID) throws {
+    package init?(_ upload: UploadID, in state: PinsetState, on peer: PeerID) throws {
         guard let pin = state.savedPin(using: upload) else { return nil }
         let shards = state.shards(ofUpload: upload).map {
             Shard($0.description, generation: $0.copy(on: peer)?.generation ?? 0)
@@ -64,7 +64,7 @@ package struct RootRecordFile: Equatable, Sendable {
     }
 
     /// The pin that this upload would create by itself.
-    func initialPin(at time: LogTime) -> SavedPin {
+    package func initialPin(at time: LogTime) -> SavedPin {
         SavedPin(
             upload: upload, options: options, commit: commit, shards: shards.map(\.description),
             at: time)

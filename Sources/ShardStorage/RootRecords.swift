@@ -6,8 +6,8 @@ import Synchronization
 
 /// A root record and the modification time of its file, which dates a record without a sequence.
 package struct StoredRootRecord: Sendable {
-    var file: RootRecordFile
-    var writtenAt: LogTime
+    package var file: RootRecordFile
+    package var writtenAt: LogTime
 }
 
 /// The directory of root records, one file per committed upload.
@@ -73,7 +73,7 @@ package final class RootRecords: Sendable {
     }
 
     /// Returns `nil` for a missing or corrupt record, which the caller replaces or deletes.
-    func loadIfValid(_ upload: UploadID) async -> RootRecordFile? {
+    package func loadIfValid(_ upload: UploadID) async -> RootRecordFile? {
         try? await workers.run { try self.load(upload) }
     }
 
@@ -101,7 +101,7 @@ package final class RootRecords: Sendable {
     }
 
     /// Moves records to another folder of the same disk.
-    func setAside(_ uploads: [UploadID], in folder: String) throws {
+    package func setAside(_ uploads: [UploadID], in folder: String) throws {
         for upload in uploads {
             try FileSystem.rename(path(of: upload), to: "\(folder)/\(upload)" + Self.suffix)
             known.withLock { _ = $0.remove(upload) }

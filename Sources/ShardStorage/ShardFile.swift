@@ -34,7 +34,7 @@ package final class ShardFile: Sendable {
     fileprivate let verified = VerifiedBlocks()
     private let onClose = Mutex<(@Sendable () -> Void)?>(nil)
 
-    init(path: String, copy: ShardCopyID, serial: UInt32) throws {
+    package init(path: String, copy: ShardCopyID, serial: UInt32) throws {
         self.path = path
         self.copy = copy
         self.serial = serial

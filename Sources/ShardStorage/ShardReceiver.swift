@@ -13,7 +13,7 @@ package final class ShardReceiver {
     private var order: ShardOrder
 
     /// - Parameter blockCount: Blocks of the data, as the sender announced them.
-    init(shard: CID, blockCount: Int, writer: ShardWriter, workers: WorkerPool) {
+    package init(shard: CID, blockCount: Int, writer: ShardWriter, workers: WorkerPool) {
         self.shard = shard
         self.writer = writer
         self.workers = workers

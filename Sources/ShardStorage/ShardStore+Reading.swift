@@ -19,7 +19,7 @@ extension ShardStore {
     }
 
     /// The roots of all reads under way.
-    var rootsBeingRead: Set<CID> { state.withLock { Set($0.reads.values) } }
+    package var rootsBeingRead: Set<CID> { state.withLock { Set($0.reads.values) } }
 
     private func endReading(_ number: UInt64) {
         let isAwaited = state.withLock { state in
@@ -83,7 +83,7 @@ extension ShardStore {
         return try file(serial)
     }
 
-    func file(_ serial: UInt32) throws -> ShardFile? {
+    package func file(_ serial: UInt32) throws -> ShardFile? {
         let (known, copy) = state.withLock { state -> (ShardFile?, ShardCopyID?) in
             if let file = state.open[serial] {
                 state.recency.removeAll { $0 == serial }

@@ -11,10 +11,10 @@ import Synchronization
 package final class ShardStore: Sendable {
     /// Where files are written that may become copies.
     package let staging: StagingArea
-    let dataDirectory: String
-    let directory: String
+    package let dataDirectory: String
+    package let directory: String
     private let catalogueDirectory: String
-    let state = Mutex(ShardStoreState())
+    package let state = Mutex(ShardStoreState())
     /// Held while copies are made readable.
     private let publishing = Mutex<Void>(())
     let catalogueBox = Mutex<BlockCatalogue?>(nil)
@@ -103,26 +103,28 @@ package final class ShardStore: Sendable {
     // MARK: Inspecting
 
     /// Copies of which something seems to be damaged, and that nobody has read since.
-    var suspectCopies: [ShardCopyID] {
+    package var suspectCopies: [ShardCopyID] {
         state.withLock { state in
             state.damaged.subtracting(state.condemned).compactMap { state.copies[$0] }
         }
     }
 
     /// Notes that something seems to be wrong with a copy.
-    func noteSuspicion(of copy: ShardCopyID) {
+    package func noteSuspicion(of copy: ShardCopyID) {
         state.withLock { state in
             if let serial = state.names[copy] { state.damaged.insert(serial) }
         }
     }
 
     /// Number of the last claim on a copy: another one may have come with another file.
-    func lastClaim(on copy: ShardCopyID) -> UInt64 { state.withLock { $0.lastClaim[copy] ?? 0 } }
+    package func lastClaim(on copy: ShardCopyID) -> UInt64 {
+        state.withLock { $0.lastClaim[copy] ?? 0 }
+    }
 
     /// Notes that a copy was read and is damaged: nobody signs for it, and it is not looked at again soon.
     ///
     /// - Returns: `false` when somebody has claimed it since `lastClaim`; then it is still to be looked at.
-    func condemn(_ copy: ShardCopyID, lastClaim: UInt64) -> Bool {
+    package func condemn(_ copy: ShardCopyID, lastClaim: UInt64) -> Bool {
         state.withLock { state in
             guard let serial = state.names[copy] else { return true }
             state.damaged.insert(serial)
@@ -135,7 +137,7 @@ package final class ShardStore: Sendable {
     }
 
     /// Notes that a copy was read and is whole.
-    func acquit(_ copy: ShardCopyID) {
+    package func acquit(_ copy: ShardCopyID) {
         state.withLock { state in
             guard let serial = state.names[copy] else { return }
             state.damaged.remove(serial)
@@ -147,7 +149,9 @@ package final class ShardStore: Sendable {
     ///
     /// - Throws: `ShardFileError` where the file is gone or damaged at first sight, and what keeps it from being
     ///   read.
-    func inspect(_ copy: ShardCopyID, _ description: ShardDescription) throws -> ShardInspection? {
+    package func inspect(_ copy: ShardCopyID, _ description: ShardDescription) throws
+        -> ShardInspection?
+    {
         guard let serial = state.withLock({ $0.names[copy] }) else { return nil }
         let path = directory + "/" + ShardFileName(copy: copy, serial: serial).text
         do {
@@ -308,7 +312,9 @@ package final class ShardStore: Sendable {
         }
     }
 
-    func isClaimed(_ copy: ShardCopyID) -> Bool { state.withLock { $0.claims[copy] != nil } }
+    package func isClaimed(_ copy: ShardCopyID) -> Bool {
+        state.withLock { $0.claims[copy] != nil }
+    }
 
     /// Ends a claim.
     ///
@@ -322,7 +328,7 @@ package final class ShardStore: Sendable {
 
     /// Other copies of the same shard that are here and that nobody claims, each with the number of its last
     /// claim, as `release` gives it.
-    func unclaimedCopies(besides copy: ShardCopyID) -> [ShardCopyID: UInt64] {
+    package func unclaimedCopies(besides copy: ShardCopyID) -> [ShardCopyID: UInt64] {
         state.withLock { state in
             let others = state.names.keys.filter {
                 $0.shard == copy.shard && $0 != copy && state.claims[$0] == nil
@@ -424,7 +430,7 @@ package final class ShardStore: Sendable {
     }
 
     /// Sealed copies whose blocks cannot be found yet.
-    var unreadableCopies: [ShardCopyID] {
+    package var unreadableCopies: [ShardCopyID] {
         state.withLock { state in
             state.copies.filter {
                 !state.readable.contains($0.key) && !state.unusable.contains($0.key)

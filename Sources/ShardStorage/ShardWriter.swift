@@ -16,7 +16,7 @@ package struct StagedShard: Sendable {
     package let depth: Int
 
     /// Opens the file for sending it.
-    func open() throws -> ShardFile {
+    package func open() throws -> ShardFile {
         try ShardFile(path: path, copy: ShardCopyID(shard: cid, generation: 0), serial: 0)
     }
 }
@@ -48,7 +48,7 @@ package final class ShardWriter {
         didSet { segments.preallocationLimit = reservedByteCount }
     }
 
-    init(
+    package init(
         path: String, file: FileDescriptor?, pool: SegmentPool, workers: WorkerPool,
         scratch: any ScratchSpace
     ) async throws {

@@ -2,8 +2,8 @@ import Synchronization
 
 /// Counters and gauges by name and labels, written out in the Prometheus text format
 /// (version 0.0.4). No package on the list of dependencies has an exporter.
-final class MetricsRegistry: Sendable {
-    enum Kind: String, Sendable {
+package final class MetricsRegistry: Sendable {
+    package enum Kind: String, Sendable {
         case counter, gauge
     }
 
@@ -16,7 +16,7 @@ final class MetricsRegistry: Sendable {
     private let families = Mutex<[String: Family]>([:])
 
     /// Names a family before it is used, so that it is listed from the start.
-    func declare(_ name: String, _ kind: Kind, _ help: String) {
+    package func declare(_ name: String, _ kind: Kind, _ help: String) {
         families.withLock { families in
             if families[name] == nil { families[name] = Family(kind: kind, help: help) }
         }
@@ -29,18 +29,18 @@ final class MetricsRegistry: Sendable {
         }
     }
 
-    func add(_ name: String, _ amount: Double = 1, labels: [(String, String)] = []) {
+    package func add(_ name: String, _ amount: Double = 1, labels: [(String, String)] = []) {
         let key = Self.key(labels)
         families.withLock { $0[name]?.values[key, default: 0] += amount }
     }
 
-    func set(_ name: String, _ value: Double, labels: [(String, String)] = []) {
+    package func set(_ name: String, _ value: Double, labels: [(String, String)] = []) {
         let key = Self.key(labels)
         families.withLock { $0[name]?.values[key] = value }
     }
 
     /// All families in the order of their names.
-    func text() -> String {
+    package func text() -> String {
         let snapshot = families.withLock { $0 }
         var text = ""
         for name in snapshot.keys.sorted() {

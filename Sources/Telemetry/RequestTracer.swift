@@ -5,10 +5,10 @@ import Tracing
 /// Makes spans of requests, and of what peers ask of one another for them.
 ///
 /// What the daemon does by itself, such as following the log, is nobody's request and makes no trace.
-struct RequestTracer: Tracer {
-    let exporter: SpanExporter
+package struct RequestTracer: Tracer {
+    package let exporter: SpanExporter
 
-    func startSpan<Instant: TracerInstant>(
+    package func startSpan<Instant: TracerInstant>(
         _ operationName: String, context: @autoclosure () -> ServiceContext, ofKind kind: SpanKind,
         at instant: @autoclosure () -> Instant, function: String, file fileID: String, line: UInt
     ) -> RequestSpan {
@@ -24,7 +24,7 @@ struct RequestTracer: Tracer {
         return RequestSpan(context: context, record, exporter)
     }
 
-    func extract<Carrier, Extract: Extractor>(
+    package func extract<Carrier, Extract: Extractor>(
         _ carrier: Carrier, into context: inout ServiceContext, using extractor: Extract
     ) where Extract.Carrier == Carrier {
         context[TracePositionKey.self] =

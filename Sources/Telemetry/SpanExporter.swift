@@ -6,7 +6,7 @@ import Synchronization
 import Tracing
 
 /// Sends spans to a collector, a batch every few seconds. What it does not take is lost: requests wait for no trace.
-final class SpanExporter: Sendable {
+package final class SpanExporter: Sendable {
     private static let interval = Duration.seconds(2)
     /// Spans that wait, about 1 KiB each.
     private static let limit = 4096
@@ -19,13 +19,13 @@ final class SpanExporter: Sendable {
     /// - Parameters:
     ///   - endpoint: URL for OTLP over HTTP.
     ///   - source: Tells this process from others.
-    init(endpoint: String, source: SpanAttributes, log: Logger) {
+    package init(endpoint: String, source: SpanAttributes, log: Logger) {
         self.endpoint = endpoint
         self.source = source
         self.log = log
     }
 
-    func add(_ record: SpanRecord) {
+    package func add(_ record: SpanRecord) {
         waiting.withLock { waiting in
             if waiting.records.count < Self.limit {
                 waiting.records.append(record)
@@ -36,7 +36,7 @@ final class SpanExporter: Sendable {
     }
 
     /// Sends until the task is cancelled, and once more then.
-    func run() async {
+    package func run() async {
         var settings = HTTPClient.Configuration(
             timeout: .init(connect: .seconds(5), read: .seconds(10), write: .seconds(10)))
         settings.tracing.tracer = nil

@@ -21,7 +21,7 @@ struct CommitCheck {
         if losses.isEmpty {
             commit.intent = nil
         } else {
-            try await peer.require(
+            try await peer.versions.require(
                 version: 2,
                 for: "\(commit.root) is already pinned and was left unchanged: adding it again "
                     + "without losing its \(losses.joined(separator: ", "))")
@@ -50,5 +50,5 @@ struct CommitCheck {
     }
 
     /// Another peer may have just pinned the root. If the log is unreachable, the commit waits.
-    private func catchUp() async { _ = await peer.catchUp(within: .seconds(2)) }
+    private func catchUp() async { _ = await peer.driver.catchUp(within: .seconds(2)) }
 }

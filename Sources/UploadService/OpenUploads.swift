@@ -121,7 +121,7 @@ actor OpenUploads {
             renewIfClockWasSet()
             await forgetUnused()
             await lookAtJournals()
-            try await Task.sleep(for: maker.peer.timers.housekeeping)
+            try await Task.sleep(for: maker.peer.settings.timers.housekeeping)
         }
     }
 
@@ -132,9 +132,9 @@ actor OpenUploads {
         defer { clockLead = lead }
         guard let clockLead, lead - clockLead > .seconds(60) else { return }
         maker.log.warning("the clock jumped forward; renewing the leases of open uploads")
-        for id in maker.peer.journals.uploads {
+        for id in maker.peer.storage.journals.uploads {
             do {
-                try FileSystem.touch(maker.peer.journals.path(of: id))
+                try FileSystem.touch(maker.peer.storage.journals.path(of: id))
             } catch {
                 maker.log.info(
                     "the lease of an upload was not renewed", metadata: ["error": "\(error)"])
@@ -164,7 +164,7 @@ actor OpenUploads {
     }
 
     private func lookAtJournals() async {
-        let present = maker.peer.journals.uploads
+        let present = maker.peer.storage.journals.uploads
         leases = leases.filter { present.contains($0.key) }
         offsets = offsets.filter { present.contains($0.key) }
         for id in present where userCounts[id] == nil {
@@ -178,7 +178,7 @@ actor OpenUploads {
                         try await $0.abort(reason: "no data received for \(lease) s")
                     }
                     metrics.uploadAbandoned()
-                case .ended where maker.peer.isLive(id):
+                case .ended where maker.peer.claims.isLive(id):
                     // Completed by a command of a former process, which came into the log late.
                     await resources[id]?.unload()
                     try await maker.clear(id)

@@ -8,6 +8,7 @@ import Logging
 import Multiformats
 import NIOCore
 import PosixIO
+import ShardStorage
 import Synchronization
 
 /// What opened an upload, as its journal keeps it.

@@ -9,7 +9,7 @@ extension UploadMaker {
 
     /// Without the log nothing can be agreed on; that is said before an upload begins.
     func checkLog() async throws {
-        guard client != nil, !(await peer.catchUp(within: Self.logPatience)) else { return }
+        guard client != nil, !(await peer.driver.catchUp(within: Self.logPatience)) else { return }
         throw Problem(
             .unavailable,
             "this peer cannot accept writes: the replicated log (etcd) is unreachable or has no "

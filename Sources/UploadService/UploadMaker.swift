@@ -5,9 +5,11 @@ import Importer
 import IngestAPI
 import Logging
 import Multiformats
+import PeerTransport
 import Pinset
 import PosixIO
 import ShardPlanner
+import ShardStorage
 
 /// An upload whose root is visible.
 struct CompleteUpload: Sendable {
@@ -78,13 +80,14 @@ struct UploadMaker: Sendable {
         _ options: ImportOptions, _ session: UploadSession, isRecorded: Bool = false
     ) throws -> ImportPipeline {
         try ImportPipeline(
-            options: options, sink: session, scratch: peer.scratch, workers: peer.workers,
+            options: options, sink: session, scratch: peer.storage.scratch,
+            workers: peer.storage.workers,
             slabs: slabs, isRecorded: isRecorded)
     }
 
     /// Takes in the blocks of an archive for the session of its upload.
     func makeArchiveImport(_ session: UploadSession, isRecorded: Bool = false) -> ArchiveImport {
-        ArchiveImport(sink: session, scratch: peer.scratch, isRecorded: isRecorded)
+        ArchiveImport(sink: session, scratch: peer.storage.scratch, isRecorded: isRecorded)
     }
 
     // MARK: - Uploads that can go on
@@ -92,7 +95,7 @@ struct UploadMaker: Sendable {
     /// Opens an upload.
     func open(_ id: UploadID, _ opening: UploadOpening) async throws -> UploadEngine {
         let bytes = Array(try JSONEncoder().encode(opening))
-        let journal = try await peer.workers.run { [journals = peer.journals] in
+        let journal = try await peer.storage.workers.run { [journals = peer.storage.journals] in
             try journals.create(id, opening: bytes)
         }
         do {
@@ -106,7 +109,7 @@ struct UploadMaker: Sendable {
     /// Where an upload stands, by its journal alone.
     func progress(of id: UploadID) async throws -> UploadResource.Progress {
         let journal = try await openJournal(id)
-        let last = try await peer.workers.run {
+        let last = try await peer.storage.workers.run {
             var last: UploadCheckpoint?
             while let next = try journal.next() { last = next }
             return last
@@ -123,21 +126,21 @@ struct UploadMaker: Sendable {
     /// What opened an upload, and where it stands by its journal, which may be appended to meanwhile; `nil` without
     /// a journal.
     func journalEnd(of id: UploadID) async throws -> (opening: [UInt8], offset: Int)? {
-        guard peer.journals.uploads.contains(id) else { return nil }
-        return try await peer.workers.run { [path = peer.journals.path(of: id)] in
+        guard peer.storage.journals.uploads.contains(id) else { return nil }
+        return try await peer.storage.workers.run { [path = peer.storage.journals.path(of: id)] in
             try UploadJournal.loadEnd(path)
         }
     }
 
     private func openJournal(_ id: UploadID) async throws -> UploadJournal {
         try await checkIsOpen(id)
-        guard peer.journals.uploads.contains(id) else {
+        guard peer.storage.journals.uploads.contains(id) else {
             throw Problem(
                 .conflict,
                 "upload \(id) is a single request and cannot be resumed; use GET for its status"
             )
         }
-        return try await peer.workers.run { [path = peer.journals.path(of: id)] in
+        return try await peer.storage.workers.run { [path = peer.storage.journals.path(of: id)] in
             try UploadJournal.open(path)
         }
     }
@@ -171,7 +174,7 @@ struct UploadMaker: Sendable {
     /// Whether an upload came, or comes, as one request, which cannot be gone on with.
     func isSingleRequest(_ id: UploadID) async throws -> Bool {
         switch try await record(of: id)?.phase {
-        case .open, .committed: !peer.journals.uploads.contains(id)
+        case .open, .committed: !peer.storage.journals.uploads.contains(id)
         case .aborted, nil: false
         }
     }
@@ -189,7 +192,8 @@ struct UploadMaker: Sendable {
 
     /// How long nothing has been sent for an upload with a journal.
     func untouchedSeconds(_ id: UploadID) async throws -> Int64 {
-        let status = try await peer.workers.run { [path = peer.journals.path(of: id)] in
+        let status = try await peer.storage.workers.run {
+            [path = peer.storage.journals.path(of: id)] in
             try FileSystem.loadStatus(path)
         }
         let now = LogTime.wallClock().millisecondsSinceEpoch / 1000
@@ -207,7 +211,7 @@ struct UploadMaker: Sendable {
 
     /// Refuses to take an upload for another one that a client has given the same key.
     func checkIsSame(_ opening: UploadOpening, as id: UploadID) async throws {
-        guard peer.journals.uploads.contains(id) else { return }
+        guard peer.storage.journals.uploads.contains(id) else { return }
         var known = try await self.opening(of: id)
         if let upload = try await completed(id) {
             known.length = upload.length
@@ -225,7 +229,7 @@ struct UploadMaker: Sendable {
     /// What opened an upload that has a journal.
     func opening(of id: UploadID) async throws -> UploadOpening {
         try Self.opening(
-            try await peer.workers.run { [path = peer.journals.path(of: id)] in
+            try await peer.storage.workers.run { [path = peer.storage.journals.path(of: id)] in
                 try UploadJournal.open(path).opening
             })
     }
@@ -237,21 +241,23 @@ struct UploadMaker: Sendable {
     /// Removes what an upload that has ended has left here.
     func forget(_ id: UploadID) async throws {
         try await clear(id)
-        try await peer.workers.run { [journals = peer.journals] in try journals.remove(id) }
+        try await peer.storage.workers.run { [journals = peer.storage.journals] in
+            try journals.remove(id)
+        }
     }
 
     /// The same but for its journal, which tells those who ask again what became of it.
     func clear(_ id: UploadID) async throws {
-        try await peer.workers.run { [store = peer.store] in
+        try await peer.storage.workers.run { [store = peer.storage.store] in
             try store.staging.remove(upload: id.description)
         }
-        peer.uploadEnded(id)
+        peer.claims.uploadEnded(id)
     }
 
     /// Ends an upload whose journal is of no use.
     func abort(_ id: UploadID, reason: String) async throws {
         try await checkIsOpen(id)
-        try await peer.perform(.abortUpload(id, reason: reason))
+        try await peer.driver.perform(.abortUpload(id, reason: reason))
     }
 
     /// - Throws: What has become of the upload otherwise.
@@ -290,7 +296,7 @@ struct UploadMaker: Sendable {
         do {
             return UploadEngine(
                 opening, content: try makeContent(parameters, opening, session), session: session,
-                journal: journal, workers: peer.workers, log: log)
+                journal: journal, workers: peer.storage.workers, log: log)
         } catch {
             if isResumed {
                 await session.suspend()

@@ -8,6 +8,7 @@ import Multiformats
 import Pinset
 import PosixIO
 import ShardPlanner
+import ShardStorage
 
 /// One upload that is taken in by this peer, request after request.
 ///

@@ -4,8 +4,10 @@ import Importer
 import IngestAPI
 import Logging
 import Multiformats
+import PeerTransport
 import Pinset
 import ShardPlanner
+import ShardStorage
 import Spill
 
 /// One upload from open to commit or abort: packs the blocks of an import into shards, reserves
@@ -106,13 +108,13 @@ final class UploadSession: BlockSink {
         // The system's generator: an uploader must not foresee how the table is laid out.
         let seed = UInt64.random(in: 0...UInt64.max)
         keys = CIDKeys(seed: seed)
-        seen = SpillTable(scratch: peer.scratch, seed: seed)
+        seen = SpillTable(scratch: peer.storage.scratch, seed: seed)
         if isResumed { return }
-        peer.uploadBegins(id)
+        peer.claims.uploadBegins(id)
         do {
-            try await peer.perform(.openUpload(id, options))
+            try await peer.driver.perform(.openUpload(id, options))
         } catch {
-            peer.uploadEnded(id)
+            peer.claims.uploadEnded(id)
             throw error
         }
     }
@@ -175,24 +177,25 @@ final class UploadSession: BlockSink {
             // A session before this one came further than what it acknowledged.
             try await openShardAgain()
             if shard!.isSealed { return }
-            try await peer.workers.run { [store = peer.store, id] in
+            try await peer.storage.workers.run { [store = peer.storage.store, id] in
                 try store.staging.remove(upload: id.description, number: number)
             }
-            shard!.writer = try await peer.store.staging.makeWriter(
+            shard!.writer = try await peer.storage.store.staging.makeWriter(
                 upload: id.description, number: number)
             shard!.writer.reservedByteCount = shard!.reservedByteCount
             return
         }
         try await updateAllowance()
         let byteCount = firstReservation
-        let outcome = try await peer.perform(
+        let outcome = try await peer.driver.perform(
             .reserveShard(id, number: number, byteCount: byteCount))
         guard case .reserved(let reserved) = outcome else {
             preconditionFailure("reserving answers with peers")
         }
         allocations = reserved.peers
         shardCount += 1
-        let writer = try await peer.store.staging.makeWriter(upload: id.description, number: number)
+        let writer = try await peer.storage.store.staging.makeWriter(
+            upload: id.description, number: number)
         writer.reservedByteCount = byteCount
         shard = OpenShard(number: number, writer: writer, reservedByteCount: byteCount)
     }
@@ -215,7 +218,7 @@ final class UploadSession: BlockSink {
     /// Raises the reservation before the file could grow beyond it.
     private func reserve(for cid: CID, blockByteCount: Int) async throws {
         if shard!.spool == nil, !allocations.contains(peer.id) {
-            shard!.spool = try await peer.spoolSpace(
+            shard!.spool = try await peer.capacity.spoolSpace(
                 for: id, number: shard!.number, byteCount: shard!.reservedByteCount)
         }
         shard!.listByteCount += Self.listByteCount(of: cid)
@@ -228,8 +231,9 @@ final class UploadSession: BlockSink {
             packer.limitByteCount == nil
             ? ReservationSteps.byteCount(atLeast: needed) : needed + Self.extensionByteCount
         // First, for nobody takes back what the state has reserved.
-        if let spool = shard!.spool { try await peer.raise(spool, to: byteCount) }
-        try await peer.perform(.extendReservation(id, number: shard!.number, byteCount: byteCount))
+        if let spool = shard!.spool { try await peer.capacity.raise(spool, to: byteCount) }
+        try await peer.driver.perform(
+            .extendReservation(id, number: shard!.number, byteCount: byteCount))
         shard!.reservedByteCount = byteCount
         shard!.writer.reservedByteCount = byteCount
     }
@@ -249,7 +253,9 @@ final class UploadSession: BlockSink {
             if let own = claimOwn(closing.number, as: list.root) {
                 let contents = closing.writer.contents
                 let description = Task { [peer] in
-                    try await peer.workers.run { try peer.store.describe(own, contents) }
+                    try await peer.storage.workers.run {
+                        try peer.storage.store.describe(own, contents)
+                    }
                 }
                 return try await deliver(closing.number, own: own, description)
             }
@@ -282,7 +288,7 @@ final class UploadSession: BlockSink {
         } catch {
             // Nobody else knows of these yet.
             _ = try? await staging.value
-            if let own { peer.leave(own, of: id, number: number) }
+            if let own { peer.claims.leave(own, of: id, number: number) }
             throw error
         }
         let task = Task { [peer, id] in
@@ -291,7 +297,7 @@ final class UploadSession: BlockSink {
             do {
                 staged = try await staging.value
             } catch {
-                if let own { peer.leave(own, of: id, number: number) }
+                if let own { peer.claims.leave(own, of: id, number: number) }
                 throw error
             }
             spool?.end(at: staged.fileByteCount)
@@ -318,7 +324,7 @@ final class UploadSession: BlockSink {
         var rest: [UInt8] = []
         if let shard, !shard.isSealed { rest = try await shard.writer.flush() }
         if namedShardCount < shardCount {
-            try await peer.workers.run { [store = peer.store, id] in
+            try await peer.storage.workers.run { [store = peer.storage.store, id] in
                 try store.staging.synchronize(upload: id.description)
             }
             namedShardCount = shardCount
@@ -334,9 +340,9 @@ final class UploadSession: BlockSink {
         namedShardCount = shardCount
         guard let shard, !shard.isSealed else { return }
         // When that session came further, the file may have its name already.
-        if let further = peer.received.copy(of: id, number: shard.number) {
+        if let further = peer.storage.received.copy(of: id, number: shard.number) {
             let (number, byteCount) = (shard.number, shard.writer.payloadEnd)
-            try await peer.workers.run { [store = peer.store, id] in
+            try await peer.storage.workers.run { [store = peer.storage.store, id] in
                 try store.stage(
                     further, upload: id.description, number: number, byteCount: byteCount)
             }
@@ -361,7 +367,7 @@ final class UploadSession: BlockSink {
         }
         allocations = reservation?.peers ?? sealed?.copies.map(\.peer) ?? []
         shardCount += 1
-        let writer = try await peer.store.staging.makeRepeatingWriter(
+        let writer = try await peer.storage.store.staging.makeRepeatingWriter(
             upload: id.description, number: number)
         writer.reservedByteCount = reservation?.byteCount ?? 0
         shard = OpenShard(
@@ -380,14 +386,14 @@ final class UploadSession: BlockSink {
 
     /// The copy that a session before this one has put in place here.
     private func claimOwn(_ number: Int, as root: CID) -> ShardCopyID? {
-        guard peer.received.copy(of: id, number: number)?.shard == root else { return nil }
-        return peer.store.claimNewest(of: root)
+        guard peer.storage.received.copy(of: id, number: number)?.shard == root else { return nil }
+        return peer.storage.store.claimNewest(of: root)
     }
 
     // MARK: End
 
     /// Whether nobody has ended the upload.
-    var isLive: Bool { peer.isLive(id) }
+    var isLive: Bool { peer.claims.isLive(id) }
 
     /// Seals what is open and makes the root visible.
     func commit(root: CID, of content: any UploadContent) async throws {
@@ -396,7 +402,7 @@ final class UploadSession: BlockSink {
         // Others may have stored something since the last shard began.
         try await updateAllowance()
         try quota?.check(payloadByteCount, allowance: allowance)
-        if let number = try await peer.strandedShard(of: id, shardCount: shardCount) {
+        if let number = try await peer.liveness.strandedShard(of: id, shardCount: shardCount) {
             throw Problem(
                 .unavailable,
                 "all peers that hold shard \(number) of this upload are lost; start one of them, or repeat the upload",
@@ -412,7 +418,7 @@ final class UploadSession: BlockSink {
         commit.intent?.hasOnlyReachableBlocks = !content.hasUnreachableBlocks
         let check = CommitCheck(peer: peer, upload: id)
         commit = try await check.compatibleForm(of: commit)
-        try await peer.synchronizeClusterTime()
+        try await peer.clock.synchronizeClusterTime()
         let (options, shards) = try await peer.driver.read { [id, shardCount] state in
             (
                 state.upload(id)?.options.pinned(at: .wallClock()),
@@ -422,15 +428,15 @@ final class UploadSession: BlockSink {
         if let end = options?.expireAt { try await check.checkExpiry(end, of: root) }
         // One that somebody has ended has none; it is refused below, and the refusal tells how.
         if let options, shards.count == shardCount {
-            try await peer.roots.write(
+            try await peer.storage.roots.write(
                 RootRecordFile(
                     upload: id, options: options, commit: commit,
                     clusterNodes: clusterNodes + list.blocks,
                     shards: zip(shards, sealed).map { .init($0, generation: $1.generation) }))
         }
-        try await peer.settle(.commitUpload(id, commit))
+        try await peer.driver.settle(.commitUpload(id, commit))
         do {
-            try await peer.recordRoot(root)
+            try await peer.reconciler.recorder.record(root)
         } catch {
             // The commit stands, and the record written before it already protects the shards.
             log.error(
@@ -438,7 +444,7 @@ final class UploadSession: BlockSink {
                 metadata: ["root": "\(root)", "error": "\(error)"])
         }
         do {
-            let damage = try await peer.workers.run { [store = peer.store] in
+            let damage = try await peer.storage.workers.run { [store = peer.storage.store] in
                 try store.makeReadable(sealed)
             }
             for error in damage { log.error("\(error)") }
@@ -450,7 +456,7 @@ final class UploadSession: BlockSink {
         }
         await releaseClaims()
         await removeStaging()
-        peer.uploadEnded(id)
+        peer.claims.uploadEnded(id)
         log.notice(
             "upload complete",
             metadata: ["upload": "\(id)", "root": "\(root)", "bytes": "\(contentByteCount)"])
@@ -465,16 +471,16 @@ final class UploadSession: BlockSink {
         // First: on a full disk, the state may need the space to record the end.
         await removeStaging()
         do {
-            try await peer.perform(.abortUpload(id, reason: reason))
+            try await peer.driver.perform(.abortUpload(id, reason: reason))
         } catch {
             log.warning(
                 "cannot record the aborted upload in the log; retrying in the background",
                 metadata: ["upload": "\(id)", "error": "\(error)"])
         }
         // Only the state knows when the copies are of no more use.
-        for (number, copy) in claims { peer.leave(copy, of: id, number: number) }
+        for (number, copy) in claims { peer.claims.leave(copy, of: id, number: number) }
         claims = [:]
-        peer.uploadEnded(id)
+        peer.claims.uploadEnded(id)
     }
 
     /// Leaves the upload to a later session, or to another process.
@@ -482,7 +488,7 @@ final class UploadSession: BlockSink {
         await shard?.writer.abandon()
         shard = nil
         await stopSealing()
-        for (number, copy) in claims { peer.leave(copy, of: id, number: number) }
+        for (number, copy) in claims { peer.claims.leave(copy, of: id, number: number) }
         claims = [:]
     }
 
@@ -499,7 +505,7 @@ final class UploadSession: BlockSink {
     private func releaseClaims() async {
         for copy in claims.values {
             do {
-                try await peer.releaseClaim(copy)
+                try await peer.claims.releaseClaim(copy)
             } catch {
                 log.error(
                     "cannot remove a shard file; it will be removed at the next start",
@@ -511,7 +517,7 @@ final class UploadSession: BlockSink {
 
     private func removeStaging() async {
         do {
-            try await peer.workers.run { [store = peer.store, id] in
+            try await peer.storage.workers.run { [store = peer.storage.store, id] in
                 try store.staging.remove(upload: id.description)
             }
         } catch {

@@ -1,6 +1,8 @@
 import ClusterCore
+import EtcdSupervisor
 import Pinset
 import PosixIO
+import ReplicatedLog
 
 /// What cannot be made again from shards or by other peers, or only with much work.
 enum Backup {

@@ -1,8 +1,10 @@
 import ArgumentParser
 import ClusterCore
+import EtcdSupervisor
 import Foundation
 import Pinset
 import PosixIO
+import ReplicatedLog
 
 struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,10 +1,13 @@
 import AsyncHTTPClient
 import ClusterCore
 import EtcdClient
+import EtcdSupervisor
 import Foundation
 import Logging
 import NIOSSL
+import PeerTransport
 import PosixIO
+import ReplicatedLog
 import ServiceLifecycle
 
 /// What makes a daemon one of several: its credentials, and its ways to other peers and to their log.

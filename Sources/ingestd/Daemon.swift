@@ -4,14 +4,19 @@ import Hummingbird
 import HummingbirdCore
 import HummingbirdTLS
 import ImportPipeline
+import IngestAPI
+import IngestServer
 import Logging
 import Multiformats
 import NIOCore
 import NIOSSL
 import Pinset
 import PosixIO
+import ReplicatedLog
 import ServiceLifecycle
+import ShardStorage
 import Spill
+import Telemetry
 import Tracing
 
 /// Puts the parts together and runs them until the process is told to stop.
@@ -86,24 +91,31 @@ struct Daemon: Sendable {
         let store = try ShardStore(
             dataDirectory: directory, pool: SegmentPool(spareCount: Self.spareBufferCount),
             workers: cores, scratch: scratch)
+        let storage = LocalStorage(
+            store: store, roots: try RootRecords(dataDirectory: directory, workers: cores),
+            received: try ReceivedShards(dataDirectory: directory, store: store, workers: cores),
+            journals: try UploadJournals(dataDirectory: directory), scratch: scratch,
+            workers: cores,
+            hashers: try WorkerPool(name: "hash", threadCount: ProcessorCount.available))
         peer = LocalPeer(
             identity: identity,
-            storageID: try Self.storageID(in: directory, replacing: replacesStorage),
-            replacesStorage: replacesStorage, name: configuration.peerName, driver: driver,
-            store: store,
-            roots: try RootRecords(dataDirectory: directory, workers: cores),
-            received: try ReceivedShards(
-                dataDirectory: directory, store: store, workers: cores),
-            journals: try UploadJournals(dataDirectory: directory),
-            snapshots: try SnapshotFiles(dataDirectory: directory), client: client,
-            keptCommandCount: configuration.cluster?.keptCommandCount ?? 0,
-            gracePeriod: configuration.cluster?.gracePeriod ?? .zero, workers: cores,
-            scratch: scratch,
-            capacity: CapacityGauge(
+            settings: PeerSettings(
+                name: configuration.peerName,
+                storageID: try Self.storageID(in: directory, replacing: replacesStorage),
+                replacesStorage: replacesStorage,
+                gracePeriod: configuration.cluster?.gracePeriod ?? .zero,
+                maxVersion: configuration.maxVersion, timers: configuration.timers), driver: driver,
+            history: LogArchive(
+                id: identity.peer, driver: driver,
+                snapshots: try SnapshotFiles(dataDirectory: directory), client: client,
+                keptCommandCount: configuration.cluster?.keptCommandCount ?? 0, workers: cores,
+                timers: configuration.timers, log: log),
+            storage: storage, client: client,
+            gauge: CapacityGauge(
                 dataDirectory: directory, limitByteCount: configuration.capacityByteCount,
                 headroomByteCount: configuration.headroomByteCount,
                 etcd: cluster?.managed?.settings.space),
-            timers: configuration.timers, maxVersion: configuration.maxVersion, log: log)
+            log: log)
         // A process that was killed may have made directories without coming to this.
         try FileSystem.synchronizeDirectory(directory)
         scrubber = try Scrubber(
@@ -203,7 +215,7 @@ struct Daemon: Sendable {
     /// Jobs that the API needs even without quorum.
     @Sendable private func maintainProcess() async throws {
         try await withThrowingDiscardingTaskGroup { group in
-            group.addTask { try await Self.giveMemoryBack(by: peer.workers) }
+            group.addTask { try await Self.giveMemoryBack(by: peer.storage.workers) }
             if let tokens = configuration.tokens {
                 group.addTask { try await tokens.file.watch(log) }
             }

@@ -4,6 +4,7 @@ import ClusterCore
 import Foundation
 import Logging
 import Multiformats
+import PeerTransport
 import Pinset
 import PosixIO
 
@@ -84,8 +85,4 @@ struct RunCommand: AsyncParsableCommand {
 
     /// Known to the systemd unit: starting again would undo the removal.
     private static let removedExitCode = ExitCode(7)
-}
-
-enum Version {
-    static let text = "0.2.0"
 }

@@ -1,9 +1,11 @@
 import ArgumentParser
 import ClusterCore
+import EtcdSupervisor
 import Foundation
 import IngestAPI
 import Logging
 import Multiformats
+import PeerTransport
 import Pinset
 import PosixIO
 

@@ -1,9 +1,12 @@
 import ArgumentParser
 import ClusterCore
+import EtcdSupervisor
 import Foundation
 import Multiformats
 import Pinset
 import PosixIO
+import ReplicatedLog
+import ShardStorage
 import Spill
 
 struct RebuildCommand: AsyncParsableCommand {

@@ -1,9 +1,11 @@
 import ArgumentParser
 import ClusterCore
+import EtcdSupervisor
 import Foundation
 import Logging
 import Pinset
 import PosixIO
+import ReplicatedLog
 
 struct RecoverCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

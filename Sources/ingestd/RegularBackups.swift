@@ -1,5 +1,6 @@
 import ClusterCore
 import IngestAPI
+import IngestServer
 import Logging
 import PosixIO
 
@@ -25,7 +26,7 @@ struct RegularBackups: Sendable {
         metrics.backedUp(at: 0)
         while true {
             do {
-                metrics.backedUp(at: try await peer.workers.run { try save(at: .now) })
+                metrics.backedUp(at: try await peer.storage.workers.run { try save(at: .now) })
             } catch let error as CancellationError {
                 throw error
             } catch {

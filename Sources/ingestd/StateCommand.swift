@@ -5,6 +5,8 @@ import IngestAPI
 import Multiformats
 import Pinset
 import PosixIO
+import ReplicatedLog
+import ShardStorage
 
 struct StateCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 
 @testable import ClusterCore
+@testable import ShardStorage
 
 /// A catalogue in a directory of its own, beside a model that knows everything.
 private final class CatalogueFixture {

@@ -2,6 +2,7 @@ import Foundation
 import Testing
 
 @testable import ClusterCore
+@testable import PeerTransport
 
 @Suite struct ClusterSecretTests {
     @Test func aSecretComesBackFromItsText() throws {

@@ -5,6 +5,7 @@ import NIOPosix
 import Testing
 
 @testable import ClusterCore
+@testable import PeerTransport
 
 struct EarlyRefusalTests {
     /// What a request sends is let go of, and the refusal is there to be read.

@@ -4,6 +4,8 @@ import Pinset
 import Testing
 
 @testable import ClusterCore
+@testable import EtcdSupervisor
+@testable import ReplicatedLog
 
 @Suite(.timeLimit(.minutes(2))) struct EtcdCompatibilityTests {
     private let anyKey = EtcdRange(.one([1]))

@@ -5,6 +5,7 @@ import Testing
 
 @testable import ClusterCore
 @testable import EtcdClient
+@testable import ReplicatedLog
 
 /// What the log keeps in etcd, where peers of other versions read it.
 struct EtcdLogKeysTests {

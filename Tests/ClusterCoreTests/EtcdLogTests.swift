@@ -5,6 +5,7 @@ import Pinset
 import Testing
 
 @testable import ClusterCore
+@testable import ReplicatedLog
 
 /// What the log over etcd must give beyond what every engine gives, against a real etcd.
 @Suite(.timeLimit(.minutes(3))) struct EtcdLogTests {

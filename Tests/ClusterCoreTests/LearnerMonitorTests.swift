@@ -2,6 +2,7 @@ import EtcdClient
 import Testing
 
 @testable import ClusterCore
+@testable import EtcdSupervisor
 
 struct LearnerMonitorTests {
     @Test func aTimeoutAppliesToOneMemberAndCountsOnce() {

@@ -3,6 +3,7 @@ import Pinset
 import Testing
 
 @testable import ClusterCore
+@testable import ReplicatedLog
 
 /// What every engine must give under `PinsetDriver`.
 @Suite(.timeLimit(.minutes(3))) struct LogConformanceTests {

@@ -7,6 +7,8 @@ import Pinset
 import ShardPlanner
 import Synchronization
 
+@testable import ReplicatedLog
+
 /// The engines every conformance test runs over.
 enum LogKind: String, CaseIterable, Sendable {
     case solo

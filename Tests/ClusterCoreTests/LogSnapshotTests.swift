@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import ClusterCore
+@testable import ReplicatedLog
 
 /// The state as a file: out beside a running peer, in where the log or the archive begins too late.
 @Suite struct LogSnapshotTests {

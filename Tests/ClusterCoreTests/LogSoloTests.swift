@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import ClusterCore
+@testable import ReplicatedLog
 
 /// The queue of a single machine and the transactions it leads to.
 @Suite struct LogSoloTests {

@@ -5,6 +5,7 @@ import Pinset
 import Testing
 
 @testable import ClusterCore
+@testable import ReplicatedLog
 
 /// The state file: what it refuses, what it survives, what it keeps.
 @Suite struct LogStoreTests {

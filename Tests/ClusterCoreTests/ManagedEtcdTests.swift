@@ -4,6 +4,8 @@ import Multiformats
 import Testing
 
 @testable import ClusterCore
+@testable import EtcdSupervisor
+@testable import ReplicatedLog
 
 /// What a peer makes of the answers of other members, where a real etcd gives them too seldom.
 @Suite(.timeLimit(.minutes(1))) struct ManagedEtcdTests {

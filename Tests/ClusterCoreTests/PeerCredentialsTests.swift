@@ -4,6 +4,7 @@ import NIOSSL
 import Testing
 
 @testable import ClusterCore
+@testable import PeerTransport
 
 @Suite struct PeerCredentialsTests {
     private let secret = ClusterSecret.random()

@@ -6,6 +6,7 @@ import NIOSSL
 import Testing
 
 @testable import ClusterCore
+@testable import PeerTransport
 
 @Suite struct PeerHandshakeTests {
     private let secret = ClusterSecret.random()

@@ -6,6 +6,7 @@ import Spill
 import Testing
 
 @testable import ClusterCore
+@testable import ShardStorage
 
 /// What is remembered of shards that other peers' uploads bring.
 struct ReceivedShardsTests {

@@ -5,6 +5,8 @@ import ShardPlanner
 import Testing
 
 @testable import ClusterCore
+@testable import ReplicatedLog
+@testable import ShardStorage
 
 /// A standalone state with root records on disk. Its shards exist only in the state.
 struct RecordingPeer {

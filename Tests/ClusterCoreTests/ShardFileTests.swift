@@ -6,6 +6,7 @@ import ShardPlanner
 import Testing
 
 @testable import ClusterCore
+@testable import ShardStorage
 
 /// Shard files as they are on disk.
 struct ShardFileTests {

@@ -5,6 +5,7 @@ import ShardPlanner
 import Testing
 
 @testable import ClusterCore
+@testable import ShardStorage
 
 /// What reading a shard file whole finds out.
 struct ShardInspectionTests {

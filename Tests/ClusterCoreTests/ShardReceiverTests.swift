@@ -5,6 +5,7 @@ import ShardPlanner
 import Testing
 
 @testable import ClusterCore
+@testable import ShardStorage
 
 /// Shards that one peer sends and another takes.
 struct ShardReceiverTests {

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import ClusterCore
+@testable import ReplicatedLog
 
 @Suite(.timeLimit(.minutes(1))) struct SharedQueryTests {
     private static let cancelled = LogError.closed(cause: "cancelled")

@@ -5,6 +5,7 @@ import NIOCore
 import Testing
 
 @testable import ClusterCore
+@testable import PeerTransport
 
 struct SilentPeersTests {
     private let start = ContinuousClock.now

@@ -3,6 +3,7 @@ import PosixIO
 import Testing
 
 @testable import ClusterCore
+@testable import ShardStorage
 
 struct UploadJournalTests {
     private let fixture: StoreFixture

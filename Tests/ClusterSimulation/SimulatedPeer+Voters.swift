@@ -1,5 +1,6 @@
 import ClusterCore
 import EtcdClient
+import EtcdSupervisor
 import Multiformats
 import Pinset
 

@@ -9,6 +9,7 @@ import Pinset
 import PosixIO
 import SeededRandom
 import ShardPlanner
+import ShardStorage
 
 /// Readers of what strangers and disks hand in, each with what must hold for every input: no crash, and
 /// where there are two ways to a result, one result.

@@ -68,7 +68,7 @@ import Testing
         let completion = Completion<Int>()
         do {
             let pool = try WorkerPool(name: "test", threadCount: 1)
-            pool.submit { [pool] in completion.finish(.success(pool.threadCount)) }
+            pool.submit { [pool] in completion.resolve(.success(pool.threadCount)) }
         }
         #expect(try await completion.value() == 1)
     }

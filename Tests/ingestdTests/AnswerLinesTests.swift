@@ -4,6 +4,7 @@ import NIOCore
 import Spill
 import Testing
 
+@testable import IngestServer
 @testable import ingestd
 
 /// What of an answer waits in memory, and what elsewhere.

@@ -5,6 +5,7 @@ import NIOCore
 import NIOEmbedded
 import Testing
 
+@testable import IngestServer
 @testable import ingestd
 
 /// What becomes of a connection when its server has stopped.

@@ -1,6 +1,7 @@
 import Foundation
 import Testing
 
+@testable import ClusterCore
 @testable import ingestd
 
 /// `docs/configuration.md` is what the code says.

@@ -6,6 +6,7 @@ import NIOHTTP1
 import NIOHTTPTypes
 import Testing
 
+@testable import IngestServer
 @testable import ingestd
 
 private let requestHead: HTTPRequestPart = makeHead(expecting: nil)

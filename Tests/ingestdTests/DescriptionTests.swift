@@ -3,6 +3,7 @@ import HTTPTypes
 import Testing
 import Yams
 
+@testable import IngestServer
 @testable import ingestd
 
 /// `openapi.yaml` is what the code says.

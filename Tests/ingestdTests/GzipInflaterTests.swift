@@ -1,6 +1,7 @@
 import CZlib
 import Testing
 
+@testable import UploadService
 @testable import ingestd
 
 /// Compresses with zlib as one gzip member.

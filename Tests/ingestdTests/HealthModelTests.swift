@@ -3,6 +3,7 @@ import IngestAPI
 import Multiformats
 import Testing
 
+@testable import IngestServer
 @testable import Pinset
 @testable import ingestd
 

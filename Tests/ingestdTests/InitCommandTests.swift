@@ -1,6 +1,7 @@
 import Foundation
 import Testing
 
+@testable import IngestServer
 @testable import ingestd
 
 final class InitCommandTests {

@@ -2,6 +2,7 @@ import IngestAPI
 import Multiformats
 import Testing
 
+@testable import UploadService
 @testable import ingestd
 
 /// What the daemon puts into the journals of uploads.

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import IngestServer
+@testable import Telemetry
 @testable import ingestd
 
 /// `docs/metrics.md` and what reads the metrics are what the code says.

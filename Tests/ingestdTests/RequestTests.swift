@@ -4,6 +4,7 @@ import Pinset
 import Testing
 
 @testable import ClusterCore
+@testable import IngestServer
 @testable import ingestd
 
 /// How requests are taken apart.

@@ -2,6 +2,7 @@ import HTTPTypes
 import IngestAPI
 import Testing
 
+@testable import IngestServer
 @testable import ingestd
 
 struct ReverseProxyTests {

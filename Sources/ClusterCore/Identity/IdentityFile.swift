@@ -2,11 +2,11 @@ import Glibc
 import PosixIO
 
 /// Small files of a data directory that are written once, whole or not at all, and never again.
-struct IdentityFile {
-    var directory: String
-    var name: String
+package struct IdentityFile {
+    package var directory: String
+    package var name: String
 
-    var path: String { directory + "/" + name }
+    package var path: String { directory + "/" + name }
 
     /// No identity file is longer; more is damage.
     private static let byteLimit = 4_096
@@ -15,7 +15,7 @@ struct IdentityFile {
     ///
     /// The content goes to a file beside it, is synced and then linked to its name, so a crash leaves
     /// the whole file or none of that name.
-    func create(_ bytes: [UInt8], permissions: mode_t) throws(IdentityError) {
+    package func create(_ bytes: [UInt8], permissions: mode_t) throws(IdentityError) {
         let draft = path + FileSystem.unfinishedSuffix
         do throws(IOError) {
             // Of a crashed attempt: it was never linked, so nobody relies on its content.
@@ -35,7 +35,7 @@ struct IdentityFile {
     /// Reads the whole file.
     ///
     /// - Parameter isSecret: Nobody but the owner may be able to read it.
-    func load(isSecret: Bool) throws(IdentityError) -> [UInt8] {
+    package func load(isSecret: Bool) throws(IdentityError) -> [UInt8] {
         let status: FileStatus
         let bytes: [UInt8]
         do throws(IOError) {

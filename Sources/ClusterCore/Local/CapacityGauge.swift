@@ -58,7 +58,7 @@ package struct CapacityGauge: Sendable {
     }
 
     /// - Parameter ownByteCount: What shards that wait here for other peers, and SQLite's log, may still take.
-    func capacityByteCount(beside room: Room, taking ownByteCount: Int) throws -> Int {
+    package func capacityByteCount(beside room: Room, taking ownByteCount: Int) throws -> Int {
         let free = try loadFreeByteCount()
         // Should something else take that room, there is what is kept free.
         let kept = max(Self.ownByteCount, keptByteCount - room.returningByteCount)
@@ -117,7 +117,7 @@ package struct CapacityGauge: Sendable {
 /// There is no disk space here to pass a shard on to other peers.
 package struct SpoolFull: Error, CustomStringConvertible {
     let neededByteCount: Int
-    let freeByteCount: Int
+    package let freeByteCount: Int
 
     package var description: String {
         "spooling shards for other peers needs up to \(neededByteCount) bytes, "

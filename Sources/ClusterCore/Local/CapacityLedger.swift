@@ -1,11 +1,42 @@
+import AsyncSupport
 import Logging
 import Multiformats
 import Pinset
 import PosixIO
 import ShardPlanner
+import ShardStorage
+import Synchronization
 
 /// What this peer can lend, by its disk and by what the state says of it.
-extension LocalPeer {
+package final class CapacityLedger: Sendable {
+    private let id: PeerID
+    private let driver: any ReplicatedState
+    private let store: ShardStore
+    private let workers: WorkerPool
+    private let reconciler: Reconciler
+    private let capacity: CapacityGauge
+    private let timers: Timers
+    private let log: Logger
+    private let spool = Spool()
+    /// Lengths of this peer's own shards that have their final name and may not be sealed yet.
+    private let installed = Mutex<[Spool.Name: Int]>([:])
+    /// Who tells the state what can be lent, or takes some of it for the spool.
+    private let capacityTurns = AsyncLock()
+
+    package init(
+        id: PeerID, driver: any ReplicatedState, store: ShardStore, workers: WorkerPool,
+        reconciler: Reconciler, capacity: CapacityGauge, timers: Timers, log: Logger
+    ) {
+        self.id = id
+        self.driver = driver
+        self.store = store
+        self.workers = workers
+        self.reconciler = reconciler
+        self.capacity = capacity
+        self.timers = timers
+        self.log = log
+    }
+
     /// Takes disk space for a shard that waits here until other peers have it.
     ///
     /// - Throws: `SpoolFull`.
@@ -21,14 +52,14 @@ extension LocalPeer {
     ///
     /// - Throws: `SpoolFull`; the upload cannot go on here.
     package func raise(_ space: SpoolSpace, to byteCount: Int) async throws {
-        try await capacityTurns.take {
+        try await capacityTurns.withLock {
             do {
                 return try await self.take(byteCount, for: space) { $0.fullyReserved }
             } catch is SpoolFull {
                 try await self.take(byteCount, for: space)
             }
             // The state may promise that space to others until it hears that there is less.
-            try await self.perform(
+            try await self.driver.perform(
                 .setCapacity(self.id, byteCount: try await self.measuredCapacity()))
             try await self.take(byteCount, for: space)
         }
@@ -104,6 +135,30 @@ extension LocalPeer {
         return (room, written)
     }
 
+    /// Bytes of SQLite's write-ahead log that have disk space from the start. SQLite begins to write
+    /// the log anew at a quarter of it.
+    private static let logByteCount = 16 << 20
+
+    /// What of it has no disk space yet.
+    func missingLogByteCount() throws(IOError) -> Int {
+        let taken = try FileSystem.loadStatus(driver.statePath + "-wal")?.allocatedByteCount ?? 0
+        return max(0, Self.logByteCount - taken)
+    }
+
+    /// Takes the log's disk space ahead of time: on a full disk, the end of an upload must still be
+    /// recorded. Zeros at the log's end mean nothing to SQLite, and it has no locks on this file.
+    func takeSpaceForLog() async {
+        do {
+            try await workers.run { [path = driver.statePath + "-wal"] in
+                try FileDescriptor(path, for: .update).preallocate(0..<Self.logByteCount)
+            }
+        } catch {
+            log.warning(
+                "cannot preallocate the write-ahead log; free some disk space",
+                metadata: ["error": "\(error)"])
+        }
+    }
+
     /// Tells the operator that nothing more fits here, where a disk may seem to have space.
     func warnIfFull() async throws {
         let record = try await driver.read { [id] in $0.peer(id) }
@@ -120,7 +175,7 @@ extension LocalPeer {
     func reportCapacity() async throws {
         while true {
             do {
-                try await capacityTurns.take { try await self.reportCapacityOnce() }
+                try await capacityTurns.withLock { try await self.reportCapacityOnce() }
             } catch let error as IOError {
                 log.warning("cannot report disk capacity", metadata: ["error": "\(error)"])
             } catch let error as LogError where error.isPassing {
@@ -137,7 +192,7 @@ extension LocalPeer {
         let record = try await driver.read { [id] in $0.peer(id) }
         let known = record?.capacityByteCount ?? 0
         guard CapacityGauge.isNoticeable(from: known, to: measured) else { return }
-        try await perform(.setCapacity(id, byteCount: measured))
+        try await driver.perform(.setCapacity(id, byteCount: measured))
         if record?.freeByteCount != 0 { try await warnIfFull() }
     }
 }

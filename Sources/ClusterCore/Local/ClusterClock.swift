@@ -1,9 +1,23 @@
 import Logging
+import Multiformats
 import Pinset
 import Synchronization
 
 /// Keeps a single wrong clock from expiring pins or freezing the cluster time.
-extension LocalPeer {
+package final class ClusterClock: Sendable {
+    private let id: PeerID
+    private let driver: any ReplicatedState
+    private let client: (any PeerNetwork)?
+    private let log: Logger
+    private let clockFilter = Mutex(ClockJumpFilter())
+
+    package init(id: PeerID, driver: any ReplicatedState, client: (any PeerNetwork)?, log: Logger) {
+        self.id = id
+        self.driver = driver
+        self.client = client
+        self.log = log
+    }
+
     /// 2026-01-01. A clock that shows an earlier time has not been set since boot.
     private static let earliestPlausibleTime = LogTime(millisecondsSinceEpoch: 1_767_225_600_000)
 
@@ -16,7 +30,7 @@ extension LocalPeer {
             let agreed = try await majorityTime()?.latest, time.isFarAhead(of: agreed),
             agreed > Self.earliestPlausibleTime
         else { return max(time, .wallClock()) }
-        try await perform(.resetTime(to: agreed))
+        try await driver.perform(.resetTime(to: agreed))
         let seconds = (time.millisecondsSinceEpoch - agreed.millisecondsSinceEpoch) / 1000
         log.warning(
             "cluster time was ahead and has been reset; check the clocks of all peers",

@@ -6,7 +6,7 @@ package struct EtcdSpace: Sendable {
     private static let logByteCount = 128_000_000
 
     /// Of etcd.
-    let directory: String
+    package let directory: String
 
     /// How much of it is still to be taken.
     func missingByteCount() throws(IOError) -> Int {

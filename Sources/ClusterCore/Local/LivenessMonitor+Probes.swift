@@ -13,7 +13,7 @@ package enum PeerProbe: Equatable, Sendable {
     }
 }
 
-extension LocalPeer {
+extension LivenessMonitor {
     /// Concurrently probes the other members that are recorded as up. Needs no quorum.
     package func probeMembers(timeout: Duration) async throws -> [PeerID: PeerProbe] {
         guard let client else { return [:] }
@@ -36,7 +36,7 @@ extension LocalPeer {
     }
 
     private static func probe(
-        _ member: PeerRecord, through client: PeerClient, timeout: Duration
+        _ member: PeerRecord, through client: any PeerNetwork, timeout: Duration
     ) async -> PeerProbe {
         do {
             let remote = try await client.clusterInfo(of: member, timeout: timeout).time

@@ -1,14 +1,49 @@
+import AsyncSupport
 import Logging
 import Multiformats
 import Pinset
+import PosixIO
 import ShardPlanner
+import Synchronization
 
 /// Who is there: engines see leases end, the state knows only what commands say.
-extension LocalPeer {
+package final class LivenessMonitor: Sendable {
+    let id: PeerID
+    let driver: any ReplicatedState
+    let client: (any PeerNetwork)?
+    let workers: WorkerPool
+    let reconciler: Reconciler
+    let capacity: CapacityGauge
+    let maxVersion: Int
+    let gracePeriod: Duration
+    let timers: Timers
+    let log: Logger
+    private let signs = Mutex<[PeerID: LifeSign]>([:])
+
+    /// What peers that live showed of themselves a moment ago.
+    package var lifeSigns: [PeerID: LifeSign] { signs.withLock { $0 } }
+
+    package init(
+        id: PeerID, driver: any ReplicatedState, client: (any PeerNetwork)?, workers: WorkerPool,
+        reconciler: Reconciler, capacity: CapacityGauge, maxVersion: Int, gracePeriod: Duration,
+        timers: Timers, log: Logger
+    ) {
+        self.id = id
+        self.driver = driver
+        self.client = client
+        self.workers = workers
+        self.reconciler = reconciler
+        self.capacity = capacity
+        self.maxVersion = maxVersion
+        self.gracePeriod = gracePeriod
+        self.timers = timers
+        self.log = log
+    }
+
     /// Shows others that this peer is there, and takes back what they said of it meanwhile.
     ///
     /// - Parameter held: Resolved once nobody else can live under this identity.
-    func stayAlive(at place: PeerPlace, _ held: OneShot<Void>) async throws {
+    func stayAlive(at place: PeerPlace, _ held: OneShot<Void, LogError>) async throws {
         let sign = LifeSign(
             address: place.addresses.first ?? "",
             headroomByteCount: try await workers.run { [capacity] in try capacity.loadHeadroom() },

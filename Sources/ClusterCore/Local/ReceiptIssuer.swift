@@ -1,9 +1,30 @@
+import Logging
 import Multiformats
 import Pinset
 import ShardPlanner
+import ShardStorage
 
 /// Receipts for whole roots.
-extension LocalPeer {
+package struct ReceiptIssuer: Sendable {
+    private let identity: PeerIdentity
+    private let driver: any ReplicatedState
+    private let client: (any PeerNetwork)?
+    private let store: ShardStore
+    private let log: Logger
+
+    private var id: PeerID { identity.peer }
+
+    package init(
+        identity: PeerIdentity, driver: any ReplicatedState, client: (any PeerNetwork)?,
+        store: ShardStore, log: Logger
+    ) {
+        self.identity = identity
+        self.driver = driver
+        self.client = client
+        self.store = store
+        self.log = log
+    }
+
     /// What all peers that are up and have shards of a root sign for now.
     ///
     /// - Returns: `nil` when the root is not pinned.
@@ -81,8 +102,8 @@ extension LocalPeer {
 
 /// Nobody can sign for a shard of a root.
 package struct ReceiptIncomplete: Error, CustomStringConvertible {
-    let shard: CID
-    let silent: [PeerID]
+    package let shard: CID
+    package let silent: [PeerID]
 
     package var description: String {
         "no reachable peer has an intact replica of shard \(shard); run `ingest-cli shards` to list its holders"
@@ -91,7 +112,7 @@ package struct ReceiptIncomplete: Error, CustomStringConvertible {
 
 /// A peer is asked to sign for what it knows otherwise.
 package struct ReceiptRefused: Error, CustomStringConvertible {
-    let root: CID
+    package let root: CID
 
     package var description: String {
         "the receipt for root \(root) does not match this peer's state or disk; retry the request"

@@ -4,7 +4,7 @@ import Synchronization
 /// Disk space that shards take here until other peers have them. The state counts it on those peers only.
 package final class Spool: Sendable {
     /// A shard in staging.
-    struct Name: Hashable {
+    package struct Name: Hashable {
         var upload: UploadID
         var number: Int
     }
@@ -28,7 +28,7 @@ package final class Spool: Sendable {
     /// Promises space to a shard, unless there is none.
     ///
     /// - Parameter check: Throws when the files may not take that many bytes; nothing has changed then.
-    func raise(
+    package func raise(
         _ name: Name, to byteCount: Int, beside written: [Name: Int], check: (Int) throws -> Void
     ) throws {
         // One at a time: two that each fit need not fit together.
@@ -54,11 +54,11 @@ package final class Spool: Sendable {
 
 /// What one shard takes of the spool, given back when this goes at the latest.
 package final class SpoolSpace: Sendable {
-    let name: Spool.Name
+    package let name: Spool.Name
     private let spool: Spool
     private let isReleased = Mutex(false)
 
-    init(_ name: Spool.Name, of spool: Spool) {
+    package init(_ name: Spool.Name, of spool: Spool) {
         self.name = name
         self.spool = spool
     }

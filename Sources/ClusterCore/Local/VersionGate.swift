@@ -2,7 +2,17 @@ import Logging
 import Pinset
 
 /// Raises the cluster version once every member supports a higher one (RFC 0015).
-extension LocalPeer {
+package struct VersionGate: Sendable {
+    private let driver: any ReplicatedState
+    private let maxVersion: Int
+    private let log: Logger
+
+    package init(driver: any ReplicatedState, maxVersion: Int, log: Logger) {
+        self.driver = driver
+        self.maxVersion = maxVersion
+        self.log = log
+    }
+
     /// The members that prevent `version` from being activated, each with the reason.
     package func peersBlocking(version: Int) async throws -> [String] {
         try await versionSupport().blockers(of: version)
@@ -20,7 +30,8 @@ extension LocalPeer {
             let version = min(support.commonVersion, maxVersion)
             guard version > active else { return active }
             do {
-                try await perform(.activateVersion(version, members: support.members.map(\.peer)))
+                try await driver.perform(
+                    .activateVersion(version, members: support.members.map(\.peer)))
             } catch is CommandRefused {
                 continue  // The membership changed; check the new members.
             }

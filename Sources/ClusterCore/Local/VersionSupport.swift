@@ -30,7 +30,7 @@ struct VersionSupport {
 /// A request needs a cluster version that is not active.
 package struct UpgradeRequired: Error, CustomStringConvertible {
     let feature: String
-    let version: Int
+    package let version: Int
     let blockers: [String]
 
     package var description: String {

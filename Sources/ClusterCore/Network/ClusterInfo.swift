@@ -24,7 +24,7 @@ package struct ClusterInfo: Codable, Sendable {
         self.isManaged = isManaged
     }
 
-    enum CodingKeys: String, CodingKey {
+    package enum CodingKeys: String, CodingKey {
         case cluster, time, endpoints, copies
         case stateFormat = "state_format"
         case isManaged = "managed"

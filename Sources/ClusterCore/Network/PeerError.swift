@@ -19,7 +19,7 @@ package enum PeerError: Error, CustomStringConvertible {
     }
 
     /// Whether the peer may only have been started again.
-    var isPassing: Bool {
+    package var isPassing: Bool {
         switch self {
         case .unreachable, .refused(_, status: 503, _): true
         default: false

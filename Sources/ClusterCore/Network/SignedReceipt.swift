@@ -15,7 +15,7 @@ package struct SignedReceipt: Codable, Sendable {
     /// Base64 of the Ed25519 signature.
     package let signature: String
 
-    enum CodingKeys: String, CodingKey {
+    package enum CodingKeys: String, CodingKey {
         case shard, upload, number, peer, storage, generation, signature
         case fileBytes = "file_bytes"
     }

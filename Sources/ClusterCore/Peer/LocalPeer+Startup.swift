@@ -1,6 +1,7 @@
 import Logging
 import Pinset
 import PosixIO
+import ShardStorage
 import Synchronization
 
 /// What a peer can serve at the current point of its life.
@@ -49,7 +50,7 @@ extension LocalPeer {
     ///
     /// - Returns: `false` for a standalone daemon, and for a peer that has never joined.
     private func serveReadsWithoutQuorum() async throws -> Bool {
-        guard client != nil, try await isMember() else { return false }
+        guard client != nil, try await liveness.isMember() else { return false }
         repeat {
             try await Task.sleep(for: Self.quorumTimeout)
         } while await driver.probeLog()
@@ -67,7 +68,7 @@ extension LocalPeer {
                 .map { ShardCopyID(shard: $0.shard, generation: $0.generation) }
         }
         let isOpen = phase == .awaitingQuorum
-        let damage = try await workers.run { [store] in
+        let damage = try await storage.workers.run { [store = storage.store] in
             try isOpen ? store.makeReadable(readable) : store.openCatalogue(readable: readable)
         }
         for error in damage {

@@ -4,16 +4,17 @@ import Multiformats
 import NIOCore
 import PosixIO
 import ShardPlanner
+import ShardStorage
 import Synchronization
 
 /// Why a block cannot be given to a reader.
-enum BlockReadError: Error, CustomStringConvertible {
+package enum BlockReadError: Error, CustomStringConvertible {
     case notFound(CID)
     case tooLarge(CID, byteCount: Int)
     /// The bytes on disk do not match the CID.
     case corrupt(CID, shard: CID)
 
-    var description: String {
+    package var description: String {
         switch self {
         case .notFound(let cid):
             "block \(cid) was not found in any committed root on a reachable peer"
@@ -32,29 +33,29 @@ enum BlockReadError: Error, CustomStringConvertible {
 }
 
 /// Fetches blocks from the shards on disk, on workers, and verifies each against its CID.
-struct BlockReader: Sendable {
-    let store: ShardStore
-    let workers: WorkerPool
+package struct BlockReader: Sendable {
+    package let store: ShardStore
+    package let workers: WorkerPool
     /// Finds the blocks that are derived from the state instead of stored in a shard.
-    let listNode: @Sendable (CID) async -> [UInt8]?
+    package let listNode: @Sendable (CID) async -> [UInt8]?
     /// This peer.
-    let peer: PeerID
+    package let peer: PeerID
     /// `nil` where there are no other peers.
-    var remote: RemoteBlocks?
+    package var remote: RemoteBlocks?
     /// The peer whose copies are read; `nil` when any will do.
-    var source: PeerID?
+    package var source: PeerID?
     /// What keeps readable what is removed meanwhile, until nobody reads with this any more.
-    var lease: ReadLease?
+    package var lease: ReadLease?
     /// Told of damage here that a copy elsewhere made good.
-    var whenDamaged: @Sendable (any Error) -> Void = { _ in }
+    package var whenDamaged: @Sendable (any Error) -> Void = { _ in }
 
     /// Starts to fetch a block; its bytes are verified.
-    func start(_ cid: CID) -> Completion<ByteBuffer> {
+    package func start(_ cid: CID) -> Completion<ByteBuffer> {
         workers.start { [store, lease] in try Self.load(cid, from: store, lease) }
     }
 
     /// Fetches a block, from whichever peer has it, and waits for it.
-    func block(_ cid: CID) async throws -> ByteBuffer {
+    package func block(_ cid: CID) async throws -> ByteBuffer {
         if let source, source != peer { return try await block(cid, from: source) }
         do {
             return try await localBlock(cid)
@@ -88,7 +89,7 @@ struct BlockReader: Sendable {
     }
 
     /// Fetches a block from this peer alone.
-    func localBlock(_ cid: CID) async throws -> ByteBuffer {
+    package func localBlock(_ cid: CID) async throws -> ByteBuffer {
         if let data = cid.identityData { return ByteBuffer(bytes: data) }
         do {
             return try await start(cid).value()
@@ -160,9 +161,9 @@ private enum ReadAhead {
 }
 
 /// Fetches the blocks a walk will want before it asks for them, a bounded number at once.
-struct BlockPrefetcher {
+package struct BlockPrefetcher {
     /// Blocks under way or waiting; with blocks of 1 MiB, 8 MiB a reader.
-    static let windowBlockCount = 8
+    package static let windowBlockCount = 8
 
     private enum Fetch {
         /// From this peer's disk: without a task, which is cheaper.
@@ -182,12 +183,12 @@ struct BlockPrefetcher {
     /// For all of them but the first.
     private let ahead = ReadAhead.Part()
 
-    init(_ reader: BlockReader) {
+    package init(_ reader: BlockReader) {
         self.reader = reader
     }
 
     /// Starts on blocks that will be wanted soon, as far as the window allows.
-    mutating func expect(_ cids: [CID]) {
+    package mutating func expect(_ cids: [CID]) {
         for cid in cids where underWay.count < Self.windowBlockCount {
             if underWay.contains(where: { $0.cid == cid }) { continue }
             guard underWay.isEmpty || ahead.take() else { return }
@@ -200,7 +201,7 @@ struct BlockPrefetcher {
     }
 
     /// The block that is wanted now. What was expected before it is forgotten.
-    mutating func take(_ cid: CID) async throws -> ByteBuffer {
+    package mutating func take(_ cid: CID) async throws -> ByteBuffer {
         guard let index = underWay.firstIndex(where: { $0.cid == cid }) else {
             return try await reader.block(cid)
         }

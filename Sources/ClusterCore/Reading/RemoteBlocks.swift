@@ -11,10 +11,10 @@ import Synchronization
 /// found, since blocks of one shard are read one after the other.
 package final class RemoteBlocks: Sendable {
     private let peer: LocalPeer
-    private let client: PeerClient
+    private let client: any PeerNetwork
     private let lastHit = Mutex<PeerID?>(nil)
 
-    package init(peer: LocalPeer, client: PeerClient) {
+    package init(peer: LocalPeer, client: any PeerNetwork) {
         self.peer = peer
         self.client = client
     }
@@ -109,7 +109,7 @@ package final class RemoteBlocks: Sendable {
     }
 
     private func isIntact(_ bytes: ByteBuffer, _ cid: CID) async throws -> Bool {
-        try await peer.workers.run {
+        try await peer.storage.workers.run {
             try bytes.withUnsafeReadableBytes { try BlockVerifier().verify(cid, $0) }
         }
     }
@@ -117,8 +117,8 @@ package final class RemoteBlocks: Sendable {
 
 /// No peer that answers has a block, and others may.
 package struct BlockUnavailable: Error, CustomStringConvertible {
-    let block: CID
-    let silent: [PeerID]
+    package let block: CID
+    package let silent: [PeerID]
 
     package var description: String {
         "no reachable peer has an intact replica of block \(block); unreachable peers: "
@@ -128,8 +128,8 @@ package struct BlockUnavailable: Error, CustomStringConvertible {
 
 /// No peer has a block as it should be.
 package struct BlockDamaged: Error, CustomStringConvertible {
-    let block: CID
-    let peers: [PeerID]
+    package let block: CID
+    package let peers: [PeerID]
 
     package var description: String {
         "block \(block) is corrupt on every peer that has it: "

@@ -3,6 +3,7 @@ import Multiformats
 import Pinset
 import PosixIO
 import ShardPlanner
+import ShardStorage
 import Synchronization
 
 /// Brings the disk of this peer to what the state says it holds. Effects of commands only wake it:
@@ -12,7 +13,7 @@ package final class Reconciler: Sendable {
     private static let recordInterval = Duration.seconds(2)
 
     private let peer: PeerID
-    private let driver: PinsetDriver
+    private let driver: any ReplicatedState
     private let store: ShardStore
     private let roots: RootRecords
     let recorder: RootRecorder
@@ -40,7 +41,7 @@ package final class Reconciler: Sendable {
     private let removed = Mutex<Set<DroppedShard>>([])
 
     init(
-        peer: PeerID, driver: PinsetDriver, store: ShardStore, roots: RootRecords,
+        peer: PeerID, driver: any ReplicatedState, store: ShardStore, roots: RootRecords,
         received: ReceivedShards, live: LiveUploads, workers: WorkerPool, log: Logger
     ) {
         self.peer = peer
@@ -119,9 +120,9 @@ package final class Reconciler: Sendable {
     ///
     /// - Parameter isStateOfOthers: What a new state does not know is set aside.
     func sweep(isStateOfOthers: Bool) async throws {
-        if isStateOfOthers, try !driver.store.isSettled() {
+        if isStateOfOthers, try !driver.isSettled() {
             try await setAsideWhatIsUnknown()
-            try driver.store.settle()
+            try driver.markSettled()
         }
         let holdings = try await driver.read { [peer] state in state.holdings(of: peer) }
         let held = Set(

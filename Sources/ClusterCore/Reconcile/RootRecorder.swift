@@ -1,6 +1,8 @@
+import AsyncSupport
 import Multiformats
 import Pinset
 import ShardPlanner
+import ShardStorage
 import Synchronization
 
 /// Keeps this peer's root records equal to the pins in the state.
@@ -8,15 +10,15 @@ import Synchronization
 /// It writes nothing before cluster version 2: older programs cannot read sequenced records.
 final class RootRecorder: Sendable {
     private let peer: PeerID
-    private let driver: PinsetDriver
+    private let driver: any ReplicatedState
     private let roots: RootRecords
     /// The pin in each record that this process has read or written, or `nil` after a failed
     /// write, whose file may be visible without being durable. The lock is never held across I/O.
     private let recorded = Mutex<[UploadID: SavedPin?]>([:])
     /// Serializes changes to one file, while most changes to different files run concurrently.
-    private let stripes = (0..<32).map { _ in Turns() }
+    private let stripes = (0..<32).map { _ in AsyncLock() }
 
-    init(peer: PeerID, driver: PinsetDriver, roots: RootRecords) {
+    init(peer: PeerID, driver: any ReplicatedState, roots: RootRecords) {
         self.peer = peer
         self.driver = driver
         self.roots = roots
@@ -65,7 +67,7 @@ final class RootRecorder: Sendable {
                 try await save(successor)
             }
         }
-        try await stripe(of: upload).take {
+        try await stripe(of: upload).withLock {
             self.recorded.withLock { _ = $0.removeValue(forKey: upload) }
             try await self.roots.remove(upload)
         }
@@ -76,7 +78,7 @@ final class RootRecorder: Sendable {
     }
 
     private func save(_ upload: UploadID) async throws {
-        try await stripe(of: upload).take {
+        try await stripe(of: upload).withLock {
             let file = try await self.driver.read { state in
                 try RootRecordFile(upload, in: state, on: self.peer)
             }
@@ -96,7 +98,7 @@ final class RootRecorder: Sendable {
         return stored.pin != current.pin || stored.sequence > current.sequence
     }
 
-    private func stripe(of upload: UploadID) -> Turns {
+    private func stripe(of upload: UploadID) -> AsyncLock {
         stripes[abs(upload.hashValue % stripes.count)]
     }
 }

@@ -1,6 +1,7 @@
 import Multiformats
 import Pinset
 import ShardPlanner
+import ShardStorage
 
 /// Decides which pins a rebuilt state has, given the root records and an optional backup.
 struct PinRecovery {

@@ -1,6 +1,7 @@
 import Multiformats
 import Pinset
 import ShardPlanner
+import ShardStorage
 
 /// Rebuilds the state of a standalone peer from its root records, its shard files and, if there is
 /// one, a backup.
@@ -107,25 +108,5 @@ package struct StateRebuild {
             command, requestID: RequestID(proposerIndex: state.appliedIndex, high: 0, low: index),
             logTime: time, logIndex: LogIndex(rawValue: index))
         if let refusal = outcome.refusal { throw RebuildError.refused(refusal) }
-    }
-}
-
-/// Why a state cannot be rebuilt.
-package enum RebuildError: Error, CustomStringConvertible {
-    case badRecord(path: String, cause: String)
-    case badBackup(path: String, cause: String)
-    case refused(Refusal)
-
-    package var description: String {
-        switch self {
-        case .badRecord(let path, let cause):
-            """
-            \(path) is not a valid root record: \(cause); restore the file from a copy, or move it \
-            away to continue without it
-            """
-        case .badBackup(let path, let cause):
-            "cannot read \(path): \(cause); use another backup, or run `ingestd rebuild`"
-        case .refused(let refusal): "the root records are inconsistent: \(refusal)"
-        }
     }
 }

@@ -26,16 +26,16 @@ package struct Housekeeper: Sendable {
             } catch {
                 peer.log.warning("housekeeping failed; retrying", metadata: ["error": "\(error)"])
             }
-            try await Task.sleep(for: peer.timers.housekeeping)
+            try await Task.sleep(for: peer.settings.timers.housekeeping)
         }
     }
 
     private func runOnce() async throws {
-        let local = peer.localTime()
+        let local = peer.clock.localTime()
         // Every peer checks this, because the first one may be the one with the wrong clock.
-        try await peer.synchronizeClusterTime()
+        try await peer.clock.synchronizeClusterTime()
         guard try await peer.driver.read(.plain, { $0.firstPeerUp }) == peer.id else { return }
-        try await peer.activateVersion()
+        try await peer.versions.activateVersion()
         try await releaseReplacedLayouts()
         try await expirePins(dueBy: local.earliest)
         try await forgetUploads(at: local.earliest)
@@ -46,14 +46,14 @@ package struct Housekeeper: Sendable {
             state.modes.contains(.readOnly) ? [] : state.rootsWithReplacedLayouts
         }
         for root in roots {
-            try await peer.perform(.releaseReplacedLayouts(root))
-            try await peer.recordRoot(root)
+            try await peer.driver.perform(.releaseReplacedLayouts(root))
+            try await peer.reconciler.recorder.record(root)
         }
     }
 
     private func expirePins(dueBy local: LogTime) async throws {
         guard try await hasPins(expiringBy: local) else { return }
-        guard let agreed = try await peer.majorityTime()?.earliest else {
+        guard let agreed = try await peer.clock.majorityTime()?.earliest else {
             peer.log.error("postponing pin expiry: cannot read the clocks of a majority of peers")
             return
         }
@@ -63,7 +63,7 @@ package struct Housekeeper: Sendable {
         }
         let time = min(local, agreed)
         guard try await hasPins(expiringBy: time),
-            case .unpinned(let removed) = try await peer.perform(.expirePins(at: time))
+            case .unpinned(let removed) = try await peer.driver.perform(.expirePins(at: time))
         else { return }
         peer.log.notice(
             "pins have expired",
@@ -83,6 +83,6 @@ package struct Housekeeper: Sendable {
         let end = try await peer.driver.read {
             $0.endOfUploadsToForget(endedBefore: past, keeping: Self.rememberedUploadCount)
         }
-        if let end { try await peer.perform(.forgetEndedUploads(endedBefore: end)) }
+        if let end { try await peer.driver.perform(.forgetEndedUploads(endedBefore: end)) }
     }
 }

@@ -4,6 +4,7 @@ import NIOCore
 import Pinset
 import PosixIO
 import ShardPlanner
+import ShardStorage
 import Synchronization
 
 /// Gives shards new copies when peers are lost or drained, moves copies from full peers to empty ones when it is
@@ -24,7 +25,7 @@ package final class Repairer: Sendable {
 
     private let peer: LocalPeer
     private let scrubber: Scrubber
-    private let client: PeerClient
+    private let client: any PeerNetwork
     private let bytesPerSecond: Int?
     /// Time until a peer that a copy did not reach is tried again while there are others.
     private static let missPause = Duration.seconds(600)
@@ -39,7 +40,7 @@ package final class Repairer: Sendable {
     ///   - bytesPerSecond: The movement budget of this peer, at least 1; `nil` when it makes no copies.
     ///   - loadBlock: Brings a block, verified, from whichever peer has it whole.
     package init(
-        peer: LocalPeer, scrubber: Scrubber, client: PeerClient, bytesPerSecond: Int?,
+        peer: LocalPeer, scrubber: Scrubber, client: any PeerNetwork, bytesPerSecond: Int?,
         loadBlock: @escaping @Sendable (CID) async throws -> ByteBuffer
     ) {
         precondition(bytesPerSecond ?? 1 >= 1, "without a budget nothing is copied")
@@ -60,9 +61,9 @@ package final class Repairer: Sendable {
         var known: Set<PeerID> = []
         var turns = RepairTurns()
         let began = ContinuousClock.now
-        var nextLook = began + peer.timers.repair
+        var nextLook = began + peer.settings.timers.repair
         while true {
-            try await Task.sleep(for: min(Self.interval, peer.timers.repair))
+            try await Task.sleep(for: min(Self.interval, peer.settings.timers.repair))
             let down = try await peer.driver.read { state in
                 state.members.filter { $0.status != .up }.map { ($0.peer, $0.status) }
             }
@@ -73,9 +74,9 @@ package final class Repairer: Sendable {
                     let known = absent[peer].flatMap { $0.status == status ? $0.since : nil }
                     return (peer, (status, known ?? now))
                 })
-            let lost = Set(absent.filter { now - $0.value.since >= peer.gracePeriod }.keys)
+            let lost = Set(absent.filter { now - $0.value.since >= peer.settings.gracePeriod }.keys)
             guard now >= nextLook || !lost.isSubset(of: known) else { continue }
-            nextLook = now + peer.timers.repair
+            nextLook = now + peer.settings.timers.repair
             known = lost
             beyondMending = beyondMending.filter { now - $0.value < Self.mendingPause }
             do {
@@ -85,7 +86,7 @@ package final class Repairer: Sendable {
                         state.shardsLeftToOthers(by: id, lost: lost)
                     }
                     let overdue = turns.overdue(
-                        left, at: now - began, turn: peer.timers.repairTakeover)
+                        left, at: now - began, turn: peer.settings.timers.repairTakeover)
                     let mayBeMore = try await copyShards(
                         lost: lost, overdue: overdue, failed: &failed,
                         bytesPerSecond: bytesPerSecond)
@@ -123,7 +124,8 @@ package final class Repairer: Sendable {
                 }?.id
             })
         {
-            try await peer.perform(.abortUpload(upload, reason: "the peer that took it is lost"))
+            try await peer.driver.perform(
+                .abortUpload(upload, reason: "the peer that took it is lost"))
         }
     }
 
@@ -134,7 +136,7 @@ package final class Repairer: Sendable {
         bytesPerSecond: Int
     ) async throws -> Bool {
         let now = ContinuousClock.now
-        failed = failed.filter { now - $0.value < peer.timers.repairRetry }
+        failed = failed.filter { now - $0.value < peer.settings.timers.repairRetry }
         let skipped = Set(failed.keys)
         let shards = try await peer.driver.read { [id = peer.id] state in
             state.shardsToCopy(
@@ -202,7 +204,8 @@ package final class Repairer: Sendable {
         } catch {
             let wasAway = (error as? PeerError)?.isPassing == true
             failed[shard.description.cid] =
-                .now - (wasAway ? max(.zero, peer.timers.repairRetry - Self.awayPause) : .zero)
+                .now
+                - (wasAway ? max(.zero, peer.settings.timers.repairRetry - Self.awayPause) : .zero)
             peer.log.warning(
                 "shard replication failed; will retry",
                 metadata: ["shard": "\(shard.description.cid)", "error": "\(error)"])
@@ -279,7 +282,7 @@ package final class Repairer: Sendable {
                     metadata: ["shard": "\(copy.shard)", "error": "\(error)"])
                 continue
             }
-            try await peer.perform(command(copy.peer, copy.shard, copy.generation))
+            try await peer.driver.perform(command(copy.peer, copy.shard, copy.generation))
             peer.log.notice(
                 message, metadata: ["shard": "\(copy.shard)", "peer": "\(copy.peer)"])
         }
@@ -301,18 +304,18 @@ package final class Repairer: Sendable {
     ///   is made of blocks from all others, since there is no whole one.
     private func copy(_ shard: ShardRecord, policy: AllocationPolicy) async throws {
         let upload = UploadID.random()
-        peer.uploadBegins(upload)
+        peer.claims.uploadBegins(upload)
         // Whatever is still open then is aborted.
-        defer { peer.uploadEnded(upload) }
+        defer { peer.claims.uploadEnded(upload) }
         let description = shard.description
-        try await peer.perform(
+        try await peer.driver.perform(
             .openUpload(
                 upload,
                 UploadOptions(
                     name: "copy of \(description.cid)",
                     policy: policy,
                     shardLimitByteCount: nil, coordinator: peer.id)))
-        let outcome = try await peer.perform(
+        let outcome = try await peer.driver.perform(
             .reserveShard(upload, number: 0, byteCount: description.fileByteCount))
         guard case .reserved(let reserved) = outcome, let chosen = reserved.peers.first
         else { preconditionFailure("a reservation has a peer") }
@@ -320,9 +323,9 @@ package final class Repairer: Sendable {
             chosen == peer.id
             ? try await assemble(description, upload, reserved)
             : try await send(shard, upload, reserved, to: chosen)
-        let end = try await peer.settle(
+        let end = try await peer.driver.settle(
             .sealShard(upload, number: 0, description, receipts: [receipt]))
-        try await peer.perform(.abortUpload(upload, reason: UploadRecord.copyIsMade))
+        try await peer.driver.perform(.abortUpload(upload, reason: UploadRecord.copyIsMade))
         // Another holder may have been faster.
         if case .sealed(let sealed) = end, sealed.surplus.contains(chosen) { return }
         peer.log.notice(
@@ -353,7 +356,7 @@ package final class Repairer: Sendable {
     private func takeBack(
         _ kept: ShardCopyID, _ shard: ShardDescription, _ upload: UploadID
     ) async throws -> Receipt? {
-        let (store, workers) = (peer.store, peer.workers)
+        let (store, workers) = (peer.storage.store, peer.storage.workers)
         do {
             guard let inspection = try await workers.run({ try store.inspect(kept, shard) }) else {
                 return nil
@@ -364,12 +367,12 @@ package final class Repairer: Sendable {
                 "cannot reuse a corrupt shard file", metadata: ["error": "\(error)"])
             return nil
         }
-        let generation = max(kept.generation, try await peer.generation(ofShard: shard.cid))
+        let generation = max(kept.generation, try await peer.claims.generation(ofShard: shard.cid))
         let copy = try await workers.run { try store.renew(kept, generation: generation) }
         peer.reconciler.noteRenewal(of: kept, as: copy)
-        peer.leave(copy, of: upload, number: 0)
+        peer.claims.leave(copy, of: upload, number: 0)
         return Receipt(
-            peer: peer.id, storageID: peer.storageID, generation: copy.generation,
+            peer: peer.id, storageID: peer.settings.storageID, generation: copy.generation,
             fileByteCount: shard.fileByteCount)
     }
 
@@ -386,7 +389,7 @@ package final class Repairer: Sendable {
         guard let target else { throw RepairError.targetIsGone(chosen) }
         let copy = ShardCopyID(shard: description.cid, generation: own.generation)
         do {
-            let file = try await peer.workers.run { [store = peer.store] in
+            let file = try await peer.storage.workers.run { [store = peer.storage.store] in
                 try store.file(of: copy)
             }
             guard let file else { throw RepairError.noFile(description.cid) }
@@ -400,7 +403,7 @@ package final class Repairer: Sendable {
                 missed.withLock { $0[chosen] = .now }
             } else {
                 // The file here may be why. If it is, the next holder makes the copy.
-                peer.store.noteSuspicion(of: copy)
+                peer.storage.store.noteSuspicion(of: copy)
             }
             throw error
         }

@@ -3,6 +3,7 @@ import Logging
 import Multiformats
 import Pinset
 import PosixIO
+import ShardStorage
 import Synchronization
 
 /// Reads the copies of this peer, one after the other and again and again, and tells the state of those that are
@@ -87,7 +88,7 @@ package final class Scrubber: Sendable {
             return (record, listed?.isGood == true)
         }
         guard let description = record?.description else { return .none }
-        let lastClaim = peer.store.lastClaim(on: copy)
+        let lastClaim = peer.storage.store.lastClaim(on: copy)
         do {
             guard try await read(copy, description, whenRead) else { return .none }
         } catch is ShardFileError {
@@ -95,7 +96,7 @@ package final class Scrubber: Sendable {
             do {
                 guard try await read(copy, description, whenRead) else { return .none }
             } catch let error as ShardFileError {
-                guard peer.store.condemn(copy, lastClaim: lastClaim) else { return .none }
+                guard peer.storage.store.condemn(copy, lastClaim: lastClaim) else { return .none }
                 peer.log.error("local replica is corrupt", metadata: ["error": "\(error)"])
                 if isGood {
                     try await tell(
@@ -104,7 +105,7 @@ package final class Scrubber: Sendable {
                 return .damaged
             }
         }
-        peer.store.acquit(copy)
+        peer.storage.store.acquit(copy)
         if !isGood {
             peer.log.notice(
                 "local replica is intact again", metadata: ["shard": "\(copy.shard)"])
@@ -121,7 +122,7 @@ package final class Scrubber: Sendable {
     private func read(
         _ copy: ShardCopyID, _ description: ShardDescription, _ whenRead: (Int) async throws -> Void
     ) async throws -> Bool {
-        let inspection = try await workers.run { [store = peer.store] in
+        let inspection = try await workers.run { [store = peer.storage.store] in
             try store.inspect(copy, description)
         }
         guard let inspection else { return false }
@@ -135,7 +136,7 @@ package final class Scrubber: Sendable {
 
     private func followSuspicions() async throws {
         while true {
-            for copy in peer.store.suspectCopies {
+            for copy in peer.storage.store.suspectCopies {
                 try await tolerating { _ = try await self.inspect(copy) }
             }
             try await Task.sleep(for: Self.interval)
@@ -186,7 +187,7 @@ package final class Scrubber: Sendable {
                 let finding = try await inspect(copy) { count in
                     round.withLock { $0.byteCount += count }
                     let seconds = Double(count) / Double(bytesPerSecond)
-                    let pause = peer.isTakingUploads ? seconds * Self.deference : seconds
+                    let pause = peer.claims.isTakingUploads ? seconds * Self.deference : seconds
                     try await Task.sleep(for: .seconds(pause))
                 }
                 round.withLock { round in

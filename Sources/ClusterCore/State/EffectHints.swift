@@ -44,20 +44,20 @@ package struct EffectStream: AsyncSequence, Sendable {
 }
 
 /// Collects hints between two looks of one consumer.
-final class EffectInbox: Sendable {
+package final class EffectInbox: Sendable {
     /// Buffers one ring: it says that there is something, not what.
     fileprivate let bell: AsyncStream<Void>
     private let ringer: AsyncStream<Void>.Continuation
     private let hints: Mutex<EffectHints>
 
-    init() {
+    package init() {
         (bell, ringer) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
         hints = Mutex(EffectHints(isIncomplete: true))
         ringer.yield()
     }
 
     /// Never waits: a slow consumer does not hold the log.
-    func wake(for effects: [Effect]) {
+    package func wake(for effects: [Effect]) {
         guard !effects.isEmpty else { return }
         hints.withLock { hints in
             for effect in effects { hints.add(effect) }
@@ -66,12 +66,12 @@ final class EffectInbox: Sendable {
     }
 
     /// More has changed than anyone can tell.
-    func wakeForEverything() {
+    package func wakeForEverything() {
         hints.withLock { $0 = EffectHints(isIncomplete: true) }
         ringer.yield()
     }
 
-    func finish() { ringer.finish() }
+    package func finish() { ringer.finish() }
 
     fileprivate func take() -> EffectHints {
         hints.withLock { hints in

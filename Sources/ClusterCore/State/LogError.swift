@@ -18,7 +18,7 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
     case foreignHistory(found: LogHistory, expected: LogHistory)
 
     /// Another attempt may succeed: the engine does not answer at the moment.
-    var isPassing: Bool {
+    package var isPassing: Bool {
         switch self {
         case .refused(_, .noQuorum), .unknownOutcome, .unavailable: true
         case .refused, .closed, .trimmed, .setBack, .foreignHistory: false

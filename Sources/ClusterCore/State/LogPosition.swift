@@ -16,7 +16,7 @@ package struct StateDigest: Equatable, Sendable {
 }
 
 extension PinsetState {
-    mutating func apply(_ entry: LogEntry) -> (Outcome, [Effect]) {
+    package mutating func apply(_ entry: LogEntry) -> (Outcome, [Effect]) {
         apply(
             entry.proposal.command, requestID: entry.proposal.requestID,
             logTime: entry.proposal.time, logIndex: entry.index)

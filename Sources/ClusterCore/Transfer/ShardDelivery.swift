@@ -2,6 +2,7 @@ import Logging
 import Multiformats
 import Pinset
 import ShardPlanner
+import ShardStorage
 
 /// Brings one sealed shard to the peers it was allocated to, and to others when some fail, until the
 /// state takes their receipts.
@@ -10,16 +11,16 @@ package struct ShardDelivery: Sendable {
     /// same shard meanwhile.
     private static let roundLimit = 12
 
-    let peer: LocalPeer
+    package let peer: LocalPeer
     /// `nil` where there are no other peers.
-    let client: PeerClient?
-    let upload: UploadID
-    let number: Int
+    package let client: (any PeerNetwork)?
+    package let upload: UploadID
+    package let number: Int
     /// The copy here must be found again by another process.
-    let isResumable: Bool
+    package let isResumable: Bool
 
     package init(
-        peer: LocalPeer, client: PeerClient?, upload: UploadID, number: Int,
+        peer: LocalPeer, client: (any PeerNetwork)?, upload: UploadID, number: Int,
         isResumable: Bool = false
     ) {
         self.isResumable = isResumable
@@ -46,13 +47,13 @@ package struct ShardDelivery: Sendable {
             }
             throw ShardDeliveryError.noRest(number: number, rounds: Self.roundLimit)
         } catch {
-            if let own = progress.own { peer.leave(own, of: upload, number: number) }
+            if let own = progress.own { peer.claims.leave(own, of: upload, number: number) }
             throw error
         }
     }
 
     private func open(_ staged: StagedShard) async throws -> OutgoingShard {
-        let file = try await peer.workers.run { try staged.open() }
+        let file = try await peer.storage.workers.run { try staged.open() }
         return OutgoingShard(
             upload: upload, number: number, description: ShardDescription(staged), file: file)
     }
@@ -88,7 +89,7 @@ package struct ShardDelivery: Sendable {
         }
         do {
             // A copy here must not go while the state may come to list it.
-            try await peer.settle(
+            try await peer.driver.settle(
                 .sealShard(
                     upload, number: number, ShardDescription(staged),
                     receipts: progress.receipts.values.sorted { $0.peer < $1.peer }))
@@ -107,7 +108,7 @@ package struct ShardDelivery: Sendable {
         case .receiptOutdated(peer.id, _, let dropped):
             // The same shard was unpinned between two steps: this is a new copy of it.
             guard let own = progress.own else { throw error }
-            let renewed = try await peer.renewClaim(on: own, generation: dropped)
+            let renewed = try await peer.claims.renewClaim(on: own, generation: dropped)
             progress.own = renewed
             progress.receipts[peer.id] = receipt(renewed, staged)
         case .receiptOutdated(let other, _, _), .receiptFromStranger(let other):
@@ -171,7 +172,7 @@ package struct ShardDelivery: Sendable {
 
     /// - Returns: Nothing when it did not get there.
     private func send(
-        _ shard: OutgoingShard, _ work: Work, to other: PeerRecord, through client: PeerClient
+        _ shard: OutgoingShard, _ work: Work, to other: PeerRecord, through client: any PeerNetwork
     ) async -> Receipt? {
         do {
             return try await client.put(
@@ -196,7 +197,7 @@ package struct ShardDelivery: Sendable {
         let silent = try await peer.driver.read { $0.members.map(\.peer) }
             .filter { client.isSilent($0) && progress.receipts[$0] == nil }
         do {
-            try await peer.perform(
+            try await peer.driver.perform(
                 .reallocateShard(
                     upload, number: number, excluding: progress.failed.union(silent).sorted()))
             return true
@@ -213,7 +214,7 @@ package struct ShardDelivery: Sendable {
     private func reallocate(_ progress: inout Progress) async throws -> Bool {
         try Task.checkCancellation()
         do {
-            try await peer.perform(
+            try await peer.driver.perform(
                 .reallocateShard(upload, number: number, excluding: progress.failed.sorted()))
             return true
         } catch let error as CommandRefused {
@@ -230,18 +231,19 @@ package struct ShardDelivery: Sendable {
 
     private func receipt(_ copy: ShardCopyID, _ staged: StagedShard) -> Receipt {
         Receipt(
-            peer: peer.id, storageID: peer.storageID, generation: copy.generation,
+            peer: peer.id, storageID: peer.settings.storageID, generation: copy.generation,
             fileByteCount: staged.fileByteCount)
     }
 
     private func installOwn(_ staged: StagedShard, _ progress: inout Progress) async throws {
         if progress.own == nil {
             let copy = ShardCopyID(
-                shard: staged.cid, generation: try await peer.generation(ofShard: staged.cid))
+                shard: staged.cid, generation: try await peer.claims.generation(ofShard: staged.cid)
+            )
             if isResumable {
-                try await peer.received.announce(upload, number: number, shard: staged.cid)
+                try await peer.storage.received.announce(upload, number: number, shard: staged.cid)
             }
-            try await peer.install(staged, as: copy, of: upload, number: number)
+            try await peer.capacity.install(staged, as: copy, of: upload, number: number)
             progress.own = copy
         }
         progress.receipts[peer.id] = progress.own.map { receipt($0, staged) }
@@ -249,7 +251,7 @@ package struct ShardDelivery: Sendable {
 
     /// Frees the spool.
     private func discard() async throws {
-        try await peer.workers.run { [store = peer.store, upload, number] in
+        try await peer.storage.workers.run { [store = peer.storage.store, upload, number] in
             try store.staging.remove(upload: upload.description, number: number)
         }
     }

@@ -3,6 +3,7 @@ import NIOCore
 import Pinset
 import PosixIO
 import ShardPlanner
+import ShardStorage
 
 /// Why this peer does not begin to take a shard.
 package enum ShardIntakeError: Error, CustomStringConvertible {
@@ -34,7 +35,7 @@ package struct ShardIntake: Sendable {
     private static let patience = Duration.seconds(10)
 
     private let peer: LocalPeer
-    private var received: ReceivedShards { peer.received }
+    private var received: ReceivedShards { peer.storage.received }
 
     package init(peer: LocalPeer) {
         self.peer = peer
@@ -87,16 +88,19 @@ package struct ShardIntake: Sendable {
         let place = ReceivedShards.Place(upload: request.upload, number: request.number)
         let byteCount = try await promisedByteCount(request)
         var copy = ShardCopyID(
-            shard: request.shard, generation: try await peer.generation(ofShard: request.shard))
+            shard: request.shard,
+            generation: try await peer.claims.generation(ofShard: request.shard))
         guard try await received.begin(place, shard: request.shard) else {
             throw ShardIntakeError.busy(request.upload, number: request.number)
         }
         do {
             let staged = try await receive(request, body, reservedByteCount: byteCount)
             copy = try await install(staged, as: copy)
-            for former in received.arrived(place, copy) { try await peer.releaseClaim(former) }
+            for former in received.arrived(place, copy) {
+                try await peer.claims.releaseClaim(former)
+            }
             let receipt = Receipt(
-                peer: peer.id, storageID: peer.storageID, generation: copy.generation,
+                peer: peer.id, storageID: peer.settings.storageID, generation: copy.generation,
                 fileByteCount: staged.fileByteCount)
             // An upload that ended meanwhile was told to the reconciler before the copy was here.
             peer.reconciler.wake()
@@ -130,20 +134,21 @@ package struct ShardIntake: Sendable {
     ) async throws -> StagedShard where Body.Element == ByteBuffer {
         let upload = request.upload.description
         // What an earlier attempt has left.
-        try await peer.workers.run { [store = peer.store] in
+        try await peer.storage.workers.run { [store = peer.storage.store] in
             try store.staging.remove(upload: upload, number: request.number)
         }
-        let writer = try await peer.store.staging.makeWriter(upload: upload, number: request.number)
+        let writer = try await peer.storage.store.staging.makeWriter(
+            upload: upload, number: request.number)
         writer.reservedByteCount = reservedByteCount
         let receiver = ShardReceiver(
             shard: request.shard, blockCount: request.blockCount, writer: writer,
-            workers: peer.workers)
+            workers: peer.storage.workers)
         do {
             for try await piece in body { try await receiver.take(piece) }
             return try await receiver.finish()
         } catch {
             await receiver.abandon()
-            try await peer.workers.run { [store = peer.store] in
+            try await peer.storage.workers.run { [store = peer.storage.store] in
                 try store.staging.remove(upload: upload, number: request.number)
             }
             throw error
@@ -152,15 +157,15 @@ package struct ShardIntake: Sendable {
 
     /// Gives the file its name. If the shard was dropped here meanwhile, it is a new copy of it.
     private func install(_ staged: StagedShard, as copy: ShardCopyID) async throws -> ShardCopyID {
-        try await peer.workers.run { [store = peer.store] in
+        try await peer.storage.workers.run { [store = peer.storage.store] in
             _ = try store.install(staged, generation: copy.generation)
         }
         do {
-            let generation = try await peer.generation(ofShard: copy.shard)
+            let generation = try await peer.claims.generation(ofShard: copy.shard)
             guard generation > copy.generation else { return copy }
-            return try await peer.renewClaim(on: copy, generation: generation)
+            return try await peer.claims.renewClaim(on: copy, generation: generation)
         } catch {
-            try await peer.releaseClaim(copy)
+            try await peer.claims.releaseClaim(copy)
             throw error
         }
     }

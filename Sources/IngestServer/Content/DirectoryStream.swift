@@ -1,3 +1,4 @@
+import ClusterCore
 import Importer
 import IngestAPI
 import Multiformats

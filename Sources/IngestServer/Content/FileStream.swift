@@ -1,3 +1,4 @@
+import ClusterCore
 import Hummingbird
 import Importer
 import Multiformats

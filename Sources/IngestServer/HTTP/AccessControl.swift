@@ -3,6 +3,7 @@ import Foundation
 import IngestAPI
 import Pinset
 import ShardPlanner
+import UploadService
 
 /// Who may do what: by the tokens of this peer's file, and by those of the cluster.
 struct AccessControl: Sendable {
@@ -80,7 +81,7 @@ private actor TokenSearch {
 
     func catchUp(_ peer: LocalPeer) async {
         if let last, .now - last.began < .seconds(1) { return await last.task.value }
-        let task = Task { _ = await peer.catchUp(within: .seconds(2)) }
+        let task = Task { _ = await peer.driver.catchUp(within: .seconds(2)) }
         last = (.now, task)
         await task.value
     }

@@ -21,7 +21,7 @@ private struct PacedWriter: ResponseBodyWriter {
         try await arrival?.value()
         try await writer.write(buffer)
         let arrival = Completion<Void>()
-        eventLoop.execute { arrival.finish(.success(())) }
+        eventLoop.execute { arrival.resolve(.success(())) }
         self.arrival = arrival
     }
 

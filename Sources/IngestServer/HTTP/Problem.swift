@@ -6,9 +6,13 @@ import IngestAPI
 import Multiformats
 import NIOCore
 import NIOHTTP1
+import PeerTransport
 import Pinset
 import PosixIO
+import ReplicatedLog
 import ShardPlanner
+import ShardStorage
+import UploadService
 
 /// An error as the API tells it: a stable code for programs, and a sentence for people that says what,
 /// where, why and what to do.

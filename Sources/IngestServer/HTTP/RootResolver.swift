@@ -52,7 +52,7 @@ struct RootResolver {
         }
         let owner = query.first { $0.name == "owner" && $0.value != "" }?.value
         // Another peer may have just acknowledged a newer version.
-        let isCurrent = await peer.catchUp(within: .seconds(2))
+        let isCurrent = await peer.driver.catchUp(within: .seconds(2))
         let found = try await versions(text, owner: owner, in: try Self.scope(of: route, query))
         let name = "'\(text.prefix(255))'"
         guard isCurrent || (!found.isEmpty && !route.isChange) else {

@@ -1,5 +1,6 @@
 import HTTPTypes
 import Hummingbird
+import Telemetry
 import Tracing
 
 /// Makes a span of every request, from its head to the last byte of its answer.

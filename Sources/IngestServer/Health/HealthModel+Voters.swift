@@ -1,4 +1,5 @@
 import ClusterCore
+import EtcdSupervisor
 import IngestAPI
 import Multiformats
 import Pinset

@@ -26,12 +26,12 @@ actor HealthMonitor {
         self.defaultReplicas = defaultReplicas
         peerProbe = SharedProbe(
             isSuccess: { $0.values.allSatisfy { $0.failure == nil } },
-            load: { try await peer.probeMembers(timeout: Self.timeout) })
+            load: { try await peer.liveness.probeMembers(timeout: Self.timeout) })
         quorumProbe = SharedProbe(
             isSuccess: { $0 },
             load: {
                 guard isClustered else { return true }
-                return await peer.catchUp(within: Self.timeout)
+                return await peer.driver.catchUp(within: Self.timeout)
             })
         voterProbe = SharedProbe(
             isSuccess: { $0.members?.values.contains(false) == false },

@@ -4,6 +4,7 @@ import ImportPipeline
 import IngestAPI
 import Pinset
 import PosixIO
+import Telemetry
 
 /// The metrics of the daemon by their stable names.
 struct DaemonMetrics: Sendable {

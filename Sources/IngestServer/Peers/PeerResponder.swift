@@ -102,9 +102,10 @@ struct PeerResponder: HTTPResponder {
 
     /// The whole state as of now. Also for who is no member yet: it cannot become one without.
     private func state() async throws -> Response {
-        let file = try await peer.openSnapshot()
+        let file = try await peer.history.openSnapshot()
         let byteCount = try file.loadByteCount()
-        let body = ResponseBody(contentLength: byteCount) { [workers = peer.workers] writer in
+        let body = ResponseBody(contentLength: byteCount) {
+            [workers = peer.storage.workers] writer in
             for start in stride(from: 0, to: byteCount, by: Self.pieceByteCount) {
                 let piece = try await workers.run {
                     try file.readAll(
@@ -124,7 +125,7 @@ struct PeerResponder: HTTPResponder {
         let bytes = try await request.body.collect(upTo: Self.receiptByteCountLimit)
         let receipt = try RootReceipt(parsing: String(buffer: bytes))
         try await intake.catchUp(to: LogIndex(rawValue: receipt.logIndex))
-        let signature = try await peer.sign(receipt)
+        let signature = try await peer.receipts.sign(receipt)
         return Response(
             status: .ok, body: ResponseBody(byteBuffer: ByteBuffer(bytes: signature)))
     }

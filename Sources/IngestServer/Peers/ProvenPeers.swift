@@ -1,5 +1,6 @@
 import ClusterCore
 import Multiformats
+import PeerTransport
 import Synchronization
 
 /// Whom certificates prove. A peer shows the same one on all its connections, and a proof takes two

@@ -1,5 +1,6 @@
 import ClusterCore
 import NIOCore
+import PeerTransport
 
 /// Ends a connection of another peer that has gone without a word: what it was sending is given up at
 /// once and not after the idle time that clients have.

@@ -37,7 +37,7 @@ extension StateRoutes {
             let known = ClusterMode.allCases.map(\.name).joined(separator: " or ")
             throw Problem(.notFound, "unknown mode '\(name.prefix(40))'; expected \(known)")
         }
-        try await peer.perform(.setMode(mode, isOn: isOn))
+        try await peer.driver.perform(.setMode(mode, isOn: isOn))
         return try await modes()
     }
 

@@ -11,7 +11,7 @@ extension StateRoutes {
         guard let own = members.first(where: { $0.peer == peer.id }) else {
             throw Problem(.unavailable, "this peer has not joined the cluster yet; retry later")
         }
-        return Self.document(own, peer.lifeSigns[peer.id], members: members)
+        return Self.document(own, peer.liveness.lifeSigns[peer.id], members: members)
     }
 
     func members() async throws -> [PeerDocument] {
@@ -19,7 +19,7 @@ extension StateRoutes {
             let draining = state.members.filter(\.isDraining).map(\.peer)
             return (state.members, draining.filter(state.isSpare))
         }
-        let signs = peer.lifeSigns
+        let signs = peer.liveness.lifeSigns
         async let listed = monitor.voters(refresh: false)
         let probes = try await monitor.reachability(refresh: true).probes
         let voters = try await listed.members
@@ -75,7 +75,7 @@ extension StateRoutes {
 
     func setDraining(_ text: String, _ isDraining: Bool) async throws -> Response {
         let member = try await member(text)
-        try await peer.perform(isDraining ? .drainPeer(member) : .undrainPeer(member))
+        try await peer.driver.perform(isDraining ? .drainPeer(member) : .undrainPeer(member))
         return Response(status: .noContent)
     }
 
@@ -111,14 +111,14 @@ extension StateRoutes {
         }
         for upload in orphans {
             do {
-                try await peer.perform(
+                try await peer.driver.perform(
                     .abortUpload(upload, reason: "peer \(member), which took it, was removed"))
             } catch let error as CommandRefused {
                 // It has ended by itself.
                 guard case .uploadEnded = error.refusal else { throw error }
             }
         }
-        try await peer.perform(.forgetPeer(member, acceptingLoss: acceptsLoss))
+        try await peer.driver.perform(.forgetPeer(member, acceptingLoss: acceptsLoss))
         return Response(status: .noContent)
     }
 

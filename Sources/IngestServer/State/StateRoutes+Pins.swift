@@ -97,17 +97,17 @@ extension StateRoutes {
         async throws -> Response
     {
         try await peer.checkIsWritable()
-        try await peer.require(version: 2, for: "updating a pin")
-        let change = try PinChange(parameters, now: try await peer.synchronizeClusterTime())
+        try await peer.versions.require(version: 2, for: "updating a pin")
+        let change = try PinChange(parameters, now: try await peer.clock.synchronizeClusterTime())
         let root = try await peer.driver.read(.linearizable) { $0.root(cid)?.root ?? cid }
-        try await peer.perform(.updatePin(root, change, by: caller))
-        try await peer.recordRoot(root)
+        try await peer.driver.perform(.updatePin(root, change, by: caller))
+        try await peer.reconciler.recorder.record(root)
         return try .json(try await pinDocument(root))
     }
 
     private func restorePin(_ cid: CID, expecting wanted: PinParameters) async throws -> Response {
         // Another peer may have just removed it.
-        _ = await peer.catchUp(within: .seconds(1))
+        _ = await peer.driver.catchUp(within: .seconds(1))
         let before = try await firstPin(of: cid)
         var found = before
         // One that was added again for a while may have been pinned for longer.
@@ -138,8 +138,8 @@ extension StateRoutes {
         }
         guard isThere else { return false }
         try await peer.checkIsWritable()
-        try await peer.perform(.restoreRoot(cid))
-        try await peer.recordRoot(cid)
+        try await peer.driver.perform(.restoreRoot(cid))
+        try await peer.reconciler.recorder.record(cid)
         return true
     }
 
@@ -147,7 +147,7 @@ extension StateRoutes {
         try await peer.checkIsWritable()
         // The clock of this machine may be behind that of the others, which end what is over.
         let now = WallTime(
-            milliseconds: try await peer.synchronizeClusterTime().millisecondsSinceEpoch)
+            milliseconds: try await peer.clock.synchronizeClusterTime().millisecondsSinceEpoch)
         let end = try Self.endOfKeeping(query, from: now)
         guard let pin = try await pinToRemove(cid) else {
             throw Problem(.pinNotFound, "\(cid) is not pinned; list pins with `ingest-cli pin ls`")
@@ -158,12 +158,12 @@ extension StateRoutes {
                 "\(cid) is a \(pin.type.rawValue) of root \(pin.root); unpin the root instead")
         }
         guard let end else {
-            try await peer.perform(.unpin(pin.root))
+            try await peer.driver.perform(.unpin(pin.root))
             return try .json(Self.document(pin))
         }
-        try await peer.perform(.removeRoot(pin.root, until: LogTime(end)))
+        try await peer.driver.perform(.removeRoot(pin.root, until: LogTime(end)))
         do {
-            try await peer.recordRoot(pin.root)
+            try await peer.reconciler.recorder.record(pin.root)
         } catch {
             // Removal must work on a full disk.
             peer.log.warning(

@@ -3,6 +3,7 @@ import Hummingbird
 import IngestAPI
 import Multiformats
 import Pinset
+import ReplicatedLog
 import ShardPlanner
 
 /// Where shards are, were or would be, and why.
@@ -55,7 +56,7 @@ extension StateRoutes {
     }
 
     func receipt(_ cid: CID) async throws -> Response {
-        guard let receipt = try await peer.receipt(of: cid) else {
+        guard let receipt = try await peer.receipts.receipt(of: cid) else {
             throw Problem(.pinNotFound, "\(cid) is not a pinned root; GET /pins lists the roots")
         }
         return .text(receipt.text)
@@ -79,7 +80,7 @@ extension StateRoutes {
         }
         // Once, however often it was asked for: it takes a whole state.
         let past: PinsetState? =
-            if let index { try await peer.state(at: index) } else { nil }
+            if let index { try await peer.history.state(at: index) } else { nil }
         // The log waits for one root at a time only.
         func read<Result: Sendable>(
             _ body: @Sendable (PinsetState) throws -> Result
@@ -105,10 +106,10 @@ extension StateRoutes {
             shardCount += table.shards.count
             tables.append(table)
         }
-        let signs = past == nil ? peer.lifeSigns : [:]
+        let signs = past == nil ? peer.liveness.lifeSigns : [:]
         return PlacementDocument(
             index: applied.rawValue, time: WallTime(milliseconds: time.millisecondsSinceEpoch),
-            firstIndex: try await peer.firstKnownIndex().rawValue,
+            firstIndex: try await peer.history.firstKnownIndex().rawValue,
             peers: members.map { Self.document($0, signs[$0.peer], members: []) }, roots: tables,
             omittedRoots: omitted)
     }
@@ -126,7 +127,7 @@ extension StateRoutes {
         }
         var why = recorded
         do {
-            why.addVerdicts(of: decision, madeOn: try await peer.state(before: decision))
+            why.addVerdicts(of: decision, madeOn: try await peer.history.state(before: decision))
         } catch  where !verifies && (error is StateReplayError || error is HistoryInUse) {
             why.historyError = "\(error)"
         }

@@ -40,7 +40,7 @@ extension StateRoutes {
         let token = TokenRecord(
             text, name: parameters.name, scopes: Set(scopes),
             end: parameters.expireAt.map { LogTime($0) }, quotaByteCount: parameters.quota)
-        try await peer.perform(.addToken(token))
+        try await peer.driver.perform(.addToken(token))
         return Self.document(token, text: text)
     }
 
@@ -48,7 +48,7 @@ extension StateRoutes {
     private func checkVersions() async throws {
         let begin = ContinuousClock.now
         while true {
-            let signs = peer.lifeSigns
+            let signs = peer.liveness.lifeSigns
             let other = try await peer.driver.read { state in
                 state.members.first {
                     $0.status == .up && signs[$0.peer]?.headroomByteCount == nil
@@ -69,7 +69,7 @@ extension StateRoutes {
     func removeToken(_ idOrName: String) async throws -> Response {
         let tokens = try await peer.driver.read(.plain) { $0.allTokens }
         let token = try Self.token(idOrName, among: tokens)
-        try await peer.perform(.removeToken(digest: token.digest))
+        try await peer.driver.perform(.removeToken(digest: token.digest))
         return Response(status: .noContent)
     }
 

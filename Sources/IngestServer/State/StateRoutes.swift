@@ -4,6 +4,7 @@ import IngestAPI
 import Multiformats
 import Pinset
 import ShardPlanner
+import UploadService
 
 /// The routes that read or change the replicated state.
 struct StateRoutes: Sendable {

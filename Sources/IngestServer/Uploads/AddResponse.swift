@@ -2,6 +2,7 @@ import HTTPTypes
 import Hummingbird
 import IngestAPI
 import NIOCore
+import UploadService
 
 /// Drives a single-request upload and writes its response.
 ///

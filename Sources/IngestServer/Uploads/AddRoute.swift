@@ -9,6 +9,7 @@ import Multiformats
 import NIOCore
 import Pinset
 import ShardPlanner
+import UploadService
 
 extension HTTPField.Name {
     static let streamError = HTTPField.Name("X-Stream-Error")!
@@ -45,7 +46,7 @@ struct AddRoute: Sendable {
         let requestID = request.headers[.requestID]
         var log = maker.log
         log[metadataKey: "request"] = requestID.map { "\($0)" }
-        let spool = ResponseSpool(scratch: peer.scratch)
+        let spool = ResponseSpool(scratch: peer.storage.scratch)
         let lines = AnswerLines(
             dialect: dialect, streams: parameters.streamsOutput,
             reportsCIDv1: parameters.reportsCIDv1, requestID: requestID, spool: spool)

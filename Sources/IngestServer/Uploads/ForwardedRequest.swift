@@ -5,6 +5,7 @@ import HTTPTypes
 import Hummingbird
 import NIOCore
 import NIOHTTP1
+import PeerTransport
 import Pinset
 
 /// A request that another peer has to answer: clients do not know which one takes their upload in.

@@ -4,6 +4,7 @@ import Hummingbird
 import Importer
 import IngestAPI
 import NIOCore
+import UploadService
 
 extension HTTPField.Name {
     static let uploadOffset = HTTPField.Name("Upload-Offset")!

@@ -6,6 +6,7 @@ import IngestAPI
 import Multiformats
 import Pinset
 import ShardPlanner
+import UploadService
 
 /// `/uploads`: uploads that are sent in pieces, by either protocol of `UploadDialect`.
 struct UploadsRoute: Sendable {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterCore
 import Foundation
+import PeerTransport
 import PosixIO
 
 /// The certificate, admin token and settings that `init --tls` creates.

@@ -1,6 +1,8 @@
 import ClusterCore
+import EtcdSupervisor
 import IngestAPI
 import NIOSSL
+import PeerTransport
 
 /// What makes a daemon one of several.
 struct ClusterConfiguration: Sendable {

@@ -1,5 +1,6 @@
 import ClusterCore
 import IngestAPI
+import PeerTransport
 
 extension ClusterSecret {
     /// Reads a secret file in any encoding that `TextFile` accepts.

@@ -1,4 +1,5 @@
 import ClusterCore
+import IngestServer
 import Logging
 import Pinset
 

@@ -1,4 +1,5 @@
 import IngestAPI
+import IngestServer
 import NIOSSL
 import PosixIO
 

@@ -1,0 +1,31 @@
+/// Exponential delays between attempts.
+package struct Backoff: Sendable {
+    private let first: Duration
+    private let limit: Duration
+    private var delay: Duration
+
+    package init(first: Duration = .milliseconds(20), limit: Duration = .seconds(1)) {
+        self.first = first
+        self.limit = limit
+        delay = first
+    }
+
+    package mutating func reset() { delay = first }
+
+    package mutating func next() -> Duration {
+        defer { delay = min(delay * 2, limit) }
+        return delay
+    }
+
+    /// The next delay with 20 % jitter, so that clients that failed together do not retry together.
+    package mutating func next(using random: inout some RandomNumberGenerator) -> Duration {
+        next() * Double.random(in: 0.8...1.2, using: &random)
+    }
+
+    /// Sleeps for the next delay.
+    ///
+    /// - Returns: `false` if the task was cancelled.
+    package mutating func wait() async -> Bool {
+        (try? await Task.sleep(for: next())) != nil
+    }
+}

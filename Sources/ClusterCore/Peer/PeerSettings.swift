@@ -1,0 +1,26 @@
+import Pinset
+
+/// The configuration of a `LocalPeer`.
+package struct PeerSettings: Sendable {
+    package let name: String
+    package let storageID: StorageID
+    /// The peer's previous storage is lost.
+    package let replacesStorage: Bool
+    /// How long a peer is down before it counts as lost.
+    package let gracePeriod: Duration
+    /// The highest cluster version that the peer advertises.
+    package let maxVersion: Int
+    package let timers: Timers
+
+    package init(
+        name: String, storageID: StorageID, replacesStorage: Bool, gracePeriod: Duration,
+        maxVersion: Int, timers: Timers
+    ) {
+        self.name = name
+        self.storageID = storageID
+        self.replacesStorage = replacesStorage
+        self.gracePeriod = gracePeriod
+        self.maxVersion = maxVersion
+        self.timers = timers
+    }
+}

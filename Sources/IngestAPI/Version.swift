@@ -1,0 +1,4 @@
+/// The release of both programs.
+package enum Version {
+    package static let text = "0.2.0"
+}

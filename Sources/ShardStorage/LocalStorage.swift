@@ -1,0 +1,28 @@
+import PosixIO
+import Spill
+
+/// The contents of a data directory and the thread pools that work on them.
+package struct LocalStorage: Sendable {
+    package let store: ShardStore
+    package let roots: RootRecords
+    package let received: ReceivedShards
+    package let journals: UploadJournals
+    package let scratch: any ScratchSpace
+    /// Runs blocking disk I/O. A job never waits for another job.
+    package let workers: WorkerPool
+    /// Runs hashing and other CPU-bound jobs, one thread per core.
+    package let hashers: WorkerPool
+
+    package init(
+        store: ShardStore, roots: RootRecords, received: ReceivedShards, journals: UploadJournals,
+        scratch: any ScratchSpace, workers: WorkerPool, hashers: WorkerPool
+    ) {
+        self.store = store
+        self.roots = roots
+        self.received = received
+        self.journals = journals
+        self.scratch = scratch
+        self.workers = workers
+        self.hashers = hashers
+    }
+}

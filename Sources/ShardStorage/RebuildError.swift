@@ -1,0 +1,21 @@
+import Pinset
+
+/// Why a state cannot be rebuilt.
+package enum RebuildError: Error, CustomStringConvertible {
+    case badRecord(path: String, cause: String)
+    case badBackup(path: String, cause: String)
+    case refused(Refusal)
+
+    package var description: String {
+        switch self {
+        case .badRecord(let path, let cause):
+            """
+            \(path) is not a valid root record: \(cause); restore the file from a copy, or move it \
+            away to continue without it
+            """
+        case .badBackup(let path, let cause):
+            "cannot read \(path): \(cause); use another backup, or run `ingestd rebuild`"
+        case .refused(let refusal): "the root records are inconsistent: \(refusal)"
+        }
+    }
+}
