@@ -1,9 +1,6 @@
 import Multiformats
 import Spill
 
-/// Receives output in the middle of a call, oldest first.
-package typealias OutputSink = ([ImportOutput]) throws -> Void
-
 /// Builds the UnixFS DAG of a tree whose entries arrive one after the other, in any order.
 ///
 /// The caller chunks and hashes: it emits each leaf block, then hands its CID over with
@@ -25,8 +22,7 @@ package struct TreeImporter {
     private var trickle: TrickleBuilder
     private var openFile: OpenFile?
 
-    /// Longer than any file system allows.
-    package static let maximumSymlinkTargetByteCount = 65_536
+    package static let maximumSymlinkTargetByteCount = ImportError.maximumSymlinkTargetByteCount
 
     private struct OpenFile {
         let path: ImportPath

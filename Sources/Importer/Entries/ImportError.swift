@@ -31,6 +31,8 @@ package enum ImportError: Error, Sendable, CustomStringConvertible {
 
     /// The longest block written, in bytes: what other implementations accept.
     package static let maximumBlockByteCount = 2 << 20
+    /// Longer than any file system allows.
+    static let maximumSymlinkTargetByteCount = 65_536
 
     package var description: String {
         switch self {
@@ -54,7 +56,7 @@ package enum ImportError: Error, Sendable, CustomStringConvertible {
                 + "rename it"
         case .symlinkTargetTooLong(let path, let count):
             "the target of symlink \(readable(path)) has \(count) bytes, the limit is "
-                + "\(TreeImporter.maximumSymlinkTargetByteCount); shorten it"
+                + "\(Self.maximumSymlinkTargetByteCount); shorten it"
         case .directoryTooLarge(let path, let count):
             "directory \(readable(path)) needs a block of \(count) bytes, the limit is "
                 + "\(Self.maximumBlockByteCount); lower hamt-directory-size-threshold or set "

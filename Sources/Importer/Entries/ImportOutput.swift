@@ -60,3 +60,6 @@ package enum ImportOutput: Sendable {
     /// report counts.
     case entry(ImportedEntry)
 }
+
+/// Receives output in the middle of a call, oldest first.
+package typealias OutputSink = ([ImportOutput]) throws -> Void
