@@ -34,19 +34,20 @@ extension DagPBNode {
     /// and unknown, repeated or misplaced fields are refused. Padded varints are accepted.
     package init(decoding block: UnsafeRawBufferPointer) throws(DagPBError) {
         self.init(links: [], data: nil)
-        var fields = FieldReader(block, from: 0, to: block.count)
+        var fields = ProtobufReader(block)
         var linksEnded = false
-        while let field = try fields.next() {
-            guard field.wireType == 2, field.number == 1 || field.number == 2 else {
+        while let field = try fields.nextDagPBField() {
+            guard case .bytes(let content) = field.value, field.number == 1 || field.number == 2
+            else {
                 throw field.unexpected
             }
             if field.number == 1 {
                 guard data == nil else { throw .misplacedField("Data", offset: field.offset) }
-                data = Array(block[field.content])
+                data = Array(block[content])
                 linksEnded = !links.isEmpty
             } else {
                 guard !linksEnded else { throw .misplacedField("Links", offset: field.offset) }
-                links.append(try DagPBLink(decoding: block, field))
+                links.append(try DagPBLink(decoding: block, content, at: field.offset))
             }
         }
     }
@@ -61,94 +62,59 @@ extension DagPBNode {
 
 extension DagPBLink {
     fileprivate init(
-        decoding block: UnsafeRawBufferPointer, _ link: FieldReader.Field
+        decoding block: UnsafeRawBufferPointer, _ range: Range<Int>, at offset: Int
     ) throws(DagPBError) {
-        var fields = FieldReader(
-            block, from: link.content.lowerBound, to: link.content.upperBound)
+        var fields = ProtobufReader(block, range: range)
         var cid: CID?
         var name: [UInt8]?
         var tsize: UInt64?
-        while let field = try fields.next() {
-            switch (field.number, field.wireType) {
-            case (1, 2):
+        while let field = try fields.nextDagPBField() {
+            switch (field.number, field.value) {
+            case (1, .bytes(let content)):
                 guard cid == nil, name == nil, tsize == nil else {
                     throw .misplacedField("Hash", offset: field.offset)
                 }
                 do {
-                    cid = try CID(exactly: UnsafeRawBufferPointer(rebasing: block[field.content]))
+                    cid = try CID(exactly: UnsafeRawBufferPointer(rebasing: block[content]))
                 } catch {
                     throw .malformedCID(error, offset: field.offset)
                 }
-            case (2, 2):
+            case (2, .bytes(let content)):
                 guard name == nil, tsize == nil else {
                     throw .misplacedField("Name", offset: field.offset)
                 }
-                name = Array(block[field.content])
-            case (3, 0):
+                name = Array(block[content])
+            case (3, .varint(let value)):
                 guard tsize == nil else { throw .misplacedField("Tsize", offset: field.offset) }
-                tsize = field.value
+                tsize = value
             default:
                 throw field.unexpected
             }
         }
-        guard let cid else { throw .missingHash(offset: link.offset) }
+        guard let cid else { throw .missingHash(offset: offset) }
         self.init(cid: cid, name: name ?? [], tsize: tsize ?? 0)
         hasName = name != nil
         hasTsize = tsize != nil
     }
 }
 
-/// Walks the Protocol Buffers fields in a range of a block.
-private struct FieldReader {
-    struct Field {
-        let number: UInt64
-        let wireType: UInt8
-        let offset: Int
-        /// The number of a varint field.
-        let value: UInt64
-        /// Where the bytes of a length-delimited field are.
-        let content: Range<Int>
-
-        var unexpected: DagPBError {
-            .unexpectedField(number: number, wireType: wireType, offset: offset)
-        }
-    }
-
-    private let block: UnsafeRawBufferPointer
-    private var position: Int
-
-    init(_ block: UnsafeRawBufferPointer, from start: Int, to end: Int) {
-        self.block = UnsafeRawBufferPointer(rebasing: block[..<end])
-        position = start
-    }
-
-    mutating func next() throws(DagPBError) -> Field? {
-        guard position < block.count else { return nil }
-        let offset = position
-        let tag = try varint()
-        let wireType = UInt8(tag & 7)
-        var value: UInt64 = 0
-        var content = position..<position
-        switch wireType {
-        case 0: value = try varint()
-        case 2:
-            let count = try varint()
-            guard count <= UInt64(block.count - position) else { throw .truncated(offset: offset) }
-            content = position..<position + Int(count)
-            position = content.upperBound
-        default: throw .unexpectedField(number: tag >> 3, wireType: wireType, offset: offset)
-        }
-        return Field(
-            number: tag >> 3, wireType: wireType, offset: offset, value: value, content: content)
-    }
-
-    private mutating func varint() throws(DagPBError) -> UInt64 {
+extension ProtobufReader {
+    fileprivate mutating func nextDagPBField() throws(DagPBError) -> Field? {
         do {
-            return try Varint.decode(block, at: &position)
-        } catch .truncated {
-            throw .truncated(offset: position)
+            return try next()
         } catch {
-            throw .malformedVarint(offset: position)
+            switch error {
+            case .truncated(let offset): throw .truncated(offset: offset)
+            case .malformedVarint(let offset): throw .malformedVarint(offset: offset)
+            case .unsupportedWireType(let number, let wireType, let offset):
+                throw .unexpectedField(number: number, wireType: wireType, offset: offset)
+            }
         }
+    }
+}
+
+extension ProtobufReader.Field {
+    fileprivate var unexpected: DagPBError {
+        .unexpectedField(number: number, wireType: wireType, offset: offset)
     }
 }
