@@ -1,5 +1,5 @@
 /// Decides where a chunk ends. It only looks; reading and buffering belong to the caller.
-package protocol ChunkBoundaryFinder: Sendable {
+public protocol ChunkBoundaryFinder: Sendable {
     /// Length in bytes of the first chunk in `bytes`, or `nil` if more bytes are needed to tell.
     ///
     /// The answer is never `nil` once `bytes` holds `ChunkerSpec.maximumChunkByteCount` bytes, nor

@@ -3,7 +3,7 @@
 /// Forms: `size-N`, `rabin`, `rabin-AVG`, `rabin-MIN-AVG-MAX` (each number may carry its label:
 /// `rabin-min:A-avg:B-max:C`), `buzhash`, and `default` or nothing for `size-262144`. Sizes are
 /// decimal byte counts. The limits are those of boxo 0.42.
-package struct ChunkerSpec: Equatable, Sendable, CustomStringConvertible {
+public struct ChunkerSpec: Equatable, Sendable, CustomStringConvertible {
     package enum Kind: Equatable, Sendable {
         case size(Int)
         case rabin(minimum: Int, average: Int, maximum: Int)
@@ -17,14 +17,14 @@ package struct ChunkerSpec: Equatable, Sendable, CustomStringConvertible {
     package static let chunkByteCountLimit = 2_096_896
 
     /// 262144-byte chunks.
-    package static let standard = ChunkerSpec(kind: .size(262_144))
+    public static let standard = ChunkerSpec(kind: .size(262_144))
 
     private init(kind: Kind) {
         self.kind = kind
     }
 
     /// - Throws: `ChunkerSpecError`, which names what was given and what is allowed.
-    package init(parsing text: String) throws(ChunkerSpecError) {
+    public init(parsing text: String) throws(ChunkerSpecError) {
         let parts = text.utf8.split(separator: UInt8(ascii: "-"), omittingEmptySubsequences: false)
             .map { String(Substring($0)) }
         switch (parts[0], parts.count) {
@@ -42,7 +42,7 @@ package struct ChunkerSpec: Equatable, Sendable, CustomStringConvertible {
     }
 
     /// A spec that `init(parsing:)` reads back as an equal value.
-    package var description: String {
+    public var description: String {
         switch kind {
         case .size(let byteCount): return "size-\(byteCount)"
         case .rabin(let minimum, let average, let maximum):
@@ -58,7 +58,7 @@ package struct ChunkerSpec: Equatable, Sendable, CustomStringConvertible {
     /// makes one chunk of the whole input, however long, because the reference program does (its
     /// skip counter underflows). Such a finder answers one byte above the limit for an input that
     /// does not fit; refusing that chunk is up to the caller.
-    package var maximumChunkByteCount: Int {
+    public var maximumChunkByteCount: Int {
         switch kind {
         case .size(let byteCount): byteCount
         case .rabin(_, _, let maximum): isUncut ? Self.chunkByteCountLimit + 1 : maximum
@@ -67,7 +67,7 @@ package struct ChunkerSpec: Equatable, Sendable, CustomStringConvertible {
     }
 
     /// No chunk but the last of an input has fewer bytes.
-    package var minimumChunkByteCount: Int {
+    public var minimumChunkByteCount: Int {
         switch kind {
         case .size(let byteCount): byteCount
         case .rabin(let minimum, _, _): isUncut ? Self.chunkByteCountLimit + 1 : minimum
@@ -76,7 +76,7 @@ package struct ChunkerSpec: Equatable, Sendable, CustomStringConvertible {
     }
 
     /// The finder keeps no state between calls, so one serves any number of inputs.
-    package func makeBoundaryFinder() -> any ChunkBoundaryFinder {
+    public func makeBoundaryFinder() -> any ChunkBoundaryFinder {
         switch kind {
         case .size(let byteCount):
             return FixedSizeBoundaryFinder(chunkByteCount: byteCount)

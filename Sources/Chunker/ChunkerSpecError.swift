@@ -1,11 +1,11 @@
 /// Why a chunker spec was refused. `given` is the whole spec as it came.
-package enum ChunkerSpecError: Error, Equatable, Sendable, CustomStringConvertible {
+public enum ChunkerSpecError: Error, Equatable, Sendable, CustomStringConvertible {
     case unknownChunker(given: String)
     case malformed(given: String, form: String)
     case outOfRange(given: String, name: String, form: String, allowed: ClosedRange<Int>)
     case notAscending(given: String, minimum: Int, average: Int, maximum: Int)
 
-    package var description: String {
+    public var description: String {
         switch self {
         case .unknownChunker(let given):
             """

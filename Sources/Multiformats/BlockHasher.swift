@@ -1,7 +1,7 @@
 /// Computes digests and CIDs of blocks with one hash function.
 ///
 /// It keeps its libcrypto context from block to block, so it belongs to one thread at a time.
-package final class BlockHasher {
+public final class BlockHasher {
     private enum Engine {
         case libcrypto(LibcryptoDigest)
         case doubleSHA256(LibcryptoDigest)
@@ -18,7 +18,7 @@ package final class BlockHasher {
         byteCount: CID.maximumDigestByteCount, alignment: 16)
 
     /// - Throws: `unavailable` for a function that neither libcrypto nor this module computes.
-    package init(_ function: HashFunction) throws(HashError) {
+    public init(_ function: HashFunction) throws(HashError) {
         self.function = function
         engine = try Self.makeEngine(function)
     }
@@ -31,7 +31,7 @@ package final class BlockHasher {
     ///
     /// - Throws: `identityTooLong` with the identity function and more than 128 bytes; nothing
     ///   else.
-    package func cid(
+    public func cid(
         version: CID.Version, codec: Codec, _ block: UnsafeRawBufferPointer
     ) throws(HashError) -> CID {
         let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -53,7 +53,7 @@ package final class BlockHasher {
     }
 
     /// The CID of one block.
-    package func cid(
+    public func cid(
         version: CID.Version, codec: Codec, _ block: [UInt8]
     ) throws(HashError) -> CID {
         try block.withUnsafeBufferPointer { (bytes) throws(HashError) in
@@ -147,16 +147,16 @@ package final class BlockHasher {
 /// Checks blocks against the CIDs they are stored under, whatever their hash functions.
 ///
 /// It keeps one context per hash function, so it belongs to one thread at a time.
-package final class BlockVerifier {
+public final class BlockVerifier {
     private var hashers: [HashFunction: BlockHasher] = [:]
 
-    package init() {}
+    public init() {}
 
     /// Whether `block` has the digest that `cid` names.
     ///
     /// - Throws: `unavailable` when the hash function is not one we compute, `digestLength` when
     ///   the digest is cut short, which would make it easy to forge.
-    package func verify(
+    public func verify(
         _ cid: CID, _ block: UnsafeRawBufferPointer
     ) throws(HashError) -> Bool {
         let function = cid.hashFunction

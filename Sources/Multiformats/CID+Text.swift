@@ -1,7 +1,7 @@
 extension CID: CustomStringConvertible {
     /// Reads a CID's text in any base we know: `Qm…`, or with the multibase characters
     /// b B z k K f F.
-    package init(_ text: String) throws(CIDError) {
+    public init(_ text: String) throws(CIDError) {
         let characters = Array(text.utf8)
         guard characters.count <= Self.maximumTextByteCount else {
             throw .textTooLong(byteCount: characters.count)
@@ -25,7 +25,7 @@ extension CID: CustomStringConvertible {
     /// The CID's text in `base`; version 0 has only its plain base58 form.
     ///
     /// - Throws: `versionZeroInMultibase` for a version 0 CID in another base than base58btc.
-    package func text(_ base: Multibase) throws(CIDError) -> String {
+    public func text(_ base: Multibase) throws(CIDError) -> String {
         guard version == .v1 || base == .base58btc else { throw .versionZeroInMultibase }
         var text: [UInt8] = []
         appendText(base, to: &text)
@@ -33,7 +33,7 @@ extension CID: CustomStringConvertible {
     }
 
     /// The usual text: base58 for version 0, base32 for version 1, as Kubo prints them.
-    package var description: String {
+    public var description: String {
         var text: [UInt8] = []
         text.reserveCapacity(64)
         appendDescription(to: &text)

@@ -1,5 +1,5 @@
 /// Why bytes or a text are not a CID.
-package enum CIDError: Error, Equatable, Sendable, CustomStringConvertible {
+public enum CIDError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The bytes end inside the CID.
     case truncated
     /// A number inside the CID is malformed.
@@ -17,7 +17,7 @@ package enum CIDError: Error, Equatable, Sendable, CustomStringConvertible {
     /// A version 0 CID was given in a multibase, or asked for in one other than base58btc.
     case versionZeroInMultibase
 
-    package var description: String {
+    public var description: String {
         let reason =
             switch self {
             case .truncated: "it is truncated"
@@ -40,8 +40,8 @@ package enum CIDError: Error, Equatable, Sendable, CustomStringConvertible {
 /// A content identifier: what a block's bytes mean, and their hash.
 ///
 /// A value of fixed size; only digests longer than 32 bytes live on the heap.
-package struct CID: Hashable, Sendable {
-    package enum Version: UInt8, Sendable {
+public struct CID: Hashable, Sendable {
+    public enum Version: UInt8, Sendable {
         case v0 = 0
         case v1 = 1
     }
@@ -53,10 +53,10 @@ package struct CID: Hashable, Sendable {
     /// The most bytes a CID of a digest of the greatest length takes.
     package static let maximumByteCount = 1 + 10 + 10 + 2 + maximumDigestByteCount
 
-    package let version: Version
+    public let version: Version
     private let digestCount: UInt8
-    package let codec: Codec
-    package let hashFunction: HashFunction
+    public let codec: Codec
+    public let hashFunction: HashFunction
     /// The digest's first 32 bytes in memory order, zeros behind its end.
     private let head: Words
     /// The whole digest when it is longer than 32 bytes.
@@ -113,19 +113,19 @@ package struct CID: Hashable, Sendable {
     }
 
     /// The same multihash and codec as a version 1 CID.
-    package var asV1: CID {
+    public var asV1: CID {
         version == .v1
             ? self
             : withDigest { CID(version: .v1, codec: codec, hashFunction: hashFunction, digest: $0) }
     }
 
-    package static func == (left: CID, right: CID) -> Bool {
+    public static func == (left: CID, right: CID) -> Bool {
         left.head == right.head && left.codec == right.codec && left.version == right.version
             && left.hashFunction == right.hashFunction && left.digestCount == right.digestCount
             && left.longDigest == right.longDigest
     }
 
-    package func hash(into hasher: inout Hasher) {
+    public func hash(into hasher: inout Hasher) {
         hasher.combine(head)
         hasher.combine(codec)
         if let longDigest { hasher.combine(longDigest) }
@@ -152,7 +152,7 @@ package struct CID: Hashable, Sendable {
 
 extension CID: Comparable {
     /// Reads the CID that fills `bytes` exactly.
-    package init(bytes: [UInt8]) throws(CIDError) {
+    public init(bytes: [UInt8]) throws(CIDError) {
         self = try bytes.withUnsafeBufferPointer { (buffer) throws(CIDError) in
             try CID(exactly: UnsafeRawBufferPointer(buffer))
         }
@@ -253,14 +253,14 @@ extension CID: Comparable {
     }
 
     /// The binary form.
-    package var bytes: [UInt8] {
+    public var bytes: [UInt8] {
         [UInt8](unsafeUninitializedCapacity: byteCount) { buffer, count in
             count = write(to: UnsafeMutableRawBufferPointer(buffer))
         }
     }
 
     /// Orders CIDs as their binary forms.
-    package static func < (left: CID, right: CID) -> Bool {
+    public static func < (left: CID, right: CID) -> Bool {
         guard left.version == right.version, left.codec == right.codec,
             left.hashFunction == right.hashFunction, left.digestCount == right.digestCount
         else { return left.bytes.lexicographicallyPrecedes(right.bytes) }

@@ -1,21 +1,21 @@
 /// How the bytes of a block are to be understood: a code of the multicodec table.
-package struct Codec: RawRepresentable, Hashable, Sendable, CustomStringConvertible {
-    package let rawValue: UInt64
+public struct Codec: RawRepresentable, Hashable, Sendable, CustomStringConvertible {
+    public let rawValue: UInt64
 
-    package init(rawValue: UInt64) {
+    public init(rawValue: UInt64) {
         self.rawValue = rawValue
     }
 
-    package static let cbor = Codec(rawValue: 0x51)
-    package static let raw = Codec(rawValue: 0x55)
-    package static let dagPB = Codec(rawValue: 0x70)
-    package static let dagCBOR = Codec(rawValue: 0x71)
-    package static let libp2pKey = Codec(rawValue: 0x72)
-    package static let dagJSON = Codec(rawValue: 0x0129)
-    package static let json = Codec(rawValue: 0x0200)
+    public static let cbor = Codec(rawValue: 0x51)
+    public static let raw = Codec(rawValue: 0x55)
+    public static let dagPB = Codec(rawValue: 0x70)
+    public static let dagCBOR = Codec(rawValue: 0x71)
+    public static let libp2pKey = Codec(rawValue: 0x72)
+    public static let dagJSON = Codec(rawValue: 0x0129)
+    public static let json = Codec(rawValue: 0x0200)
 
     /// The name in the multicodec table, or the code in hexadecimal.
-    package var description: String {
+    public var description: String {
         switch self {
         case .cbor: "cbor"
         case .raw: "raw"

@@ -1,8 +1,8 @@
 /// A hash function by its multihash code.
-package struct HashFunction: RawRepresentable, Hashable, Sendable, CustomStringConvertible {
-    package let rawValue: UInt64
+public struct HashFunction: RawRepresentable, Hashable, Sendable, CustomStringConvertible {
+    public let rawValue: UInt64
 
-    package init(rawValue: UInt64) {
+    public init(rawValue: UInt64) {
         self.rawValue = rawValue
     }
 
@@ -18,7 +18,7 @@ package struct HashFunction: RawRepresentable, Hashable, Sendable, CustomStringC
     ///
     /// - Throws: `unknownName` for any other text, and for BLAKE2 below 160 bits, which Kubo
     ///   refuses as too weak.
-    package static func named(_ name: String) throws(HashError) -> HashFunction {
+    public static func named(_ name: String) throws(HashError) -> HashFunction {
         if let known = fixedNames.first(where: { $0.name.utf8.elementsEqual(name.utf8) }) {
             return known.function
         }
@@ -35,14 +35,14 @@ package struct HashFunction: RawRepresentable, Hashable, Sendable, CustomStringC
     }
 
     /// The name in the multicodec table, or the code in hexadecimal when it is not one we know.
-    package var name: String {
+    public var name: String {
         if let known = Self.fixedNames.first(where: { $0.function == self }) { return known.name }
         if let count = blake2bDigestByteCount { return "blake2b-\(count * 8)" }
         if let count = blake2sDigestByteCount { return "blake2s-\(count * 8)" }
         return "0x" + String(rawValue, radix: 16)
     }
 
-    package var description: String { name }
+    public var description: String { name }
 
     /// Length of this function's digests in bytes; `nil` for identity, whose digest is the data,
     /// and for functions we do not know.
@@ -96,27 +96,27 @@ package struct HashFunction: RawRepresentable, Hashable, Sendable, CustomStringC
 // The names are those of the multicodec table, where the underscores stand for hyphens.
 // swift-format-ignore: AlwaysUseLowerCamelCase
 extension HashFunction {
-    package static let identity = HashFunction(rawValue: 0x00)
-    package static let sha1 = HashFunction(rawValue: 0x11)
-    package static let sha2_256 = HashFunction(rawValue: 0x12)
-    package static let sha2_512 = HashFunction(rawValue: 0x13)
-    package static let sha3_512 = HashFunction(rawValue: 0x14)
-    package static let sha3_384 = HashFunction(rawValue: 0x15)
-    package static let sha3_256 = HashFunction(rawValue: 0x16)
-    package static let sha3_224 = HashFunction(rawValue: 0x17)
-    package static let shake256 = HashFunction(rawValue: 0x19)
+    public static let identity = HashFunction(rawValue: 0x00)
+    public static let sha1 = HashFunction(rawValue: 0x11)
+    public static let sha2_256 = HashFunction(rawValue: 0x12)
+    public static let sha2_512 = HashFunction(rawValue: 0x13)
+    public static let sha3_512 = HashFunction(rawValue: 0x14)
+    public static let sha3_384 = HashFunction(rawValue: 0x15)
+    public static let sha3_256 = HashFunction(rawValue: 0x16)
+    public static let sha3_224 = HashFunction(rawValue: 0x17)
+    public static let shake256 = HashFunction(rawValue: 0x19)
     package static let keccak224 = HashFunction(rawValue: 0x1a)
     package static let keccak256 = HashFunction(rawValue: 0x1b)
     package static let keccak384 = HashFunction(rawValue: 0x1c)
     package static let keccak512 = HashFunction(rawValue: 0x1d)
-    package static let blake3 = HashFunction(rawValue: 0x1e)
-    package static let doubleSHA2_256 = HashFunction(rawValue: 0x56)
-    package static let blake2b256 = HashFunction(rawValue: 0xb220)
-    package static let blake2s256 = HashFunction(rawValue: 0xb260)
+    public static let blake3 = HashFunction(rawValue: 0x1e)
+    public static let doubleSHA2_256 = HashFunction(rawValue: 0x56)
+    public static let blake2b256 = HashFunction(rawValue: 0xb220)
+    public static let blake2s256 = HashFunction(rawValue: 0xb260)
 }
 
 /// Why a hash could not be computed or checked.
-package enum HashError: Error, Equatable, Sendable, CustomStringConvertible {
+public enum HashError: Error, Equatable, Sendable, CustomStringConvertible {
     /// No hash function has this name.
     case unknownName(String)
     /// The function exists, but neither libcrypto nor this module computes it.
@@ -126,7 +126,7 @@ package enum HashError: Error, Equatable, Sendable, CustomStringConvertible {
     /// A CID's digest is not as long as its function makes them.
     case digestLength(HashFunction, byteCount: Int)
 
-    package var description: String {
+    public var description: String {
         switch self {
         case .unknownName(let name):
             "unknown hash function “\(name)”; choose one of \(HashFunction.availableNames)"

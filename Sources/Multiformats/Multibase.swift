@@ -1,5 +1,5 @@
 /// Why a text is not the bytes it should be.
-package enum MultibaseError: Error, Equatable, Sendable, CustomStringConvertible {
+public enum MultibaseError: Error, Equatable, Sendable, CustomStringConvertible {
     /// There is no text at all.
     case empty
     /// The first character names no base we read.
@@ -9,7 +9,7 @@ package enum MultibaseError: Error, Equatable, Sendable, CustomStringConvertible
     /// The text has a length, or leftover bits, that no bytes encode to.
     case incomplete(Multibase)
 
-    package var description: String {
+    public var description: String {
         switch self {
         case .empty: "the text is empty"
         case .unknownBase(let character):
@@ -23,7 +23,7 @@ package enum MultibaseError: Error, Equatable, Sendable, CustomStringConvertible
 }
 
 /// A way to write bytes as text, named by the text's first character (multiformats/multibase).
-package enum Multibase: UInt8, CaseIterable, Sendable {
+public enum Multibase: UInt8, CaseIterable, Sendable {
     case base16 = 0x66  // f
     case base16Upper = 0x46  // F
     case base32 = 0x62  // b

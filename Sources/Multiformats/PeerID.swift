@@ -1,5 +1,5 @@
 /// Why a text or bytes do not name a peer.
-package enum PeerIDError: Error, Equatable, Sendable, CustomStringConvertible {
+public enum PeerIDError: Error, Equatable, Sendable, CustomStringConvertible {
     /// An Ed25519 public key has 32 bytes.
     case keyLength(byteCount: Int)
     /// The text is in no form that peer IDs have.
@@ -7,7 +7,7 @@ package enum PeerIDError: Error, Equatable, Sendable, CustomStringConvertible {
     /// A peer ID of another kind of key, or the hash of one.
     case unsupportedKey
 
-    package var description: String {
+    public var description: String {
         let reason =
             switch self {
             case .keyLength(let byteCount):
@@ -23,14 +23,14 @@ package enum PeerIDError: Error, Equatable, Sendable, CustomStringConvertible {
 ///
 /// The text is the base58 of the identity multihash of the key in its Protocol Buffers frame
 /// (libp2p peer ID specification). Peers are ordered by their bytes.
-package struct PeerID: Hashable, Comparable, Sendable, CustomStringConvertible {
+public struct PeerID: Hashable, Comparable, Sendable, CustomStringConvertible {
     private let key: Key32
 
     /// Multihash identity of 36 bytes, key type Ed25519, key of 32 bytes.
     private static let prefix: [UInt8] = [0x00, 0x24, 0x08, 0x01, 0x12, 0x20]
 
     /// - Throws: `keyLength` unless the key has 32 bytes.
-    package init(publicKey: [UInt8]) throws(PeerIDError) {
+    public init(publicKey: [UInt8]) throws(PeerIDError) {
         guard publicKey.count == 32 else { throw .keyLength(byteCount: publicKey.count) }
         key = publicKey.withUnsafeBytes { Key32(bytes: $0) }
     }
@@ -44,7 +44,7 @@ package struct PeerID: Hashable, Comparable, Sendable, CustomStringConvertible {
     }
 
     /// Reads the base58 text `12D3KooW…`, or a version 1 CID of codec libp2p-key in any base.
-    package init(_ text: String) throws(PeerIDError) {
+    public init(_ text: String) throws(PeerIDError) {
         let characters = Array(text.utf8)
         guard characters.count <= CID.maximumTextByteCount else { throw .malformedText }
         let isBase58 =
@@ -101,13 +101,13 @@ package struct PeerID: Hashable, Comparable, Sendable, CustomStringConvertible {
     }
 
     /// The text `12D3KooW…`.
-    package var description: String {
+    public var description: String {
         var text: [UInt8] = []
         bytes.withUnsafeBytes { Multibase.base58btc.append($0, to: &text) }
         return String(decoding: text, as: UTF8.self)
     }
 
-    package static func < (left: PeerID, right: PeerID) -> Bool {
+    public static func < (left: PeerID, right: PeerID) -> Bool {
         left.key < right.key
     }
 }

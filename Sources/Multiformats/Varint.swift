@@ -1,5 +1,5 @@
 /// Why bytes are not an unsigned varint.
-package enum VarintError: Error, Equatable, Sendable, CustomStringConvertible {
+public enum VarintError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The bytes ended inside the number.
     case truncated
     /// The number needs more than 64 bits.
@@ -7,7 +7,7 @@ package enum VarintError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The number is written with more bytes than it needs.
     case notMinimal
 
-    package var description: String {
+    public var description: String {
         switch self {
         case .truncated: "a varint is truncated"
         case .overflow: "a varint is longer than 64 bits"

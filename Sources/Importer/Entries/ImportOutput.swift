@@ -1,12 +1,12 @@
 import Multiformats
 
 /// What an entry of a tree is.
-package enum EntryKind: UInt8, Sendable, CustomStringConvertible {
+public enum EntryKind: UInt8, Sendable, CustomStringConvertible {
     case file = 0
     case directory = 1
     case symlink = 2
 
-    package var description: String {
+    public var description: String {
         switch self {
         case .file: "file"
         case .directory: "directory"
@@ -31,15 +31,15 @@ package struct LeafReference: Equatable, Sendable {
 }
 
 /// A finished file, directory or symlink.
-package struct ImportedEntry: Sendable, Equatable {
+public struct ImportedEntry: Sendable, Equatable {
     /// Names joined with "/", the top entry first; empty for a wrapping directory.
-    package var path: [UInt8]
-    package var cid: CID
+    public var path: [UInt8]
+    public var cid: CID
     /// Lengths of all blocks of the DAG, a block linked twice counted twice (Tsize).
-    package var cumulativeByteCount: UInt64
+    public var cumulativeByteCount: UInt64
     /// Length of a file's content, in bytes; 0 for directories and symlinks.
-    package var fileByteCount: UInt64
-    package var kind: EntryKind
+    public var fileByteCount: UInt64
+    public var kind: EntryKind
 
     package init(
         path: [UInt8], cid: CID, cumulativeByteCount: UInt64, fileByteCount: UInt64, kind: EntryKind

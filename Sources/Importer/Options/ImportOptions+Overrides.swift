@@ -4,31 +4,31 @@ import Multiformats
 extension ImportOptions {
     /// What a caller asked for, as far as it differs from the profile. Names and texts are those
     /// of Kubo's `add`, so that errors can repeat what the caller wrote.
-    package struct Overrides: Sendable, Equatable {
-        package var cidVersion: Int?
-        package var hash: String?
-        package var rawLeaves: Bool?
-        package var chunker: String?
-        package var layout: String?
-        package var maxFileLinks: Int?
-        package var maxDirectoryLinks: Int?
-        package var hamtFanout: Int?
+    public struct Overrides: Sendable, Equatable {
+        public var cidVersion: Int?
+        public var hash: String?
+        public var rawLeaves: Bool?
+        public var chunker: String?
+        public var layout: String?
+        public var maxFileLinks: Int?
+        public var maxDirectoryLinks: Int?
+        public var hamtFanout: Int?
         /// In bytes; 0 and below switch conversion off.
-        package var hamtThreshold: Int?
-        package var hamtEstimation: String?
-        package var inline: Bool?
-        package var inlineLimit: Int?
-        package var wrap: Bool?
-        package var preserveMode: Bool?
-        package var preserveMtime: Bool?
+        public var hamtThreshold: Int?
+        public var hamtEstimation: String?
+        public var inline: Bool?
+        public var inlineLimit: Int?
+        public var wrap: Bool?
+        public var preserveMode: Bool?
+        public var preserveMtime: Bool?
         /// Permission bits; 0 counts as not given, as in Kubo.
-        package var mode: UInt32?
+        public var mode: UInt32?
         /// Seconds since 1970; 0 counts as not given, as in Kubo.
-        package var mtime: Int64?
-        package var mtimeNanoseconds: Int64?
-        package var includeEmptyDirectories: Bool?
+        public var mtime: Int64?
+        public var mtimeNanoseconds: Int64?
+        public var includeEmptyDirectories: Bool?
 
-        package init() {}
+        public init() {}
     }
 
     /// Resolves what was asked for against a profile, by the rules of Kubo's `add`: another hash
@@ -36,7 +36,7 @@ extension ImportOptions {
     /// switch them off.
     ///
     /// - Throws: The first contradiction or value out of range.
-    package init(
+    public init(
         profile: ImportProfile, overrides: Overrides = Overrides()
     ) throws(ImportOptionsError) {
         let isV1 = profile == .unixfsV1_2025

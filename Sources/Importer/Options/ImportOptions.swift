@@ -2,7 +2,7 @@ import Chunker
 import Multiformats
 
 /// A named set of defaults that fixes every choice on the way from bytes to a root (IPIP-499).
-package enum ImportProfile: String, Sendable, CaseIterable {
+public enum ImportProfile: String, Sendable, CaseIterable {
     /// What `ipfs add` does without options.
     // swift-format-ignore: AlwaysUseLowerCamelCase
     // The names of the specification.
@@ -11,7 +11,7 @@ package enum ImportProfile: String, Sendable, CaseIterable {
     case unixfsV1_2025 = "unixfs-v1-2025"
 
     /// Finds a profile by name; `legacy-cid-v0` is Kubo's other name for `unixfs-v0-2015`.
-    package init(named name: String) throws(ImportOptionsError) {
+    public init(named name: String) throws(ImportOptionsError) {
         if name == "legacy-cid-v0" {
             self = .unixfsV0_2015
         } else if let known = ImportProfile(rawValue: name) {
@@ -50,7 +50,7 @@ package struct HAMTOptions: Sendable, Equatable {
 
 /// Everything that decides which root an import gets. Equal options and equal input give equal
 /// blocks.
-package struct ImportOptions: Sendable, Equatable {
+public struct ImportOptions: Sendable, Equatable {
     package var profile: ImportProfile
     package var cidVersion: CID.Version
     package var hashFunction: HashFunction

@@ -2,7 +2,7 @@ import Chunker
 
 /// Why import options make no sense. Each description names the option, the value, what is
 /// allowed and what to do.
-package enum ImportOptionsError: Error, Equatable, Sendable, CustomStringConvertible {
+public enum ImportOptionsError: Error, Equatable, Sendable, CustomStringConvertible {
     /// A word that is not in the option's list.
     case unknown(option: String, value: String, allowed: [String])
     /// A value that the option does not take.
@@ -13,7 +13,7 @@ package enum ImportOptionsError: Error, Equatable, Sendable, CustomStringConvert
     case chunker(value: String, ChunkerSpecError)
 
     /// The option's name as in a query or on the command line.
-    package var option: String {
+    public var option: String {
         switch self {
         case .unknown(let option, _, _), .outOfRange(let option, _, _, _),
             .contradiction(let option, _, _, _):
@@ -22,7 +22,7 @@ package enum ImportOptionsError: Error, Equatable, Sendable, CustomStringConvert
         }
     }
 
-    package var description: String {
+    public var description: String {
         switch self {
         case .unknown(let option, let value, let allowed):
             "\(option)=\(value) is not recognized; choose one of \(allowed.joined(separator: ", "))"
