@@ -121,6 +121,18 @@ package struct TreeImporter {
         return leaf.map(LeafReference.init)
     }
 
+    /// Adds a file by its root. The entry is reported, but none of the file's blocks is emitted.
+    package mutating func addHashedFile(
+        _ path: ImportPath, _ file: HashedFile
+    ) throws(ImportError) {
+        precondition(openFile == nil, "the last file is not ended")
+        try tree.makeRoom(for: path, kind: .file, emitter: &emitter)
+        let root = Subtree(
+            cid: file.cid, cumulativeByteCount: file.cumulativeByteCount,
+            fileByteCount: file.fileByteCount)
+        try tree.add(root, kind: .file, at: path, emitter: &emitter)
+    }
+
     /// A balanced file of one leaf is that leaf; a trickle file's root always has links.
     private func leafMetadata(_ file: OpenFile) -> EntryMetadata {
         options.layout == .balanced ? file.metadata : .none
