@@ -17,6 +17,10 @@ package struct AddParameters: Equatable, Sendable {
     /// What was asked for beyond the profile.
     package var overrides = ImportOptions.Overrides()
     package var pin = PinParameters()
+    /// The CID or pin name of an earlier version, whose blocks are not stored again.
+    package var base: String?
+    /// Selects among several owners of the name in `base`.
+    package var baseOwner: String?
     /// False asks for a single shard without size limit.
     package var isSharded = true
     /// ipfs-cluster's way to add first to the peer that was asked, and to pin afterwards. Where the
@@ -62,6 +66,7 @@ package struct AddParameters: Equatable, Sendable {
         try readMode(&reader)
         try readImportParameters(&reader)
         pin = try PinParameters(&reader, now: now)
+        try readBase(&reader)
         isSharded = try reader.flag("shard") ?? true
         prefersLocalPeer = try reader.flag("local") ?? false
         streamsOutput = try reader.flag("stream-channels") ?? true
@@ -86,6 +91,8 @@ package struct AddParameters: Equatable, Sendable {
         add("format", format == .unixfs ? nil : format.rawValue)
         add("profile", profile == .unixfsV0_2015 ? nil : profile.rawValue)
         items += overrides.queryItems + pin.queryItems
+        add("base", base)
+        add("base-owner", baseOwner)
         add("shard", isSharded, default: true)
         add("local", prefersLocalPeer, default: false)
         add("stream-channels", streamsOutput, default: true)
@@ -101,7 +108,7 @@ package struct AddParameters: Equatable, Sendable {
         [
             "format", "profile", "mode", "shard", "local", "stream-channels", "progress", "no-pin",
             "nocopy", "only-hash", "pin", "to-files", "trickle", "cid-base",
-            "upgrade-cidv0-in-output",
+            "upgrade-cidv0-in-output", "base", "base-owner",
         ] + ImportOptions.Overrides.names + PinParameters.names + clientOptions
 
     /// Options that act in the client, which sends them all the same. Walking directories,
@@ -146,6 +153,14 @@ package struct AddParameters: Equatable, Sendable {
         if let path = try reader.text("to-files") {
             throw .unsupported(
                 name: "to-files", value: path, advice: "ingestd has no mutable file system (MFS)")
+        }
+    }
+
+    private mutating func readBase(_ reader: inout ParameterReader) throws(ParameterError) {
+        base = try reader.text("base")
+        baseOwner = try reader.text("base-owner")
+        if base == nil, let baseOwner {
+            throw .unsupported(name: "base-owner", value: baseOwner, advice: "it requires base")
         }
     }
 

@@ -14,6 +14,8 @@ package struct PinParameters: Equatable, Sendable {
 
     package var name = ""
     package var replication = ReplicationFactors()
+    /// Replaces the replication factors.
+    package var erasure: ErasureParameters?
     /// A block joins a shard while the sum of the block sizes stays below this, in bytes.
     package var shardByteLimit = Self.defaultShardByteLimit
     /// The only peers that may hold copies; empty for no restriction.
@@ -28,7 +30,8 @@ package struct PinParameters: Equatable, Sendable {
 
     static let names = [
         "name", "pin-name", "replication", "replication-min", "replication-max", "shard-size",
-        "user-allocations", "expire-at", "expire-in", "origins", "pin-update",
+        "user-allocations", "expire-at", "expire-in", "origins", "pin-update", "erasure",
+        "erasure-min",
     ]
     static let metadataPrefix = "meta-"
 
@@ -50,6 +53,7 @@ package struct PinParameters: Equatable, Sendable {
     init(_ reader: inout ParameterReader, now: WallTime) throws(ParameterError) {
         name = try Self.name(&reader)
         replication = try ReplicationFactors(&reader)
+        erasure = try ErasureParameters.read(&reader, replication: replication)
         shardByteLimit =
             try reader.size("shard-size", in: 1...Int.max) ?? Self.defaultShardByteLimit
         userAllocations = try Self.userAllocations(&reader)
@@ -72,6 +76,7 @@ package struct PinParameters: Equatable, Sendable {
         add("name", name, unless: name.isEmpty)
         add("replication-min", "\(replication.minimum)", unless: replication.minimum == 0)
         add("replication-max", "\(replication.maximum)", unless: replication.maximum == 0)
+        items += erasure?.queryItems ?? []
         add("shard-size", "\(shardByteLimit)", unless: shardByteLimit == Self.defaultShardByteLimit)
         add(
             "user-allocations", userAllocations.map(\.description).joined(separator: ","),
