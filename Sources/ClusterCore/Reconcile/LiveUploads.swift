@@ -2,7 +2,7 @@ import ShardPlanner
 import Synchronization
 
 /// Uploads that are under way in this process.
-final class LiveUploads: Sendable {
+package final class LiveUploads: Sendable {
     private let uploads = Mutex<Set<UploadID>>([])
 
     func insert(_ upload: UploadID) { uploads.withLock { _ = $0.insert(upload) } }

@@ -16,7 +16,7 @@ package final class Reconciler: Sendable {
     private let driver: any ReplicatedState
     private let store: ShardStore
     private let roots: RootRecords
-    let recorder: RootRecorder
+    package let recorder: RootRecorder
     private let received: ReceivedShards
     private let live: LiveUploads
     private let workers: WorkerPool

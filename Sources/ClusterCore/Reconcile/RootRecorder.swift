@@ -8,7 +8,7 @@ import Synchronization
 /// Keeps this peer's root records equal to the pins in the state.
 ///
 /// It writes nothing before cluster version 2: older programs cannot read sequenced records.
-final class RootRecorder: Sendable {
+package final class RootRecorder: Sendable {
     private let peer: PeerID
     private let driver: any ReplicatedState
     private let roots: RootRecords
@@ -25,7 +25,7 @@ final class RootRecorder: Sendable {
     }
 
     /// Makes the current pin of a root durable, in one record per shard layout.
-    func record(_ root: CID) async throws {
+    package func record(_ root: CID) async throws {
         var saved: [UploadID] = []
         // A concurrent add can replace a layout before its record is written.
         while true {
