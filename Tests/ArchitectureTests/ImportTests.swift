@@ -5,7 +5,7 @@ import Testing
 struct ImportTests {
     /// Targets that must stay replayable: no disk, socket, clock, thread or system randomness.
     static let allowed: [String: Set<String>] = [
-        "Multiformats": ["CLibcrypto"],
+        "Multiformats": ["CLibcrypto", "CSHA256"],
         "Spill": [],
         "Chunker": [],
         "Importer": ["Chunker", "Multiformats", "Spill"],
