@@ -261,7 +261,7 @@ extension FileDescriptor {
         try DiskSeam.perform(
             .synchronize, path, number: number, file: file, line: line
         ) { () throws(IOError) in
-            guard repeatingInterrupted({ fdatasync(number) }) == 0 else {
+            guard timedSync({ fdatasync(number) }) == 0 else {
                 throw IOError.current("synchronize", path)
             }
         }
@@ -274,7 +274,7 @@ extension FileDescriptor {
         try DiskSeam.perform(
             .synchronize, path, number: number, file: file, line: line
         ) { () throws(IOError) in
-            guard repeatingInterrupted({ fsync(number) }) == 0 else {
+            guard timedSync({ fsync(number) }) == 0 else {
                 throw IOError.current("synchronize", path)
             }
         }

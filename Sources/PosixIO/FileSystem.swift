@@ -15,6 +15,9 @@ package struct FileStatus: Equatable, Sendable {
     /// Time of the last change of contents, since 1970.
     package let modifiedSeconds: Int64
     package let modifiedNanoseconds: UInt32
+    /// Time of the last change of contents or attributes (ctime), since 1970.
+    package let changedSeconds: Int64
+    package let changedNanoseconds: UInt32
     /// Device and inode: equal for two names of one file.
     package let device: UInt64
     package let inode: UInt64
@@ -32,6 +35,8 @@ package struct FileStatus: Equatable, Sendable {
         permissions = UInt32(status.st_mode) & 0o7777
         modifiedSeconds = Int64(status.st_mtim.tv_sec)
         modifiedNanoseconds = UInt32(status.st_mtim.tv_nsec)
+        changedSeconds = Int64(status.st_ctim.tv_sec)
+        changedNanoseconds = UInt32(status.st_ctim.tv_nsec)
         device = UInt64(status.st_dev)
         inode = UInt64(status.st_ino)
     }

@@ -1,4 +1,5 @@
 import ClusterCore
+import CoreMetrics
 import Logging
 import Multiformats
 import Pinset
@@ -11,6 +12,9 @@ import Synchronization
 package actor PinsetDriver: ReplicatedState {
     /// The largest command any engine takes, in encoded bytes; wider work is split.
     package static let commandByteLimit = 512 << 10
+
+    private static let commitLatency = CoreMetrics.Timer(
+        label: "ingestd_log_commit_duration_seconds")
 
     private let executor: QueueExecutor
     package nonisolated let store: StateStore
@@ -179,6 +183,8 @@ extension PinsetDriver {
         }
         let place = try pending.expect(requestID)
         defer { pending.leave(place, of: requestID) }
+        let start = ContinuousClock.now
+        defer { Self.commitLatency.recordSeconds(start.duration(to: .now) / .seconds(1)) }
         let known = try await log.propose(
             Proposal(requestID: requestID, time: clock(), command: command, commandBytes: bytes))
         if let known {
