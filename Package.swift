@@ -38,17 +38,20 @@ let package = Package(
         .target(name: "CSHA256", dependencies: ["CLibcrypto"]),
 
         // Swift modules
-        .target(name: "Multiformats", dependencies: ["CLibcrypto"]),
+        .target(name: "AsyncSupport"),
+        .target(name: "Multiformats", dependencies: ["CLibcrypto", "CSHA256"]),
         .target(name: "Spill"),
         .target(name: "Chunker"),
-
-        // Cores: every decision as plain values, no socket, disk, clock or thread
-        .target(name: "Importer", dependencies: ["Multiformats", "Chunker", "Spill"]),
+        .target(name: "Importer", dependencies: ["Chunker", "Multiformats", "Spill"]),
         .target(name: "ShardPlanner", dependencies: ["Multiformats"]),
         .target(name: "Pinset", dependencies: ["Multiformats", "ShardPlanner"]),
-
-        // Shells
-        .target(name: "PosixIO", dependencies: ["CShims", "Spill"]),
+        .target(
+            name: "PosixIO",
+            dependencies: [
+                "AsyncSupport", "CShims", "Spill",
+                .product(name: "CoreMetrics", package: "swift-metrics"),
+            ]),
+        .target(name: "IngestAPI", dependencies: ["CShims", "Importer", "Multiformats"]),
         .target(
             name: "ImportPipeline",
             dependencies: ["Chunker", "Importer", "Multiformats", "PosixIO", "Spill"]),
@@ -61,13 +64,35 @@ let package = Package(
                 .product(name: "NIOPosix", package: "swift-nio"),
             ]),
         .target(
+            name: "ShardStorage",
+            dependencies: [
+                "Multiformats", "Pinset", "PosixIO", "ShardPlanner", "Spill",
+                .product(name: "NIOCore", package: "swift-nio"),
+            ]),
+        .target(
             name: "ClusterCore",
             dependencies: [
-                "EtcdClient", "Multiformats", "Pinset", "PosixIO", "ShardPlanner", "Spill",
-                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                "AsyncSupport", "EtcdClient", "Importer", "Multiformats", "Pinset", "PosixIO",
+                "ShardPlanner", "ShardStorage",
                 .product(name: "Crypto", package: "swift-crypto"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+            ]),
+        .target(
+            name: "ReplicatedLog",
+            dependencies: [
+                "AsyncSupport", "ClusterCore", "EtcdClient", "Multiformats", "Pinset", "PosixIO",
+                "ShardPlanner",
+                .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "Logging", package: "swift-log"),
+            ]),
+        .target(
+            name: "PeerTransport",
+            dependencies: [
+                "ClusterCore", "Multiformats", "Pinset", "PosixIO", "ShardPlanner", "ShardStorage",
+                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
@@ -75,8 +100,52 @@ let package = Package(
                 .product(name: "X509", package: "swift-certificates"),
             ]),
         .target(
-            name: "IngestAPI",
-            dependencies: ["Chunker", "CShims", "Importer", "Multiformats"]),
+            name: "EtcdSupervisor",
+            dependencies: [
+                "AsyncSupport", "ClusterCore", "EtcdClient", "Multiformats", "PeerTransport",
+                "Pinset", "PosixIO", "ReplicatedLog",
+                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                .product(name: "Logging", package: "swift-log"),
+            ]),
+        .target(
+            name: "Telemetry",
+            dependencies: [
+                "IngestAPI", "Multiformats",
+                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "Tracing", package: "swift-distributed-tracing"),
+            ]),
+        .target(
+            name: "WebAssets", resources: [.embedInCode("Description"), .embedInCode("WebUI")]),
+        .target(
+            name: "UploadService",
+            dependencies: [
+                "CZlib", "ClusterCore", "ImportPipeline", "Importer", "IngestAPI", "Multiformats",
+                "PeerTransport", "Pinset", "PosixIO", "ShardPlanner", "ShardStorage", "Spill",
+                .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+            ]),
+        .target(
+            name: "IngestServer",
+            dependencies: [
+                "ClusterCore", "EtcdSupervisor", "ImportPipeline", "Importer", "IngestAPI",
+                "Multiformats", "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog",
+                "ShardPlanner", "ShardStorage", "Spill", "Telemetry", "UploadService",
+                .product(name: "AsyncAlgorithms", package: "swift-async-algorithms"),
+                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                .product(name: "HTTPTypes", package: "swift-http-types"),
+                .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "HummingbirdCore", package: "hummingbird"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOHTTPTypes", package: "swift-nio-extras"),
+                .product(name: "NIOHTTPTypesHTTP1", package: "swift-nio-extras"),
+                .product(name: "NIOSSL", package: "swift-nio-ssl"),
+                .product(name: "Tracing", package: "swift-distributed-tracing"),
+            ]),
         .target(
             name: "IngestClient",
             dependencies: [
@@ -84,75 +153,63 @@ let package = Package(
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
             ]),
-
-        // Programs
+        .executableTarget(
+            name: "ingest-cli",
+            dependencies: [
+                "CShims", "ImportPipeline", "Importer", "IngestAPI", "IngestClient", "Multiformats",
+                "PosixIO", "ShardPlanner", "Spill",
+                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+            ]),
         .executableTarget(
             name: "ingestd",
             dependencies: [
-                "Chunker", "ClusterCore", "CShims", "CZlib", "EtcdClient", "ImportPipeline",
-                "Importer", "IngestAPI", "Multiformats", "Pinset", "PosixIO", "ShardPlanner",
-                "Spill",
+                "CShims", "ClusterCore", "EtcdClient", "EtcdSupervisor", "ImportPipeline",
+                "IngestAPI", "IngestServer", "Multiformats", "PeerTransport", "Pinset", "PosixIO",
+                "ReplicatedLog", "ShardPlanner", "ShardStorage", "Spill", "Telemetry",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
-                .product(name: "AsyncAlgorithms", package: "swift-async-algorithms"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Configuration", package: "swift-configuration"),
-                .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "HummingbirdTLS", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOHTTPTypes", package: "swift-nio-extras"),
-                .product(name: "NIOHTTPTypesHTTP1", package: "swift-nio-extras"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-                .product(name: "SystemPackage", package: "swift-system"),
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
                 .product(name: "Yams", package: "Yams"),
-            ],
-            resources: [.embedInCode("Description"), .embedInCode("WebUI")]),
-        .executableTarget(
-            name: "ingest-cli",
-            dependencies: [
-                "Chunker", "CShims", "ImportPipeline", "Importer", "IngestAPI", "IngestClient",
-                "Multiformats", "PosixIO", "ShardPlanner", "Spill",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ]),
 
-        // Tests
+        // Tests and benchmarks
         .target(name: "SeededRandom", path: "Tests/SeededRandom"),
+        .executableTarget(
+            name: "ClusterSimulation",
+            dependencies: [
+                "ClusterCore", "EtcdClient", "EtcdSupervisor", "Multiformats", "Pinset",
+                "SeededRandom", "ShardPlanner",
+                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+            ], path: "Tests/ClusterSimulation"),
+        .target(
+            name: "FuzzTargets",
+            dependencies: [
+                "ClusterCore", "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "Pinset",
+                "PosixIO", "SeededRandom", "ShardPlanner", "ShardStorage", "Spill",
+            ], path: "Tests/FuzzTargets"),
         .target(
             name: "VectorInputs", dependencies: ["Importer"], path: "Tests/VectorInputs",
             exclude: ["Vectors"]),
-        .testTarget(
-            name: "MultiformatsTests",
-            dependencies: ["Multiformats", "SeededRandom", "VectorInputs"],
-            exclude: ["Vectors"]),
-        .testTarget(name: "SpillTests", dependencies: ["SeededRandom", "Spill"]),
+        .testTarget(name: "ArchitectureTests"),
+        .testTarget(name: "AsyncSupportTests", dependencies: ["AsyncSupport"]),
         .testTarget(name: "ChunkerTests", dependencies: ["Chunker", "VectorInputs"]),
-        .testTarget(
-            name: "ImporterTests",
-            dependencies: [
-                "Chunker", "Importer", "Multiformats", "SeededRandom", "Spill", "VectorInputs",
-            ]),
-        .testTarget(
-            name: "ShardPlannerTests",
-            dependencies: ["Multiformats", "SeededRandom", "ShardPlanner"],
-            exclude: ["Vectors"]),
-        .testTarget(
-            name: "PinsetTests",
-            dependencies: ["Multiformats", "Pinset", "SeededRandom", "ShardPlanner"],
-            exclude: ["Scenarios", "Vectors"]),
-        .testTarget(name: "PosixIOTests", dependencies: ["CLibcrypto", "PosixIO", "Spill"]),
         .testTarget(
             name: "ClusterCoreTests",
             dependencies: [
-                "ClusterCore", "EtcdClient", "Multiformats", "Pinset", "PosixIO", "SeededRandom",
-                "ShardPlanner",
-                "Spill",
+                "ClusterCore", "EtcdClient", "EtcdSupervisor", "Multiformats", "PeerTransport",
+                "Pinset", "PosixIO", "ReplicatedLog", "SeededRandom", "ShardPlanner",
+                "ShardStorage", "Spill",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "Logging", package: "swift-log"),
@@ -160,36 +217,8 @@ let package = Package(
                 .product(name: "NIOHTTP1", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
-            ],
-            exclude: ["Vectors"]),
-        .testTarget(
-            name: "IngestAPITests",
-            dependencies: ["Chunker", "Importer", "IngestAPI", "Multiformats", "SeededRandom"]),
-        .testTarget(
-            name: "IngestClientTests", dependencies: ["IngestAPI", "IngestClient", "Multiformats"]),
-        .testTarget(
-            name: "IngestCLITests",
-            dependencies: [
-                "ImportPipeline", "Importer", "Multiformats", "PosixIO", "ShardPlanner", "Spill",
-                "ingest-cli",
-            ]),
-        .testTarget(name: "ArchitectureTests"),
-        .executableTarget(
-            name: "ClusterSimulation",
-            dependencies: [
-                "ClusterCore", "EtcdClient", "Multiformats", "Pinset", "SeededRandom",
-                "ShardPlanner",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ],
-            path: "Tests/ClusterSimulation"),
+            ], exclude: ["Vectors"]),
         .testTarget(name: "ClusterSimulationTests", dependencies: ["ClusterSimulation"]),
-        .target(
-            name: "FuzzTargets",
-            dependencies: [
-                "ClusterCore", "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "Pinset",
-                "PosixIO", "SeededRandom", "ShardPlanner",
-            ],
-            path: "Tests/FuzzTargets"),
         .testTarget(
             name: "FuzzTargetsTests", dependencies: ["FuzzTargets", "SeededRandom", "VectorInputs"]),
         .testTarget(
@@ -199,13 +228,47 @@ let package = Package(
                 "VectorInputs",
             ]),
         .testTarget(
+            name: "ImporterTests",
+            dependencies: [
+                "Chunker", "Importer", "Multiformats", "SeededRandom", "Spill", "VectorInputs",
+            ]),
+        .testTarget(
+            name: "IngestAPITests",
+            dependencies: ["Chunker", "Importer", "IngestAPI", "Multiformats", "SeededRandom"]),
+        .testTarget(
+            name: "IngestCLITests",
+            dependencies: [
+                "ImportPipeline", "Importer", "IngestAPI", "IngestClient", "Multiformats",
+                "PosixIO", "ShardPlanner", "Spill", "ingest-cli",
+                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+            ]),
+        .testTarget(name: "IngestClientTests", dependencies: ["IngestAPI", "IngestClient"]),
+        .testTarget(
+            name: "MultiformatsTests",
+            dependencies: [
+                "CLibcrypto", "CSHA256", "Multiformats", "SeededRandom", "VectorInputs",
+            ], exclude: ["Vectors"]),
+        .testTarget(
+            name: "PinsetTests",
+            dependencies: ["Multiformats", "Pinset", "SeededRandom", "ShardPlanner"],
+            exclude: ["Scenarios", "Vectors"]),
+        .testTarget(name: "PosixIOTests", dependencies: ["CLibcrypto", "PosixIO", "Spill"]),
+        .testTarget(
+            name: "ShardPlannerTests",
+            dependencies: ["Multiformats", "SeededRandom", "ShardPlanner"], exclude: ["Vectors"]),
+        .testTarget(name: "SpillTests", dependencies: ["SeededRandom", "Spill"]),
+        .testTarget(
             name: "ingestdTests",
             dependencies: [
-                "CZlib", "ingestd", "Importer", "IngestAPI", "Multiformats", "Spill",
+                "CZlib", "ClusterCore", "EtcdClient", "Importer", "IngestAPI", "IngestServer",
+                "Multiformats", "Pinset", "Spill", "Telemetry", "UploadService", "ingestd",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOHTTPTypes", package: "swift-nio-extras"),
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "Yams", package: "Yams"),
