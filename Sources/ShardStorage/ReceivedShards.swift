@@ -10,11 +10,11 @@ import Synchronization
 /// tells that a shard file the state does not name yet belongs to an upload that may still be open.
 package final class ReceivedShards: Sendable {
     /// One shard of an upload.
-    package struct Place: Hashable {
+    package struct Place: Hashable, Sendable {
         let upload: UploadID
         let number: Int
 
-        init(upload: UploadID, number: Int) {
+        package init(upload: UploadID, number: Int) {
             self.upload = upload
             self.number = number
         }

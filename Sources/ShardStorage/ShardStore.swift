@@ -14,7 +14,7 @@ package final class ShardStore: Sendable {
     package let dataDirectory: String
     package let directory: String
     private let catalogueDirectory: String
-    package let state = Mutex(ShardStoreState())
+    let state = Mutex(ShardStoreState())
     /// Held while copies are made readable.
     private let publishing = Mutex<Void>(())
     let catalogueBox = Mutex<BlockCatalogue?>(nil)

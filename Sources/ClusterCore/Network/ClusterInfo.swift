@@ -1,4 +1,3 @@
-import EtcdClient
 import Pinset
 
 /// What a peer tells who wants to join.
@@ -58,7 +57,7 @@ package enum JoinError: Error, Equatable, CustomStringConvertible {
     case tooNew(own: UInt64, cluster: UInt64)
     case tooOld(own: UInt64, cluster: UInt64)
     case clock(seconds: Int, isAhead: Bool)
-    case etcdVersion(own: EtcdVersion, cluster: EtcdVersion)
+    case etcdVersion(own: String, cluster: String)
 
     package var description: String {
         switch self {
