@@ -1,13 +1,13 @@
 import Multiformats
 
 /// The links of a block, by its codec.
-enum DAGLinks {
+package enum DAGLinks {
     /// Links of a block, in the order they stand in it.
     ///
     /// Blocks of codecs other than dag-pb and dag-cbor count as having none.
     ///
     /// - Throws: When the block is not what its codec says.
-    static func links(
+    package static func links(
         of cid: CID, _ block: UnsafeRawBufferPointer
     ) throws(DAGReadError) -> [CID] {
         guard block.count <= ReadingLimits.maximumBlockByteCount else {
@@ -29,7 +29,7 @@ enum DAGLinks {
     }
 
     /// Whether a block of this codec has to be read to know what it links to.
-    static func canHold(_ codec: Codec) -> Bool { codec == .dagPB || codec == .dagCBOR }
+    package static func canHold(_ codec: Codec) -> Bool { codec == .dagPB || codec == .dagCBOR }
 
     static func dagPB(
         _ cid: CID, _ block: UnsafeRawBufferPointer

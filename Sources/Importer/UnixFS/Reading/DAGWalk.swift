@@ -116,6 +116,15 @@ package struct DAGWalk {
         }
     }
 
+    /// Continues without the block that `next` asked for, and without anything below it.
+    package mutating func skipLinks() {
+        if awaited?.isReturn == true {
+            frames.removeLast()
+            rememberedFrom = min(rememberedFrom, frames.count)
+        }
+        awaited = nil
+    }
+
     /// CIDs that will probably be listed next, in that order, without the one awaited.
     ///
     /// Without duplicates, some may turn out to have been listed already.
