@@ -1,0 +1,37 @@
+/// Computes some fragments of a shard from others, byte by byte over GF(256).
+package struct CodingMatrix: Sendable {
+    private let library: ISALibrary
+    private let sourceCount: Int
+    private let targetCount: Int
+    private let tables: [UInt8]
+
+    /// - Parameter coefficients: One row of `sourceCount` factors for each target.
+    init(coefficients: [UInt8], sourceCount: Int, library: ISALibrary) {
+        let targetCount = coefficients.count / sourceCount
+        var tables = [UInt8](repeating: 0, count: 32 * coefficients.count)
+        library.expandTables(Int32(sourceCount), Int32(targetCount), coefficients, &tables)
+        self.library = library
+        self.sourceCount = sourceCount
+        self.targetCount = targetCount
+        self.tables = tables
+    }
+
+    /// Fills `targets` from the bytes at the same offsets of the source fragments.
+    ///
+    /// - Precondition: All buffers have the same length, below 2 GiB.
+    package func apply(
+        to sources: [UnsafeRawBufferPointer], into targets: [UnsafeMutableRawBufferPointer]
+    ) {
+        precondition(
+            sources.count == sourceCount && targets.count == targetCount, "wrong number of buffers")
+        let count = sources[0].count
+        precondition(
+            sources.allSatisfy { $0.count == count } && targets.allSatisfy { $0.count == count },
+            "buffers differ in length")
+        guard count > 0, targetCount > 0 else { return }
+        let inputs = sources.map { $0.baseAddress }
+        let outputs = targets.map { $0.baseAddress }
+        library.encode(
+            Int32(count), Int32(sourceCount), Int32(targetCount), tables, inputs, outputs)
+    }
+}
