@@ -18,6 +18,8 @@ package enum APIPath {
     package static func peer(_ id: String) -> String { "\(peers)/\(id)" }
     package static let plans = "/plans"
     package static let placement = "/placement"
+    package static let datasets = "/datasets"
+    package static func dataset(_ root: String) -> String { "\(datasets)/\(root)" }
     package static let healthReport = "/health/report"
     package static let scrub = "/scrub"
     package static let balance = "/balance"

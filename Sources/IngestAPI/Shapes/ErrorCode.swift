@@ -52,12 +52,16 @@ package enum ErrorCode: String, CaseIterable, Sendable {
     case contentChanged = "content-changed"
     /// The upload would let a pin end earlier.
     case pinnedLonger = "pinned-longer"
+    /// A partial CAR omits a block that its base cannot provide.
+    case baseBlockMissing = "base-block-missing"
     case upgradeRequired = "upgrade-required"
     case protocolVersion = "protocol-version"
 
     // The service cannot
     case internalError = "internal-error"
     case notImplemented = "not-implemented"
+    /// The erasure coding library is not installed.
+    case erasureUnavailable = "erasure-unavailable"
     case unavailable = "unavailable"
     /// An operator has said that nothing is to change.
     case readOnly = "read-only"
@@ -79,7 +83,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .methodNotAllowed: 405
         case .notAcceptable: 406
         case .pathConflict, .conflict, .tooFewPeers, .offsetMismatch, .uploadComplete,
-            .contentChanged, .pinnedLonger, .upgradeRequired:
+            .contentChanged, .pinnedLonger, .baseBlockMissing, .upgradeRequired:
             409
         case .uploadGone: 410
         case .preconditionFailed, .protocolVersion: 412
@@ -88,7 +92,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .rangeNotSatisfiable: 416
         case .tooManyUploads, .tooManyRequests: 429
         case .internalError: 500
-        case .notImplemented: 501
+        case .notImplemented, .erasureUnavailable: 501
         case .unavailable, .readOnly, .shuttingDown: 503
         case .noSpace: 507
         }
@@ -155,11 +159,13 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .uploadGone: "The upload was aborted"
         case .uploadComplete: "The upload is complete"
         case .contentChanged: "The content changed during the upload"
+        case .baseBlockMissing: "A block is in neither the upload nor its base"
         case .upgradeRequired: "A newer cluster version is required"
         case .pinnedLonger: "The root is already pinned with a longer lifetime"
         case .protocolVersion: "The protocol version is not supported"
         case .internalError: "The service failed"
         case .notImplemented: "Not implemented"
+        case .erasureUnavailable: "Erasure coding is not available"
         case .unavailable: "The service is not available"
         case .readOnly: "The cluster is read-only"
         case .shuttingDown: "The service is stopping"

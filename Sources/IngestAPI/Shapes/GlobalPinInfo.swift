@@ -31,6 +31,8 @@ package struct GlobalPinInfo: Equatable, Sendable, Codable {
     package var size: UInt64?
     package var replicationFactorMin: Int?
     package var replicationFactorMax: Int?
+    /// The erasure code, such as `4+2`; omitted for a replicated pin.
+    package var erasure: String?
 
     package struct PeerState: Equatable, Sendable, Codable {
         package var peername: String
@@ -62,7 +64,7 @@ package struct GlobalPinInfo: Equatable, Sendable, Codable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case cid, name, allocations, origins, created, metadata, health, size
+        case cid, name, allocations, origins, created, metadata, health, size, erasure
         case replicationFactorMin = "replication_factor_min"
         case replicationFactorMax = "replication_factor_max"
         case peerMap = "peer_map"

@@ -10,6 +10,8 @@ package enum PinKind: String, CaseIterable, Codable, Sendable {
 package struct PinDocument: Equatable, Sendable {
     package var replicationFactorMin = 0
     package var replicationFactorMax = 0
+    /// The erasure code, such as `4+2`; omitted for a replicated pin.
+    package var erasure: String?
     package var name = ""
     /// How it is pinned: `recursive` or `direct`.
     package var mode = "recursive"
@@ -39,7 +41,7 @@ package struct PinDocument: Equatable, Sendable {
 
 extension PinDocument: Codable {
     private enum CodingKeys: String, CodingKey {
-        case name, mode, metadata, origins, cid, type, allocations, reference, timestamp
+        case name, mode, metadata, origins, cid, type, allocations, reference, timestamp, erasure
         case replicationFactorMin = "replication_factor_min"
         case replicationFactorMax = "replication_factor_max"
         case shardSize = "shard_size"
@@ -55,6 +57,7 @@ extension PinDocument: Codable {
         var container = encoder.container(keyedBy: CodingKeys.self)
         try container.encode(replicationFactorMin, forKey: .replicationFactorMin)
         try container.encode(replicationFactorMax, forKey: .replicationFactorMax)
+        try container.encodeIfPresent(erasure, forKey: .erasure)
         try container.encode(name, forKey: .name)
         try container.encode(mode, forKey: .mode)
         try container.encode(shardSize, forKey: .shardSize)
@@ -79,6 +82,7 @@ extension PinDocument: Codable {
             type: try container.decode(PinKind.self, forKey: .type))
         replicationFactorMin = try container.decode(Int.self, forKey: .replicationFactorMin)
         replicationFactorMax = try container.decode(Int.self, forKey: .replicationFactorMax)
+        erasure = try container.decodeIfPresent(String.self, forKey: .erasure)
         name = try container.decode(String.self, forKey: .name)
         mode = try container.decode(String.self, forKey: .mode)
         shardSize = try container.decode(UInt64.self, forKey: .shardSize)

@@ -10,6 +10,11 @@ package struct ShardTable: Equatable, Sendable, Codable {
     package var health: String?
     /// Readable replicas that a shard needs to be healthy; absent in responses of older daemons.
     package var requiredReplicas: Int?
+    /// The pin's erasure code, such as `4+2`; omitted for a replicated pin.
+    package var erasure: String?
+    /// The root's number of shards, of which `shards` may be a range.
+    package var shardCount: Int?
+    package var toleratedFailures: ToleratedFailures?
 
     package struct Shard: Equatable, Sendable, Codable {
         /// From 0.
@@ -20,10 +25,15 @@ package struct ShardTable: Equatable, Sendable, Codable {
         package var payloadBytes: UInt64
         /// Length of the shard's file.
         package var fileBytes: UInt64
+        /// The holders of replicas, then those of fragments.
         package var peers: [Copy]
+        /// Absent in responses of older daemons.
+        package var state: Copies?
+        /// The code of the shard's fragments, if it has any.
+        package var erasure: String?
 
         private enum CodingKeys: String, CodingKey {
-            case number, cid, blocks, peers
+            case number, cid, blocks, peers, state, erasure
             case payloadBytes = "payload_bytes"
             case fileBytes = "file_bytes"
         }
@@ -47,6 +57,10 @@ package struct ShardTable: Equatable, Sendable, Codable {
         package var name: String
         /// `stored`, `lost` while its peer is not up, or `damaged` once that has found it so.
         package var state: String
+        /// The fragment's number, from 0 with data before parity; `nil` for a replica.
+        package var fragment: Int?
+        /// The CID that names the fragment's file.
+        package var file: String?
 
         package init(id: String, name: String, state: String) {
             self.id = id
@@ -56,10 +70,12 @@ package struct ShardTable: Equatable, Sendable, Codable {
     }
 
     /// What a shard has of the copies that were asked for.
-    package enum Copies: Sendable {
+    package enum Copies: String, Sendable, Codable {
         /// None of them can be read now.
-        case none
-        case tooFew, asWanted, tooMany
+        case none = "unavailable"
+        case tooFew = "under_replicated"
+        case asWanted = "healthy"
+        case tooMany = "over_replicated"
     }
 
     /// What each shard has of the copies that were asked for.
@@ -70,7 +86,8 @@ package struct ShardTable: Equatable, Sendable, Codable {
             requiredReplicas ?? wanted(replicationFactorMin, peerCount),
             wanted(replicationFactorMax, peerCount)
         )
-        return shards.map { shard in
+        return shards.map { shard -> Copies in
+            if let state = shard.state { return state }
             let count = shard.peers.count { $0.state == "stored" }
             return count == 0
                 ? .none : count < least ? .tooFew : count > most ? .tooMany : .asWanted
@@ -80,7 +97,9 @@ package struct ShardTable: Equatable, Sendable, Codable {
     private func wanted(_ factor: Int, _ peerCount: Int) -> Int { factor < 0 ? peerCount : factor }
 
     private enum CodingKeys: String, CodingKey {
-        case root, name, shards, health
+        case root, name, shards, health, erasure
+        case shardCount = "shard_count"
+        case toleratedFailures = "tolerated_failures"
         case requiredReplicas = "required_replicas"
         case clusterDAG = "cluster_dag"
         case replicationFactorMin = "replication_factor_min"
@@ -124,6 +143,10 @@ package struct ShardWhy: Equatable, Sendable, Codable {
     package var holders: [ShardTable.Copy]?
     /// Why `verdicts` is empty; `nil` if the decision was reconstructed.
     package var historyError: String?
+    /// The code of the shard's fragments, if it has any.
+    package var erasure: String?
+    /// Of the current holders; `nil` while the shard is unavailable.
+    package var toleratedFailures: ToleratedFailures?
 
     package struct PeerVerdict: Equatable, Sendable, Codable {
         package var id: String
@@ -146,7 +169,8 @@ package struct ShardWhy: Equatable, Sendable, Codable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case shard, upload, number, chosen, verdicts, refusal, holders
+        case shard, upload, number, chosen, verdicts, refusal, holders, erasure
+        case toleratedFailures = "tolerated_failures"
         case historyError = "history_error"
         case logIndex = "log_index"
         case decidedAt = "decided_at"

@@ -1,0 +1,94 @@
+/// One pinned root with its sizes, redundancy and health, as `GET /datasets` lists it.
+package struct DatasetDocument: Equatable, Sendable, Codable {
+    package var root: String
+    package var name: String
+    /// The ID of the token that first added the root.
+    package var owner: String?
+    package var created: WallTime
+    package var expireAt: WallTime?
+    /// Bytes of file content.
+    package var logicalBytes: UInt64 = 0
+    /// Block bytes in the root's shards, before replication or parity.
+    package var storedBytes: UInt64 = 0
+    /// The part of `storedBytes` in shards that no other root uses.
+    package var uniqueBytes: UInt64 = 0
+    /// `nil` if the files have not been counted.
+    package var files: UInt64?
+    package var redundancy: RedundancyDocument
+    /// `healthy`, `degraded` or `unavailable`.
+    package var health: String
+    package var shards: HealthReport.ShardCounts
+    /// The number of shards with a replica or fragment on each peer, by peer ID.
+    package var shardsByPeer: [String: Int] = [:]
+    /// `nil` while the root is unavailable.
+    package var toleratedFailures: ToleratedFailures?
+    /// False if the root was also added under another name or token.
+    package var isPrunable = true
+
+    private enum CodingKeys: String, CodingKey {
+        case root, name, owner, created, files, redundancy, health, shards
+        case expireAt = "expire_at"
+        case logicalBytes = "logical_bytes"
+        case storedBytes = "stored_bytes"
+        case uniqueBytes = "unique_bytes"
+        case shardsByPeer = "shards_by_peer"
+        case toleratedFailures = "tolerated_failures"
+        case isPrunable = "prunable"
+    }
+
+    package init(
+        root: String, name: String, created: WallTime, redundancy: RedundancyDocument,
+        health: String, shards: HealthReport.ShardCounts
+    ) {
+        self.root = root
+        self.name = name
+        self.created = created
+        self.redundancy = redundancy
+        self.health = health
+        self.shards = shards
+    }
+}
+
+/// The redundancy that a pin requests: an erasure code or replication factors.
+package struct RedundancyDocument: Equatable, Sendable, Codable, CustomStringConvertible {
+    /// Data and parity fragments, such as `4+2`.
+    package var erasure: String?
+    /// -1 for every peer.
+    package var replicasMin: Int?
+    package var replicasMax: Int?
+
+    private enum CodingKeys: String, CodingKey {
+        case erasure
+        case replicasMin = "replicas_min"
+        case replicasMax = "replicas_max"
+    }
+
+    package init(erasure: String) { self.erasure = erasure }
+
+    package init(replicasMin: Int, replicasMax: Int) {
+        self.replicasMin = replicasMin
+        self.replicasMax = replicasMax
+    }
+
+    /// `4+2`, `2`, `2-3` or `all`.
+    package var description: String {
+        guard let replicasMin, let replicasMax else { return erasure ?? "-" }
+        if replicasMax < 0 { return "all" }
+        return replicasMin == replicasMax ? "\(replicasMin)" : "\(replicasMin)-\(replicasMax)"
+    }
+}
+
+/// How many more hosts, or zones, can fail in the worst case while all data stays readable.
+package struct ToleratedFailures: Equatable, Sendable, Codable, CustomStringConvertible {
+    package var hosts: Int
+    package var zones: Int
+
+    package init(hosts: Int, zones: Int) {
+        self.hosts = hosts
+        self.zones = zones
+    }
+
+    package var description: String {
+        "\(hosts.counting("host failure")), \(zones.counting("zone failure"))"
+    }
+}
