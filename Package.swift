@@ -63,6 +63,8 @@ let package = Package(
                 .product(name: "NIOHTTP1", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ]),
+        .target(name: "DatasetIndex", dependencies: ["Multiformats", "Spill"]),
+        .target(name: "ErasureCoding", dependencies: ["Multiformats", "PosixIO", "ShardPlanner"]),
         .target(
             name: "ShardStorage",
             dependencies: [
@@ -72,8 +74,8 @@ let package = Package(
         .target(
             name: "ClusterCore",
             dependencies: [
-                "AsyncSupport", "EtcdClient", "Importer", "Multiformats", "Pinset", "PosixIO",
-                "ShardPlanner", "ShardStorage",
+                "AsyncSupport", "Importer", "Multiformats", "Pinset", "PosixIO", "ShardPlanner",
+                "ShardStorage",
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -166,9 +168,10 @@ let package = Package(
         .executableTarget(
             name: "ingestd",
             dependencies: [
-                "CShims", "ClusterCore", "EtcdClient", "EtcdSupervisor", "ImportPipeline",
-                "IngestAPI", "IngestServer", "Multiformats", "PeerTransport", "Pinset", "PosixIO",
-                "ReplicatedLog", "ShardPlanner", "ShardStorage", "Spill", "Telemetry",
+                "CShims", "ClusterCore", "ErasureCoding", "EtcdClient", "EtcdSupervisor",
+                "ImportPipeline", "IngestAPI", "IngestServer", "Multiformats", "PeerTransport",
+                "Pinset", "PosixIO", "ReplicatedLog", "ShardPlanner", "ShardStorage", "Spill",
+                "Telemetry",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Configuration", package: "swift-configuration"),
@@ -219,6 +222,11 @@ let package = Package(
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
             ], exclude: ["Vectors"]),
         .testTarget(name: "ClusterSimulationTests", dependencies: ["ClusterSimulation"]),
+        .testTarget(
+            name: "DatasetIndexTests", dependencies: ["DatasetIndex", "Multiformats", "Spill"]),
+        .testTarget(
+            name: "ErasureCodingTests",
+            dependencies: ["ErasureCoding", "Multiformats", "ShardPlanner"], exclude: ["Vectors"]),
         .testTarget(
             name: "FuzzTargetsTests", dependencies: ["FuzzTargets", "SeededRandom", "VectorInputs"]),
         .testTarget(
