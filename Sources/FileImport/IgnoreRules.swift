@@ -4,7 +4,7 @@ import Glibc
 ///
 /// Names are bytes. The last rule that matches an entry decides; what is in a directory that is
 /// left out is never asked about, so it cannot be taken in again.
-struct IgnoreRules {
+package struct IgnoreRules: Sendable {
     private struct Rule {
         /// One pattern for each name of the path; `nil` stands for any number of names.
         var components: [[UInt8]?]
@@ -17,7 +17,7 @@ struct IgnoreRules {
     var isEmpty: Bool { rules.isEmpty }
 
     /// Adds one rule; comments and blank lines are none.
-    mutating func add(line: [UInt8]) {
+    package mutating func add(line: [UInt8]) {
         var text = Self.trimmed(line)
         guard let first = text.first, first != UInt8(ascii: "#") else { return }
         let isNegated = first == UInt8(ascii: "!")

@@ -3,12 +3,12 @@ import Importer
 import PosixIO
 
 /// Threads, buffers and scratch space for imports.
-struct ImportWorkshop {
+package struct ImportWorkshop: Sendable {
     private let workers: WorkerPool
     private let slabs: SlabPool
-    let scratch: DiskScratch
+    package let scratch: DiskScratch
 
-    init() throws {
+    package init() throws {
         let count = ProcessorCount.available
         // The one thread that reads and cuts comes first: once it waits, so do all others.
         workers = try WorkerPool(name: "hash", threadCount: count, niceness: 5)
@@ -16,12 +16,12 @@ struct ImportWorkshop {
         scratch = Self.makeScratch()
     }
 
-    static func makeScratch() -> DiskScratch {
+    package static func makeScratch() -> DiskScratch {
         // Not /tmp, which may be memory: what spills is what was too much for that.
         DiskScratch(directory: environment("TMPDIR") ?? "/var/tmp")
     }
 
-    func makePipeline(
+    package func makePipeline(
         _ options: ImportOptions, sink: any BlockSink
     ) throws -> ImportPipeline {
         try ImportPipeline(

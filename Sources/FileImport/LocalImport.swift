@@ -3,13 +3,19 @@ import Importer
 import PosixIO
 
 /// Imports the input without sending it: for `--only-hash` and `--dry-run`.
-struct LocalImport {
+package struct LocalImport {
     let input: AddInput
     let pipeline: ImportPipeline
     let meter: ProgressMeter
 
+    package init(input: AddInput, pipeline: ImportPipeline, meter: ProgressMeter) {
+        self.input = input
+        self.pipeline = pipeline
+        self.meter = meter
+    }
+
     /// - Returns: The root, and what was left out.
-    func run() async throws -> (root: ImportedEntry, omissions: [WalkOmissions]) {
+    package func run() async throws -> (root: ImportedEntry, omissions: [WalkOmissions]) {
         do {
             var omissions: [WalkOmissions] = []
             for walk in input.walks() {

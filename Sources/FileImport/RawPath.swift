@@ -1,15 +1,13 @@
-import ArgumentParser
-
-/// An argument that need not be UTF-8, such as a path.
+/// A path that need not be UTF-8.
 ///
 /// The argument parser takes only strings. In an argument that is not UTF-8, each non-ASCII byte
 /// therefore travels as a NUL and two hexadecimal digits. No real argument contains a NUL.
-struct RawArgument: Equatable, Sendable, ExpressibleByArgument, CustomStringConvertible {
-    let bytes: [UInt8]
+package struct RawPath: Equatable, Sendable, CustomStringConvertible {
+    package let bytes: [UInt8]
 
-    init(bytes: some Sequence<UInt8>) { self.bytes = Array(bytes) }
+    package init(bytes: some Sequence<UInt8>) { self.bytes = Array(bytes) }
 
-    init(argument: String) {
+    package init(argument: String) {
         let parts = Array(argument.utf8).split(separator: 0, omittingEmptySubsequences: false)
         var bytes = Array(parts[0])
         for part in parts.dropFirst() {
@@ -20,35 +18,25 @@ struct RawArgument: Equatable, Sendable, ExpressibleByArgument, CustomStringConv
         self.bytes = bytes
     }
 
-    init(cString: UnsafePointer<CChar>) {
+    package init(cString: UnsafePointer<CChar>) {
         var bytes: [UInt8] = []
         while cString[bytes.count] != 0 { bytes.append(UInt8(bitPattern: cString[bytes.count])) }
         self.bytes = bytes
     }
 
     /// The lossless string form that `init(argument:)` reads.
-    var encoded: String {
+    package var encoded: String {
         if let text = String(validating: bytes, as: UTF8.self) { return text }
         return bytes.map { (byte: UInt8) -> String in
             byte < 0x80 ? String(Unicode.Scalar(byte)) : "\0\(String(byte, radix: 16))"
         }.joined()
     }
 
-    var cString: [CChar] { bytes.map { CChar(bitPattern: $0) } + [0] }
+    package var cString: [CChar] { bytes.map { CChar(bitPattern: $0) } + [0] }
 
-    var description: String { encoded.replacing("\0", with: "\\x") }
+    package var description: String { encoded.replacing("\0", with: "\\x") }
 
     /// Whether this is `-`, which means standard input or output.
-    var isStandardStream: Bool { bytes == [UInt8(ascii: "-")] }
+    package var isStandardStream: Bool { bytes == [UInt8(ascii: "-")] }
 
-    /// Rejects a parsed command in which an ordinary text option received invalid UTF-8.
-    static func rejectInvalidText(in value: Any) throws {
-        if let text = value as? String, text.utf8.contains(0) {
-            throw CommandOutcome(
-                .local,
-                "'\(RawArgument(argument: text))' is not valid UTF-8; only paths may use "
-                    + "another encoding")
-        }
-        for child in Mirror(reflecting: value).children { try rejectInvalidText(in: child.value) }
-    }
 }

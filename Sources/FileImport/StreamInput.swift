@@ -3,18 +3,18 @@ import PosixIO
 import Synchronization
 
 /// Input that can be read only once: standard input, an inherited descriptor or a named pipe.
-final class StreamInput: Sendable {
+package final class StreamInput: Sendable {
     private static let areAllCancelled = Atomic(false)
     private static let closedAtStart = Mutex<Set<Int32>>([])
 
-    private let path: RawArgument
+    private let path: RawPath
     private let isCancelled = Atomic(false)
 
-    init(_ path: RawArgument) { self.path = path }
+    package init(_ path: RawPath) { self.path = path }
 
     /// Records the descriptor numbers that were not inherited. Call it before opening anything:
     /// `/dev/fd/N` must not read one of this process's own, and not all of those have FD_CLOEXEC.
-    static func recordClosedDescriptors() {
+    package static func recordClosedDescriptors() {
         let numbers: Range<Int32> = 0..<1024
         closedAtStart.withLock { $0 = Set(numbers.filter { fcntl($0, F_GETFD) < 0 }) }
     }
@@ -22,7 +22,7 @@ final class StreamInput: Sendable {
     /// Whether an argument of `add` is a stream.
     ///
     /// Paths such as `/dev/stdin` are symlinks, but their contents are what the user means.
-    static func isStream(_ path: RawArgument, followingLinks: Bool) -> Bool {
+    package static func isStream(_ path: RawPath, followingLinks: Bool) -> Bool {
         if descriptor(named: path) != nil { return true }
         var status = stat()
         let flags: Int32 = followingLinks ? 0 : AT_SYMLINK_NOFOLLOW
@@ -31,12 +31,12 @@ final class StreamInput: Sendable {
         return status.st_mode & S_IFMT == S_IFIFO
     }
 
-    static func isStandardInput(_ path: RawArgument) -> Bool {
+    package static func isStandardInput(_ path: RawPath) -> Bool {
         descriptor(named: path) == STDIN_FILENO
     }
 
     /// Opens the input without waiting for a pipe's writer.
-    func openFile() throws -> FileDescriptor {
+    package func openFile() throws -> FileDescriptor {
         let file: FileDescriptor
         if let number = Self.descriptor(named: path) {
             let name = number == STDIN_FILENO ? "standard input" : path.description
@@ -56,14 +56,16 @@ final class StreamInput: Sendable {
     }
 
     /// Releases a thread that waits for bytes that may never arrive.
-    func cancel() { isCancelled.store(true, ordering: .relaxed) }
+    package func cancel() { isCancelled.store(true, ordering: .relaxed) }
 
-    static func cancelAll() { areAllCancelled.store(true, ordering: .relaxed) }
+    package static func cancelAll() { areAllCancelled.store(true, ordering: .relaxed) }
 
     /// Reads until `buffer` is full or the input ends.
     ///
     /// - Throws: `CancellationError` once the input is cancelled.
-    func fill(_ buffer: UnsafeMutableRawBufferPointer, from file: FileDescriptor) throws -> Int {
+    package func fill(_ buffer: UnsafeMutableRawBufferPointer, from file: FileDescriptor) throws
+        -> Int
+    {
         var done = 0
         while done < buffer.count {
             try waitForBytes(from: file)
@@ -86,7 +88,7 @@ final class StreamInput: Sendable {
         }
     }
 
-    private static func descriptor(named path: RawArgument) -> Int32? {
+    private static func descriptor(named path: RawPath) -> Int32? {
         let text = path.encoded
         if path.isStandardStream || text == "/dev/stdin" { return STDIN_FILENO }
         for prefix in ["/dev/fd/", "/proc/self/fd/"] where text.hasPrefix(prefix) {

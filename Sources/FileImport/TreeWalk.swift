@@ -2,18 +2,18 @@ import Importer
 import PosixIO
 
 /// An entry of a tree that is being added.
-struct WalkedEntry {
-    enum Content {
+package struct WalkedEntry {
+    package enum Content {
         case directory
         case file(FileDescriptor)
         case symlink(target: [UInt8])
     }
 
-    let path: ImportPath
-    let content: Content
-    let status: FileStatus
+    package let path: ImportPath
+    package let content: Content
+    package let status: FileStatus
 
-    var kind: EntryKind {
+    package var kind: EntryKind {
         switch content {
         case .directory: .directory
         case .file: .file
@@ -23,18 +23,18 @@ struct WalkedEntry {
 }
 
 /// What a walk has left out.
-struct WalkOmissions {
+package struct WalkOmissions: Sendable {
     /// Hidden entries, a directory counted as one.
-    var hiddenCount = 0
+    package var hiddenCount = 0
     /// Sockets, FIFOs and devices.
-    var specialPaths: [String] = []
+    package var specialPaths: [String] = []
 }
 
 /// Walks one argument of an add depth first, entries in the order of their names' bytes.
 ///
 /// Symlinks are entries unless the input's options or a trailing slash say to follow them.
 /// Memory: the names of the open directories.
-final class TreeWalk {
+package final class TreeWalk {
     private struct Frame {
         let directory: Directory
         let status: FileStatus
@@ -48,7 +48,7 @@ final class TreeWalk {
     private var frames: [Frame] = []
     /// Names from the argument's own down to the innermost open directory.
     private var path: [[UInt8]] = []
-    private(set) var omissions = WalkOmissions()
+    package private(set) var omissions = WalkOmissions()
 
     init(_ tree: AddInput.Tree, of input: AddInput) {
         self.tree = tree
@@ -56,7 +56,7 @@ final class TreeWalk {
     }
 
     /// After an error, the next call continues with the following entry.
-    func next() throws -> WalkedEntry? {
+    package func next() throws -> WalkedEntry? {
         if !isStarted {
             isStarted = true
             return try start()
@@ -77,13 +77,12 @@ final class TreeWalk {
     private func start() throws -> WalkedEntry {
         let (argument, follows) = (tree.argument, input.followsArguments || input.followsSymlinks)
         guard let status = try Directory.current.loadStatus(argument.bytes, followingLinks: follows)
-        else { throw CommandOutcome(.local, "\(argument): no such file or directory") }
+        else { throw SourceError("\(argument): no such file or directory") }
         guard
             let entry = try enter(
                 argument.bytes, in: .current, as: tree.name, status, follows: follows)
         else {
-            throw CommandOutcome(
-                .local,
+            throw SourceError(
                 "\(argument) is a socket, FIFO or device; to upload its contents, "
                     + "use: ingest-cli add - < \(argument)")
         }
@@ -92,14 +91,14 @@ final class TreeWalk {
 
     /// `nil` for an entry that is left out.
     private func visit(_ name: [UInt8], in directory: Directory) throws -> WalkedEntry? {
-        var location: String { "\(directory.file.path)/\(RawArgument(bytes: name))" }
+        var location: String { "\(directory.file.path)/\(RawPath(bytes: name))" }
         var status: FileStatus
         do {
             guard let own = try directory.loadStatus(name) else { return nil }  // gone meanwhile
             status = own
             if own.kind == .symbolicLink, input.followsSymlinks {
                 guard let target = try directory.loadStatus(name, followingLinks: true) else {
-                    throw CommandOutcome(.local, "\(location): the symlink's target does not exist")
+                    throw SourceError("\(location): the symlink's target does not exist")
                 }
                 status = target
             }
@@ -151,8 +150,8 @@ final class TreeWalk {
     private func rejectCycle(_ directory: Directory, _ status: FileStatus) throws {
         for frame in frames
         where frame.status.device == status.device && frame.status.inode == status.inode {
-            throw CommandOutcome(
-                .local, "\(directory.file.path): symlink cycle back to \(frame.directory.file.path)"
+            throw SourceError(
+                "\(directory.file.path): symlink cycle back to \(frame.directory.file.path)"
             )
         }
     }
@@ -175,27 +174,29 @@ final class TreeWalk {
 }
 
 /// A file has bytes, but says that it has none.
-struct FileOfUnknownSize: Error, CustomStringConvertible {
-    let path: String
+package struct FileOfUnknownSize: Error, CustomStringConvertible {
+    package let path: String
 
-    var description: String {
+    package var description: String {
         "\(path) has content but reports a size of 0, like files in /proc; to upload its "
             + "contents, use: ingest-cli add - < \(path)"
     }
 }
 
 /// A file is not what it was when it was opened.
-struct FileChanged: Error, CustomStringConvertible {
-    let path: String
+package struct FileChanged: Error, CustomStringConvertible {
+    package let path: String
 
-    var description: String {
+    package init(path: String) { self.path = path }
+
+    package var description: String {
         "\(path) changed while it was being read; retry when it is no longer being modified"
     }
 }
 
 extension FileStatus {
     /// - Throws: `FileChanged` when size or time of the open file differ from these.
-    func checkUnchanged(_ file: FileDescriptor) throws {
+    package func checkUnchanged(_ file: FileDescriptor) throws {
         let now = try file.loadStatus()
         guard now.byteCount == byteCount, now.modifiedSeconds == modifiedSeconds,
             now.modifiedNanoseconds == modifiedNanoseconds

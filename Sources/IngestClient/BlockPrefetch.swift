@@ -1,18 +1,17 @@
-import IngestClient
 import Multiformats
 
 /// Verified blocks one by one, with those that will be wanted soon already on their way.
-struct BlockPrefetch {
+package struct BlockPrefetch {
     /// Requests at once.
-    static let windowCount = 16
+    package static let windowCount = 16
 
     let client: ServiceClient
     private var underWay: [CID: Task<[UInt8], any Error>] = [:]
 
-    init(_ client: ServiceClient) { self.client = client }
+    package init(_ client: ServiceClient) { self.client = client }
 
     /// - Parameter soon: What will be wanted after it.
-    mutating func block(_ cid: CID, soon: [CID]) async throws -> [UInt8] {
+    package mutating func block(_ cid: CID, soon: [CID]) async throws -> [UInt8] {
         for one in [cid] + soon where underWay.count < Self.windowCount {
             // Not children of a group, because they outlive this call; `cancel` ends them.
             if underWay[one] == nil {
@@ -29,7 +28,19 @@ struct BlockPrefetch {
         }
     }
 
-    func cancel() {
+    package func cancel() {
         for task in underWay.values { task.cancel() }
+    }
+}
+
+extension ServiceClient {
+    /// One block, verified.
+    package func loadVerifiedBlock(_ cid: CID, from peer: String? = nil) async throws -> [UInt8] {
+        if let data = cid.identityData { return data }
+        let block = try await loadBlock(cid, from: peer)
+        guard try block.withUnsafeBytes({ try BlockVerifier().verify(cid, $0) }) else {
+            throw VerificationError.wrongBytes(cid)
+        }
+        return block
     }
 }

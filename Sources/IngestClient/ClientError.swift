@@ -36,6 +36,12 @@ package enum ClientError: Error, Equatable, CustomStringConvertible {
         }
     }
 
+    /// The service's code for a rejected request, if this version knows it.
+    package var errorCode: ErrorCode? {
+        guard case .refused(let document) = self else { return nil }
+        return ErrorCode.allCases.first { $0.type == document.type }
+    }
+
     /// Whether an upload cannot go on after this.
     package var endsUpload: Bool {
         guard case .refused(let document) = self, !isPassing else { return false }

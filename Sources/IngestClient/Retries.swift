@@ -1,5 +1,8 @@
-import IngestClient
+import AsyncSupport
 import Synchronization
+
+/// Receives a one-line message for the user about a retry, a fallback or a warning.
+package typealias NoticeHandler = @Sendable (String) -> Void
 
 /// Whether a service has answered, as all that talk to it know.
 final class ServiceContact: Sendable {
@@ -13,24 +16,28 @@ final class ServiceContact: Sendable {
 }
 
 /// Tries again what fails for a passing reason, until nothing has got through for too long.
-struct Retries {
+package struct Retries: Sendable {
     /// How long nothing may get through.
     let patience: Duration
     /// A service that cannot be reached is waited for. Before it has answered at all it may as well be
     /// that there is none.
     private let contact: ServiceContact
-    private var backoff = Backoff()
+    private var backoff = Backoff(first: .milliseconds(500), limit: .seconds(30))
+    private let notify: NoticeHandler
     private var random = SystemRandomNumberGenerator()
     /// When something failed for the first time since something got through.
     private var failingSince: ContinuousClock.Instant?
 
-    init(patience: Duration, waitsForService: Bool) {
+    package init(
+        patience: Duration, waitsForService: Bool, notify: @escaping NoticeHandler = { _ in }
+    ) {
+        self.notify = notify
         self.patience = patience
         contact = ServiceContact(hasAnswered: waitsForService)
     }
 
     /// Something got through.
-    mutating func noteProgress() {
+    package mutating func noteProgress() {
         failingSince = nil
         contact.noteAnswer()
         backoff.reset()
@@ -39,12 +46,11 @@ struct Retries {
     /// Waits until the time to try again has come.
     ///
     /// - Throws: `error`, when trying again would not change it, or nothing got through for too long.
-    mutating func wait(after error: ClientError) async throws {
+    package mutating func wait(after error: ClientError) async throws {
         guard isWorthwhile(after: error, at: .now) else { throw error }
-        let wait = backoff.wait(using: &random)
+        let wait = backoff.next(using: &random)
         let seconds = Double(wait.components.attoseconds) / 1e18 + Double(wait.components.seconds)
-        Console.shared.printError(
-            "ingest-cli: \(error.cause); retrying in \(Int(seconds.rounded(.up))) s")
+        notify("\(error.cause); retrying in \(Int(seconds.rounded(.up))) s")
         try await Task.sleep(for: wait)
     }
 

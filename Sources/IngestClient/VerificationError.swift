@@ -1,13 +1,13 @@
 import Multiformats
 
 /// What came from the service is not what its CID or our own computation says.
-enum VerificationError: Error, CustomStringConvertible {
+package enum VerificationError: Error, CustomStringConvertible {
     case wrongBytes(CID)
     case differentRoot(ours: CID, service: String)
     case incomplete(root: CID, reason: String)
     case badEntryName(directory: CID, name: [UInt8])
 
-    var description: String {
+    package var description: String {
         switch self {
         case .wrongBytes(let cid):
             "the data received for block \(cid) does not match its CID; run ingest-cli verify to "

@@ -1,4 +1,5 @@
 import ArgumentParser
+import IngestAPI
 
 struct IngestCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -27,8 +28,4 @@ struct IngestCommand: AsyncParsableCommand {
         ])
 
     @OptionGroup var service: ServiceOptions
-}
-
-enum Version {
-    static let text = "0.2.0"
 }

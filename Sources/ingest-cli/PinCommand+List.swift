@@ -1,6 +1,7 @@
 import ArgumentParser
 import IngestAPI
 import IngestClient
+import Multiformats
 import ShardPlanner
 
 extension PinCommand {

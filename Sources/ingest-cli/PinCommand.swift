@@ -1,5 +1,6 @@
 import ArgumentParser
 import IngestAPI
+import Multiformats
 
 struct PinCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CShims
+import FileImport
 import Glibc
 import PosixIO
 

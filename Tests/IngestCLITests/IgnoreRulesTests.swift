@@ -1,5 +1,6 @@
 import Testing
 
+@testable import FileImport
 @testable import ingest_cli
 
 struct IgnoreRulesTests {

@@ -4,6 +4,7 @@ import PosixIO
 import Spill
 import Testing
 
+@testable import FileImport
 @testable import ingest_cli
 
 /// A file read straight into the slabs gives the root it gives when its bytes are handed in.
@@ -23,7 +24,7 @@ struct LocalImportTests {
         overrides.chunker = chunker
         return try ImportPipeline(
             options: ImportOptions(profile: .unixfsV1_2025, overrides: overrides),
-            sink: EntryLog(.rootOnly), scratch: MemoryScratch(),
+            sink: EntryLog { _ in }, scratch: MemoryScratch(),
             workers: WorkerPool(name: "hash", threadCount: 2), slabs: SlabPool(spareCount: 4))
     }
 

@@ -6,6 +6,7 @@ import ShardPlanner
 import Spill
 import Testing
 
+@testable import FileImport
 @testable import ingest_cli
 
 struct PlanSinkTests {

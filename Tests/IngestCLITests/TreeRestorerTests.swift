@@ -4,6 +4,7 @@ import Multiformats
 import PosixIO
 import Testing
 
+@testable import IngestClient
 @testable import ingest_cli
 
 /// Directories as strangers may make them: the names in them are any bytes.

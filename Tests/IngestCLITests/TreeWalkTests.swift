@@ -3,6 +3,7 @@ import Glibc
 import PosixIO
 import Testing
 
+@testable import FileImport
 @testable import ingest_cli
 
 struct TreeWalkTests {
@@ -13,8 +14,8 @@ struct TreeWalkTests {
         var rules = IgnoreRules()
         for pattern in patterns { rules.add(line: Array(pattern.utf8)) }
         let tree = AddInput.Tree(argument: RawArgument(argument: path), name: Array("top".utf8))
-        let input = AddInput(
-            source: .trees([tree]), followsArguments: follows, rules: rules, includesHidden: hidden)
+        var input = AddInput(source: .trees([tree]))
+        (input.followsArguments, input.rules, input.includesHidden) = (follows, rules, hidden)
         let walk = TreeWalk(tree, of: input)
         var paths: [String] = []
         while let entry = try walk.next() {
@@ -71,7 +72,9 @@ struct TreeWalkTests {
         var errors: [String] = []
         var files: [String] = []
         var scan = SourceScan { errors.append($0) }
-        try scan.walk(AddInput(source: .trees([tree]), followsSymlinks: true)) { entry in
+        var input = AddInput(source: .trees([tree]))
+        input.followsSymlinks = true
+        try scan.walk(input) { entry in
             if entry.kind == .file {
                 files.append(String(decoding: entry.path.joined, as: UTF8.self))
             }
@@ -81,7 +84,7 @@ struct TreeWalkTests {
         for (error, name) in zip(errors, ["cycle", "dangling", "self"]) {
             #expect(error.contains("\(place.path)/top/\(name):"))
         }
-        #expect(throws: CommandOutcome.self) { try scan.finish() }
+        #expect(throws: SourceError.self) { try scan.finish() }
     }
 
     @Test func aFIFOIsNamedAndNotOpened() throws {
@@ -92,7 +95,7 @@ struct TreeWalkTests {
         #expect(paths == ["top directory", "top/f file"])
         #expect(omissions.specialPaths == [place.path + "/pipe"])
         #expect(try walk(place.path, ignoring: ["pipe"]).omissions.specialPaths.isEmpty)
-        #expect(throws: CommandOutcome.self) { try walk(place.path + "/pipe") }
+        #expect(throws: SourceError.self) { try walk(place.path + "/pipe") }
     }
 
     @Test func aFileThatHidesItsSizeIsNamed() throws {

@@ -1,6 +1,7 @@
 import Foundation
 import Testing
 
+@testable import FileImport
 @testable import ingest_cli
 
 struct TypedFileTests {

@@ -1,6 +1,6 @@
+import FileImport
 import Importer
 import IngestAPI
-import IngestClient
 import Multiformats
 import PosixIO
 
@@ -45,8 +45,7 @@ final class ArchiveBody: SourceBody, @unchecked Sendable {
         guard let entry = try input.walks().first?.next(),
             case .file(let opened) = entry.content
         else {
-            throw CommandOutcome(
-                .local, "--format car requires a CAR file, or - for standard input")
+            throw SourceError("--format car requires a CAR file, or - for standard input")
         }
         if let manifest {
             let fingerprint = try EntryFingerprint().compute(
@@ -144,8 +143,7 @@ final class ArchiveBody: SourceBody, @unchecked Sendable {
         // Says why there is no header, if there is none.
         try header?.finish()
         guard let root = roots.first else {
-            throw CommandOutcome(
-                .local, "the CAR header has no root to pin; export the CAR with a root")
+            throw SourceError("the CAR header has no root to pin; export the CAR with a root")
         }
         return ImportedEntry(
             path: [], cid: root, cumulativeByteCount: 0, fileByteCount: 0, kind: .file)

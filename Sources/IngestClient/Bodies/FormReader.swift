@@ -1,6 +1,6 @@
+import FileImport
 import Importer
 import IngestAPI
-import IngestClient
 import PosixIO
 
 /// A piece of the form with what it holds.
@@ -116,11 +116,11 @@ final class FormReader: @unchecked Sendable {
         while let walk = walks.first {
             do {
                 if let entry = try walk.next() { return entry }
-            } catch let error as CommandOutcome where manifest != nil {
+            } catch let error as SourceError where manifest != nil {
                 // It could be walked before.
                 throw SourceChanged(by: error)
             } catch let error as IOError where manifest != nil && error.isAboutKind {
-                throw SourceChanged(by: CommandOutcome(error))
+                throw SourceChanged(by: error)
             }
             omissions.append(walk.omissions)
             walks.removeFirst()

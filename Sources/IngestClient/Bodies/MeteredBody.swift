@@ -1,4 +1,4 @@
-import IngestClient
+import FileImport
 
 /// Counts the bytes of a body as the transport takes them.
 final class MeteredBody: RequestBodySource {

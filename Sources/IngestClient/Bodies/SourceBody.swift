@@ -1,5 +1,5 @@
+import FileImport
 import Importer
-import IngestClient
 
 /// The body of an upload of one source, and what has to come out of it.
 protocol SourceBody: RequestBodySource {

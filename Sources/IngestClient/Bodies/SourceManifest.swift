@@ -1,3 +1,4 @@
+import FileImport
 import Importer
 import IngestAPI
 import Multiformats
@@ -12,7 +13,7 @@ struct SourceManifest: Sendable {
 }
 
 /// Something that is being added is not what it was when the upload began.
-struct SourceChanged: Error, CustomStringConvertible {
+package struct SourceChanged: Error, CustomStringConvertible {
     let what: String
 
     /// - Parameter path: `nil` when entries at the end are gone.
@@ -27,11 +28,11 @@ struct SourceChanged: Error, CustomStringConvertible {
     }
 
     /// - Parameter failure: Of what could be read before.
-    init(by failure: CommandOutcome) {
-        what = failure.message ?? "it is no longer readable"
+    init(by failure: any Error) {
+        what = "\(failure)"
     }
 
-    var description: String {
+    package var description: String {
         "the source changed during the upload: \(what); retry when it is no longer being modified"
     }
 }

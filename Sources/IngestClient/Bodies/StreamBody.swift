@@ -1,5 +1,5 @@
+import FileImport
 import Importer
-import IngestClient
 
 /// The body of an upload of what can be read only once. It remembers what the service may lack, so that
 /// a failure of the network or of the service loses nothing. It also splits any source into

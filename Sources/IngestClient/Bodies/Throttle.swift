@@ -1,4 +1,3 @@
-import IngestClient
 import Synchronization
 
 /// How fast uploads send, all of them together.

@@ -1,6 +1,6 @@
+import FileImport
 import ImportPipeline
 import Importer
-import IngestClient
 import PosixIO
 
 /// The body of an upload: the form as it is read, with every piece also fed to an import of our own,

@@ -1,4 +1,3 @@
-import IngestClient
 import ShardPlanner
 import Synchronization
 
@@ -14,6 +13,10 @@ final class RequestSizeLimit: Sendable {
 
     /// A lock, because concurrent uploads share what they learn.
     private let state = Mutex(State())
+
+    private let notify: NoticeHandler
+
+    init(notify: @escaping NoticeHandler) { self.notify = notify }
 
     /// `nil` until a request has been rejected.
     var byteCount: UInt64? { state.withLock { $0.byteCount } }
@@ -37,8 +40,8 @@ final class RequestSizeLimit: Sendable {
             return !state.isReported
         }
         guard isFirst else { return }
-        Console.shared.warn(
-            "a proxy limits request bodies; sending \(ByteCountText.text(Int(byteCount))) per "
+        notify(
+            "warning: a proxy limits request bodies; sending \(ByteCountText.text(Int(byteCount))) per "
                 + "request (raise its limit for faster uploads)")
     }
 }

@@ -1,6 +1,6 @@
+import FileImport
 import Importer
 import IngestAPI
-import IngestClient
 import Multiformats
 
 /// Sends the rest of an open upload, again and again, until its root is committed: the one that is found here, and no

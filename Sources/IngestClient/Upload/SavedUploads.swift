@@ -1,3 +1,4 @@
+import FileImport
 import Glibc
 import IngestAPI
 import Multiformats
@@ -20,7 +21,7 @@ final class SavedUploads {
     private var path: String { directory + "/upload.json" }
 
     /// - Parameter words: What makes two adds the same.
-    /// - Throws: `CommandOutcome` when another process is at the same add; `IOError` when nothing can be
+    /// - Throws: `SourceError` when another process is at the same add; `IOError` when nothing can be
     ///   remembered here.
     init(_ words: [String]) throws {
         guard
@@ -36,8 +37,7 @@ final class SavedUploads {
         do {
             lock = try DirectoryLock(directory)
         } catch .held(_, let process) {
-            throw CommandOutcome(
-                .local,
+            throw SourceError(
                 "\(process.map { "process \($0)" } ?? "another process") is already uploading this source; "
                     + "wait for it, or start a separate upload with --resume never")
         } catch .failed(let error) {

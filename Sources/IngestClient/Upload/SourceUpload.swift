@@ -1,6 +1,6 @@
+import FileImport
 import Importer
 import IngestAPI
-import IngestClient
 import Multiformats
 import PosixIO
 
@@ -8,30 +8,34 @@ import PosixIO
 ///
 /// What is long goes as an upload that is gone on with after any failure; by another process, too, where
 /// it can be read again. What is short goes as one request.
-struct SourceUpload {
+package struct SourceUpload: Sendable {
     /// Shorter forms are sent again as a whole sooner than two more requests are made.
     private static let resumableByteCount: UInt64 = 16 << 20
     /// What cannot be read again nobody goes on with when this process is killed. The input may be silent for a while.
     private static let streamLease = Duration.seconds(86_400)
 
     let input: AddInput
-    let parameters: AddParameters
-    let client: ServiceClient
-    let workshop: ImportWorkshop
-    let style: AddOutputStyle
-    let bar: ProgressBar
-    let resume: AddCommand.Resume
+    var parameters: AddParameters
     /// Where an open upload of this source may be remembered: what makes it the same.
     let identity: [String]
-    let retries: Retries
-    let pace: SendPace?
-    let sizeLimit: RequestSizeLimit
+    var context: UploadContext
 
+    package init(
+        _ input: AddInput, _ parameters: AddParameters, identity: [String],
+        in context: UploadContext
+    ) {
+        self.input = input
+        self.parameters = parameters
+        self.identity = identity
+        self.context = context
+    }
+
+    private var client: ServiceClient { context.client }
     private var isArchive: Bool { parameters.format == .car }
 
-    struct Outcome {
-        let root: ImportedEntry
-        let omissions: [WalkOmissions]
+    package struct Outcome: Sendable {
+        package let root: ImportedEntry
+        package let omissions: [WalkOmissions]
     }
 
     /// What one upload is made with.
@@ -44,10 +48,10 @@ struct SourceUpload {
         let log: EntryLog
     }
 
-    /// Uploads, and prints all entries but the root.
-    func run() async throws -> Outcome {
-        let manifest = try input.makeManifest(MultipartWriter(seed: (0, 0)))
-        guard resume == .auto else {
+    /// Uploads, and reports all entries but the root.
+    package func run() async throws -> Outcome {
+        let manifest = try input.makeManifest(MultipartWriter(seed: (0, 0)), report: context.notify)
+        guard context.isResumable else {
             return try await inOneRequest(
                 try makeWork(manifest, isForm: true), isRepeatable: false)
         }
@@ -69,7 +73,7 @@ struct SourceUpload {
         work.body = body
         if isArchive { return try await inPieces(work) }
         do {
-            try await bar.showing(work.meter, totalByteCount: nil) {
+            try await context.progress.showing(work.meter, totalByteCount: nil) {
                 try await body.readAhead(Self.resumableByteCount)
             }
         } catch {
@@ -83,12 +87,12 @@ struct SourceUpload {
     /// Sends one request, or a resumable upload if that request is too large for a proxy.
     private func sendSmall(_ work: Work, _ manifest: SourceManifest?) async throws -> Outcome {
         let byteCount = work.body.byteCount ?? 0
-        if byteCount <= sizeLimit.byteCount ?? UInt64.max {
+        if byteCount <= context.sizeLimit.byteCount ?? UInt64.max {
             do {
                 return try await inOneRequest(work, isRepeatable: true)
             } catch ClientError.bodyTooLarge {
                 // If the limit cannot go lower, the resumable upload reports the same error.
-                _ = sizeLimit.lower(below: byteCount)
+                _ = context.sizeLimit.lower(below: byteCount)
             }
         }
         return try await inPieces(isArchive ? makeWork(manifest, isForm: false) : work)
@@ -103,9 +107,11 @@ struct SourceUpload {
     ) async throws -> Outcome {
         let (body, meter, byteCount) = (work.body, work.meter, work.body.byteCount)
         var (upload, memory) = (upload, memory)
-        var retries = retries
+        var retries = context.retries
         do {
-            let root = try await bar.showing(meter, totalByteCount: byteCount.map { Int($0) }) {
+            let root = try await context.progress.showing(
+                meter, totalByteCount: byteCount.map { Int($0) }
+            ) {
                 let id: String
                 if let upload {
                     id = upload
@@ -131,18 +137,19 @@ struct SourceUpload {
                                     upload: id, seed: work.seed, bodyByteCount: byteCount,
                                     fingerprints: fingerprints))
                         } catch let error as IOError {
-                            Self.warnOfForgetting(error)
+                            warnOfForgetting(error)
                             memory = nil
                         }
                     }
                 }
                 retries.noteProgress()
                 var transfer = ResumingTransfer(
-                    client: client, upload: id, body: body, sizeLimit: sizeLimit, pace: pace,
+                    client: client, upload: id, body: body, sizeLimit: context.sizeLimit,
+                    pace: context.pace,
                     meter: meter,
-                    retries: retries, isWatched: bar.isShown)
+                    retries: retries, isWatched: context.progress.isShown)
                 let (root, answer) = try await transfer.run()
-                Self.forget(memory)
+                forget(memory)
                 let stored = try stored(root, answer)
                 // There is nothing to go on with, whatever becomes of the output.
                 upload = nil
@@ -175,16 +182,16 @@ struct SourceUpload {
 
     /// - Parameter isRepeatable: The request is made again after a failure that passes.
     private func inOneRequest(_ work: Work, isRepeatable: Bool) async throws -> Outcome {
-        var retries = retries
+        var retries = context.retries
         let body = work.body
         do {
-            let root = try await bar.showing(
+            let root = try await context.progress.showing(
                 work.meter, totalByteCount: body.byteCount.map { Int($0) }
             ) {
                 let send = {
                     try await client.add(
                         parameters, contentType: work.contentType, byteCount: body.byteCount,
-                        body: MeteredBody(Throttle.body(body, pace), at: 0, work.meter))
+                        body: MeteredBody(Throttle.body(body, context.pace), at: 0, work.meter))
                 }
                 let answer =
                     if isRepeatable {
@@ -204,9 +211,7 @@ struct SourceUpload {
             if isRepeatable, case ClientError.bodyTooLarge = error { throw error }
             await body.abandon()
             guard error is CancellationError else { throw error }
-            throw CommandOutcome(
-                .interrupted,
-                "interrupted; run ingest-cli pin ls to check whether the upload completed")
+            throw UploadInterruption.outcomeUnknown
         }
     }
 
@@ -218,7 +223,7 @@ struct SourceUpload {
     ) throws -> Work {
         let seed = seed ?? [.random(in: 0...UInt64.max), .random(in: 0...UInt64.max)]
         let writer = MultipartWriter(seed: (high: seed[0], low: seed[1]))
-        let (meter, log) = (ProgressMeter(), EntryLog(style))
+        let (meter, log) = (ProgressMeter(), EntryLog(context.onEntry))
         let body: any SourceBody
         if isArchive {
             body = try ArchiveBody(
@@ -226,7 +231,8 @@ struct SourceUpload {
         } else {
             body = try UploadBody(
                 byteCount: manifest?.bodyByteCount,
-                pipeline: try workshop.makePipeline(try parameters.importOptions(), sink: log)
+                pipeline: try context.workshop.makePipeline(
+                    try parameters.importOptions(), sink: log)
             ) { [input] in try FormReader(input, writer, manifest) }
         }
         return Work(
@@ -251,22 +257,21 @@ struct SourceUpload {
         do {
             return try SavedUploads(identity)
         } catch let error as IOError {
-            Self.warnOfForgetting(error)
+            warnOfForgetting(error)
             return nil
         }
     }
 
-    private static func warnOfForgetting(_ error: IOError) {
-        Console.shared.printError(
-            "ingest-cli: cannot save the resume state, so a rerun would start over: \(error)")
+    private func warnOfForgetting(_ error: IOError) {
+        context.notify("cannot save the resume state, so a rerun would start over: \(error)")
     }
 
-    private static func forget(_ memory: SavedUploads?) {
+    private func forget(_ memory: SavedUploads?) {
         do {
             try memory?.remove()
         } catch {
             // What matters has been said, or is about to be.
-            Console.shared.printError("ingest-cli: cannot remove the resume state: \(error)")
+            context.notify("cannot remove the resume state: \(error)")
         }
     }
 
@@ -278,32 +283,32 @@ struct SourceUpload {
         let old = SourceManifest(
             bodyByteCount: saved.bodyByteCount, fingerprints: saved.fingerprints)
         if let change = try input.firstChange(since: old, now: manifest) {
-            Console.shared.printError(
-                "ingest-cli: aborting upload \(saved.upload) and starting over because the source changed: "
+            context.notify(
+                "aborting upload \(saved.upload) and starting over because the source changed: "
                     + change.what)
             await abort(saved.upload)
             return nil
         }
         do {
-            var retries = retries
+            var retries = context.retries
             switch try await retries.run({ try await client.position(of: saved.upload) }) {
             case .complete(let root):
                 // Who stored it may have removed it since, which a token that is only for adding does not learn.
                 do {
                     _ = try await retries.run { try await client.allocation(root, owner: nil) }
                 } catch ClientError.refused(let document) where document.status == 403 {}
-                Console.shared.printError("ingest-cli: upload \(saved.upload) is complete")
+                context.notify("upload \(saved.upload) is complete")
             case .open(let offset):
-                Console.shared.printError(
-                    "ingest-cli: resuming upload \(saved.upload) from byte \(offset) of "
+                context.notify(
+                    "resuming upload \(saved.upload) from byte \(offset) of "
                         + "\(saved.bodyByteCount)")
             }
             return saved
         } catch ClientError.refused(let document)
             where document.status == 404 || document.status == 410
         {
-            Console.shared.printError(
-                "ingest-cli: starting over because the previous upload no longer exists: \(document.message)"
+            context.notify(
+                "starting over because the previous upload no longer exists: \(document.message)"
             )
             return nil
         }
@@ -313,7 +318,6 @@ struct SourceUpload {
     private func outcome(
         of error: any Error, _ upload: String, _ memory: SavedUploads?
     ) async -> any Error {
-        let outcome = CommandOutcome(error)
         let isOver: Bool
         switch error {
         case is SourceChanged, is FileChanged, is FileOfUnknownSize, is CARError:
@@ -324,19 +328,14 @@ struct SourceUpload {
         default: isOver = false
         }
         if isOver {
-            Self.forget(memory)
-            return outcome
+            forget(memory)
+            return error
         }
         guard memory != nil else {
             await abort(upload)
-            return outcome
+            return error
         }
-        let reason =
-            error is CancellationError ? "interrupted" : outcome.message ?? "the output was closed"
-        return CommandOutcome(
-            outcome.code,
-            "\(reason); upload \(upload) is still open; run the same command to resume, or "
-                + "ingest-cli uploads abort \(upload) to discard it")
+        return UploadInterruption.stillOpen(upload: upload, cause: error)
     }
 
     /// Nobody can send its rest any more. A service that cannot be told gives it up by itself, later.

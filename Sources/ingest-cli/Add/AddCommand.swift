@@ -1,4 +1,5 @@
 import ArgumentParser
+import FileImport
 import Glibc
 import ImportPipeline
 import Importer
@@ -143,7 +144,9 @@ struct AddCommand: AsyncParsableCommand {
         let rules = try ignoreRulesPath.map { try TypedFile($0) }
         let inputs = try makeInputs(ignoring: rules)
         // A single upload checks its own files while it measures them.
-        if dryRun || inputs.count > 1 && !onlyHash { try SourceScan.check(inputs) }
+        if dryRun || inputs.count > 1 && !onlyHash {
+            try SourceScan.check(inputs, report: Console.notify)
+        }
         let bar = ProgressBar(isWanted: progress)
         let isPartial =
             if onlyHash {
@@ -219,7 +222,7 @@ struct AddCommand: AsyncParsableCommand {
         let workshop = try ImportWorkshop()
         var isPartial = false
         for input in inputs {
-            let log = EntryLog(style)
+            let log = EntryLog(style.printEntry)
             let meter = ProgressMeter()
             let job = LocalImport(
                 input: input,
@@ -227,7 +230,8 @@ struct AddCommand: AsyncParsableCommand {
                 meter: meter)
             // Walking first would cost more than the bar is worth here.
             let (root, omissions) = try await bar.showing(meter, totalByteCount: nil, job.run)
-            try log.close(root)
+            try log.closeBefore(root)
+            try Console.shared.printLines(style.line(root))
             if report(omissions) { isPartial = true }
         }
         reportProfile(parameters)
@@ -238,18 +242,11 @@ struct AddCommand: AsyncParsableCommand {
         _ inputs: [AddInput], ignoring rules: [UInt8]?, _ parameters: AddParameters,
         _ client: ServiceClient, _ bar: ProgressBar
     ) async throws -> Bool {
-        let pace = try limitUpload.map {
-            SendPace(bytesPerSecond: try FlagValue.rate($0, flag: "--limit-upload"))
-        }
-        let sizeLimit = RequestSizeLimit()
-        let workshop = try ImportWorkshop()
-        let retries = try retries()
+        let context = try makeContext(client, bar)
         let uploads = try inputs.map { input in
             SourceUpload(
-                input: input, parameters: parameters, client: client, workshop: workshop,
-                style: style, bar: bar, resume: resume,
-                identity: try identity(of: input, ignoring: rules, client),
-                retries: retries, pace: pace, sizeLimit: sizeLimit)
+                input, parameters, identity: try identity(of: input, ignoring: rules, client),
+                in: context)
         }
         let isPartial = try await UploadQueue(
             uploads: uploads, jobs: jobs, style: style,
@@ -259,17 +256,22 @@ struct AddCommand: AsyncParsableCommand {
         return isPartial
     }
 
-    private func retries() throws -> Retries {
-        guard let retryFor else { return Retries(patience: .seconds(600), waitsForService: false) }
-        return Retries(
-            patience: try FlagValue.duration(retryFor, flag: "--retry-for"), waitsForService: true)
+    private func makeContext(_ client: ServiceClient, _ bar: ProgressBar) throws -> UploadContext {
+        var context = try UploadContext(
+            client, retryDuration: retryFor.map { try FlagValue.duration($0, flag: "--retry-for") },
+            bytesPerSecond: limitUpload.map { try FlagValue.rate($0, flag: "--limit-upload") },
+            notify: Console.notify)
+        context.isResumable = resume == .auto
+        context.progress = bar
+        context.onEntry = style.printEntry
+        return context
     }
 
     /// Adds with the same words are the same: where, what and how.
     private func identity(
         of input: AddInput, ignoring rules: [UInt8]?, _ client: ServiceClient
     ) throws -> [String] {
-        guard case .trees(let trees) = input.source else { return [] }
+        guard case .trees = input.source else { return [] }
         let rules = rules.map { [String(decoding: $0, as: UTF8.self)] }
         var words: [String] = [
             client.address,
@@ -280,14 +282,7 @@ struct AddCommand: AsyncParsableCommand {
         if dereferenceSymlinks { words.append("--dereference-symlinks") }
         words += ignore.map(\.encoded)
         words += ["rules"] + (rules ?? []) + ["paths"]
-        return words + (try trees.map { try Self.absolute($0.argument.encoded) })
-    }
-
-    private static func absolute(_ path: String) throws -> String {
-        if path.first == "/" { return path }
-        guard let current = getcwd(nil, 0) else { throw IOError.current("find", ".") }
-        defer { free(current) }
-        return String(cString: current) + "/" + path
+        return words + (try input.absolutePaths())
     }
 
     // MARK: Reporting

@@ -1,3 +1,4 @@
+import FileImport
 import IngestAPI
 
 extension IgnoreRules {

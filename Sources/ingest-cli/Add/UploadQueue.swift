@@ -1,4 +1,6 @@
+import FileImport
 import Importer
+import IngestClient
 import Multiformats
 
 /// Runs uploads, a few at once. After one has failed, no other begins; those that have begun go on to
@@ -92,6 +94,6 @@ private struct OrderedRoots {
     }
 
     private func print(_ root: ImportedEntry) throws {
-        try Console.shared.printLines(EntryLog.line(root, style))
+        try Console.shared.printLines(style.line(root))
     }
 }

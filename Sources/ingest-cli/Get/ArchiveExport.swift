@@ -1,3 +1,4 @@
+import FileImport
 import Importer
 import IngestAPI
 import IngestClient

@@ -12,7 +12,8 @@ final class BlockSource: BlockSupply {
     /// What the blocks so far link to and nobody has asked for, the next one last.
     private var upcoming: [CID] = []
     /// A service that is upgraded is away for a moment.
-    private var retries = Retries(patience: .seconds(300), waitsForService: true)
+    private var retries = Retries(
+        patience: .seconds(300), waitsForService: true, notify: Console.notify)
 
     init(_ archive: VerifiedArchive, _ client: ServiceClient) {
         self.archive = archive
@@ -68,17 +69,5 @@ final class BlockSource: BlockSupply {
                 throw CommandOutcome(.verificationFailed, document.message)
             }
         }
-    }
-}
-
-extension ServiceClient {
-    /// One block, verified.
-    func loadVerifiedBlock(_ cid: CID, from peer: String? = nil) async throws -> [UInt8] {
-        if let data = cid.identityData { return data }
-        let block = try await loadBlock(cid, from: peer)
-        guard try block.withUnsafeBytes({ try BlockVerifier().verify(cid, $0) }) else {
-            throw VerificationError.wrongBytes(cid)
-        }
-        return block
     }
 }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import FileImport
 
 struct CatCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,4 +1,5 @@
 import ArgumentParser
+import FileImport
 import IngestAPI
 import IngestClient
 import Multiformats

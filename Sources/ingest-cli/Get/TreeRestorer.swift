@@ -1,5 +1,6 @@
 import Glibc
 import Importer
+import IngestClient
 import Multiformats
 import PosixIO
 

@@ -1,3 +1,4 @@
+import FileImport
 import IngestClient
 import Multiformats
 import PosixIO

@@ -64,6 +64,8 @@ final class Console: Sendable {
         if let failure = state.withLock({ Self.write(&$0) }) { throw OutputClosed(cause: failure) }
     }
 
+    static func notify(_ text: String) { shared.printError("ingest-cli: \(text)") }
+
     func warn(_ text: String) { printError("ingest-cli: warning: \(text)") }
 
     /// Prints a message. It is always escaped, because logs are read on terminals too.

@@ -1,3 +1,4 @@
+import FileImport
 import Importer
 import IngestAPI
 import IngestClient
@@ -34,6 +35,17 @@ struct CommandOutcome: Error {
         case let outcome as CommandOutcome: self = outcome
         case is CancellationError:
             self.init(.interrupted, "interrupted")
+        case UploadInterruption.outcomeUnknown:
+            self.init(
+                .interrupted,
+                "interrupted; run ingest-cli pin ls to check whether the upload completed")
+        case UploadInterruption.stillOpen(let upload, let cause):
+            let outcome = CommandOutcome(cause)
+            self.init(
+                outcome.code,
+                "\(outcome.message ?? "the output was closed"); upload \(upload) is still open; run "
+                    + "the same command to resume, or ingest-cli uploads abort \(upload) to discard it"
+            )
         case let closed as OutputClosed where closed.isByReader: self.init(.local, nil)
         case let closed as OutputClosed: self = CommandOutcome(closed.cause)
         case let error as ClientError: self.init(Self.code(of: error), "\(error)")

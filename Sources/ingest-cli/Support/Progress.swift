@@ -1,45 +1,8 @@
+import FileImport
 import Glibc
+import IngestClient
 import ShardPlanner
 import Synchronization
-
-/// Counts bytes while they pass, for whoever draws them.
-final class ProgressMeter: Sendable {
-    private let count = Atomic<Int>(0)
-    private let transferred = Atomic<Int>(0)
-    /// Negative without word from the service.
-    private let stored = Atomic<Int>(-1)
-    private let shards = Atomic<Int>(0)
-
-    /// Bytes that have passed; goes back when some have to pass again.
-    var byteCount: Int {
-        get { count.load(ordering: .relaxed) }
-        set { count.store(newValue, ordering: .relaxed) }
-    }
-
-    /// Bytes that are kept: those the service has acknowledged. Where it acknowledges none before the end,
-    /// all that have passed.
-    var storedByteCount: Int {
-        get {
-            let told = stored.load(ordering: .relaxed)
-            return told < 0 ? byteCount : told
-        }
-        set { stored.store(newValue, ordering: .relaxed) }
-    }
-
-    /// Shards that are durable on all their peers.
-    var shardCount: Int {
-        get { shards.load(ordering: .relaxed) }
-        set { shards.store(newValue, ordering: .relaxed) }
-    }
-
-    /// Bytes transferred by this process. Unlike `byteCount`, it does not jump on a resume.
-    var transferredByteCount: Int { transferred.load(ordering: .relaxed) }
-
-    func add(_ byteCount: Int) {
-        count.add(byteCount, ordering: .relaxed)
-        transferred.add(byteCount, ordering: .relaxed)
-    }
-}
 
 /// How a transfer is going, in one line. The numbers count bytes sent.
 /// In the bar, `#` is acknowledged and `+` is sent but not yet acknowledged.
@@ -122,7 +85,7 @@ struct SmoothedRate {
 }
 
 /// One line on the terminal for all transfers of a command, drawn ten times a second while there are any.
-final class ProgressBar: Sendable {
+final class ProgressBar: ProgressDisplay {
     private struct Transfer {
         let meter: ProgressMeter
         let totalByteCount: Int?

@@ -1,4 +1,5 @@
 import ArgumentParser
+import FileImport
 import Glibc
 import IngestAPI
 import IngestClient
@@ -41,15 +42,7 @@ struct ServiceOptions: ParsableArguments {
     func withClient<Result>(
         _ body: (ServiceClient) async throws -> Result
     ) async throws -> Result {
-        let client = try ServiceClient(try configuration())
-        do {
-            let result = try await body(client)
-            await client.shutDown()
-            return result
-        } catch {
-            await client.shutDown()
-            throw error
-        }
+        try await ServiceClient.withClient(try configuration(), body)
     }
 
     private func configuration() throws -> ServiceConfiguration {
@@ -72,10 +65,4 @@ struct ServiceOptions: ParsableArguments {
         guard let value = getenv(name), value.pointee != 0 else { return nil }
         return RawArgument(cString: value)
     }
-}
-
-/// An environment variable that is set to something.
-func environment(_ name: String) -> String? {
-    guard let value = getenv(name), value.pointee != 0 else { return nil }
-    return String(cString: value)
 }

@@ -1,7 +1,7 @@
 import IngestAPI
 import Testing
 
-@testable import ingest_cli
+@testable import IngestClient
 
 struct SavedUploadsTests {
     /// Another version of the program goes on with it.

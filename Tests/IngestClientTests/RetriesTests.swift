@@ -1,20 +1,22 @@
-import IngestClient
+import AsyncSupport
 import Testing
 
-@testable import ingest_cli
+@testable import IngestClient
 
 struct RetriesTests {
     private let lost = ClientError.connectionLost(address: "a", reason: "it was cut")
     private let unreachable = ClientError.unreachable(address: "a", reason: "nobody listens")
 
     @Test func waitsGrowToAHalfMinuteAndDiffer() {
-        var (backoff, random) = (Backoff(), SystemRandomNumberGenerator())
-        let waits = (0..<12).map { _ in backoff.wait(using: &random) }
+        var (backoff, random) = (
+            Backoff(first: .milliseconds(500), limit: .seconds(30)), SystemRandomNumberGenerator()
+        )
+        let waits = (0..<12).map { _ in backoff.next(using: &random) }
         #expect(waits[0] <= .milliseconds(600) && waits[1] >= .milliseconds(800))
         #expect(waits.suffix(5).allSatisfy { $0 >= .seconds(24) && $0 <= .seconds(36) })
         #expect(Set(waits.suffix(5)).count > 1)
         backoff.reset()
-        #expect(backoff.wait(using: &random) <= .milliseconds(600))
+        #expect(backoff.next(using: &random) <= .milliseconds(600))
     }
 
     /// Not from when the command began: an upload may begin long after.

@@ -1,0 +1,28 @@
+import ImportPipeline
+import Importer
+import Multiformats
+
+/// Reports the entries of an import and discards its blocks.
+///
+/// The root is held back, because the caller reports it only once it is stored.
+package final class EntryLog: BlockSink {
+    package typealias Handler = @Sendable (ImportedEntry) throws -> Void
+
+    private let report: Handler
+    private var held: ImportedEntry?
+
+    package init(_ report: @escaping Handler) { self.report = report }
+
+    package func put(_ cid: CID, _ block: BlockBytes) {}
+
+    package func entryDone(_ entry: ImportedEntry) throws {
+        if let held { try report(held) }
+        held = entry
+    }
+
+    /// Reports the last entry unless it is the root.
+    package func closeBefore(_ root: ImportedEntry) throws {
+        if let held, held != root { try report(held) }
+        held = nil
+    }
+}

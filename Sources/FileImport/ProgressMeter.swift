@@ -1,0 +1,42 @@
+import Synchronization
+
+/// Counts bytes while they pass, for whoever draws them.
+package final class ProgressMeter: Sendable {
+    private let count = Atomic<Int>(0)
+    private let transferred = Atomic<Int>(0)
+    /// Negative without word from the service.
+    private let stored = Atomic<Int>(-1)
+    private let shards = Atomic<Int>(0)
+
+    package init() {}
+
+    /// Bytes that have passed; goes back when some have to pass again.
+    package var byteCount: Int {
+        get { count.load(ordering: .relaxed) }
+        set { count.store(newValue, ordering: .relaxed) }
+    }
+
+    /// Bytes that are kept: those the service has acknowledged. Where it acknowledges none before the end,
+    /// all that have passed.
+    package var storedByteCount: Int {
+        get {
+            let told = stored.load(ordering: .relaxed)
+            return told < 0 ? byteCount : told
+        }
+        set { stored.store(newValue, ordering: .relaxed) }
+    }
+
+    /// Shards that are durable on all their peers.
+    package var shardCount: Int {
+        get { shards.load(ordering: .relaxed) }
+        set { shards.store(newValue, ordering: .relaxed) }
+    }
+
+    /// Bytes transferred by this process. Unlike `byteCount`, it does not jump on a resume.
+    package var transferredByteCount: Int { transferred.load(ordering: .relaxed) }
+
+    package func add(_ byteCount: Int) {
+        count.add(byteCount, ordering: .relaxed)
+        transferred.add(byteCount, ordering: .relaxed)
+    }
+}

@@ -1,0 +1,64 @@
+import FileImport
+import IngestAPI
+
+/// An ingestd service to upload to.
+///
+/// ```swift
+/// let service = IngestService(address: "http://127.0.0.1:9094")
+/// let root = try await service.upload(FileTree("photos"), options: .init(name: "photos"))
+/// print(root.cid)
+/// ```
+public struct IngestService: Sendable {
+    /// `SCHEME://HOST[:PORT][/PREFIX]`. An `https` address honours `HTTPS_PROXY` and `NO_PROXY`.
+    public var address: String
+    /// A bearer token with the `ingest` scope, if the service requires tokens.
+    public var token: String?
+    /// Certificates in PEM format to trust instead of the system's.
+    public var trustedCertificates: String?
+    /// Receives one-line messages about retries, resumed uploads and unreadable files.
+    public var onNotice: @Sendable (String) -> Void = { _ in }
+
+    public init(address: String, token: String? = nil) {
+        self.address = address
+        self.token = token
+    }
+
+    /// Uploads and pins a tree, and verifies that the service computed the same root.
+    ///
+    /// Transient failures are retried. After a cancellation or a crash, the same call resumes an
+    /// upload of 16 MiB or more.
+    ///
+    /// - Returns: The root, once all of its shards are durable.
+    /// - Throws: `CancellationError` or `UploadFailure`.
+    public func upload(
+        _ tree: FileTree, options: UploadOptions = UploadOptions()
+    ) async throws -> ImportedTree {
+        do {
+            let (input, parameters) = (try tree.makeInput(), try options.parameters(for: tree))
+            return try await ServiceClient.withClient(try configuration()) { client in
+                var identity = [
+                    client.address, QueryString.encode(parameters.queryItems),
+                    "\(tree.includesHidden) \(tree.followsSymlinks)",
+                ]
+                identity += try tree.ignorePatterns + input.absolutePaths()
+                let context = try UploadContext(
+                    client, retryDuration: options.retryDuration, notify: onNotice)
+                let upload = SourceUpload(input, parameters, identity: identity, in: context)
+                let outcome = try await upload.run()
+                return ImportedTree(outcome.root, outcome.omissions)
+            }
+        } catch {
+            try Task.checkCancellation()
+            throw UploadFailure(error)
+        }
+    }
+
+    private func configuration() throws -> ServiceConfiguration {
+        var configuration = try ServiceConfiguration(address: address)
+        configuration.token = token.map { TextFile.trimmed($0) }
+        configuration.caFile = trustedCertificates.map { (path: "trustedCertificates", text: $0) }
+        configuration.proxy = try ForwardProxy.selected(
+            for: configuration, environment: environment)
+        return configuration
+    }
+}

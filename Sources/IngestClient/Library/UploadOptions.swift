@@ -1,0 +1,53 @@
+import FileImport
+import Glibc
+import IngestAPI
+
+/// How an uploaded tree is pinned. Unset values use the service's defaults.
+public struct UploadOptions: Sendable {
+    public enum Redundancy: Sendable {
+        /// The upload needs `minimum` replicas of each shard; repair maintains `maximum`.
+        case replicas(minimum: Int, maximum: Int)
+        /// Each shard is stored as `data + parity` fragments on distinct hosts.
+        case erasure(data: Int, parity: Int)
+    }
+
+    /// The dataset name. Pins with the same name and owner are versions of one dataset.
+    public var name: String?
+    public var redundancy: Redundancy?
+    /// The size limit for the blocks of one shard.
+    public var shardByteCount: Int?
+    /// How long the pin lasts, rounded down to seconds; `nil` makes it permanent.
+    public var lifetime: Duration?
+    public var metadata: [String: String] = [:]
+    /// How long to retry without progress. `nil` means 10 minutes, but no retry if the service is
+    /// unreachable at the start.
+    public var retryDuration: Duration?
+
+    public init(name: String? = nil, redundancy: Redundancy? = nil) {
+        self.name = name
+        self.redundancy = redundancy
+    }
+
+    /// Validates the options with the service's own parser.
+    func parameters(for tree: FileTree) throws -> AddParameters {
+        var values: [String: String] = [:]
+        values["name"] = name
+        values["shard-size"] = shardByteCount?.description
+        values["expire-in"] = lifetime.map { "\($0.components.seconds)s" }
+        switch redundancy {
+        case .replicas(let minimum, let maximum)?:
+            values["replication-min"] = "\(minimum)"
+            values["replication-max"] = "\(maximum)"
+        case .erasure(let data, let parity)?: values["erasure"] = "\(data)+\(parity)"
+        case nil: break
+        }
+        for (key, value) in metadata { values["meta-\(key)"] = value }
+        var parameters = try AddParameters(
+            parsing: values.map { QueryItem(name: $0.key, value: $0.value) },
+            now: WallTime(seconds: Int64(time(nil))))
+        parameters.profile = tree.profile
+        parameters.overrides = tree.overrides
+        _ = try parameters.importOptions()
+        return parameters
+    }
+}

@@ -1,0 +1,34 @@
+import FileImport
+
+/// The connection, resources and settings that concurrent uploads share.
+package struct UploadContext: Sendable {
+    let client: ServiceClient
+    package let workshop: ImportWorkshop
+    let retries: Retries
+    let pace: SendPace?
+    let sizeLimit: RequestSizeLimit
+    let notify: NoticeHandler
+    /// When `false`, an upload is a single request without retries.
+    package var isResumable = true
+    package var progress: any ProgressDisplay = HiddenProgress()
+    /// Receives every entry except the root.
+    package var onEntry: EntryLog.Handler = { _ in }
+
+    /// - Parameters:
+    ///   - retryDuration: How long to retry without progress. `nil` means 10 minutes, but no
+    ///     retry if the service is unreachable at the start.
+    ///   - bytesPerSecond: The rate limit for all uploads together, at least 1.
+    package init(
+        _ client: ServiceClient, retryDuration: Duration?, bytesPerSecond: Int? = nil,
+        notify: @escaping NoticeHandler
+    ) throws {
+        self.client = client
+        self.notify = notify
+        workshop = try ImportWorkshop()
+        retries = Retries(
+            patience: retryDuration ?? .seconds(600), waitsForService: retryDuration != nil,
+            notify: notify)
+        pace = bytesPerSecond.map { SendPace(bytesPerSecond: $0) }
+        sizeLimit = RequestSizeLimit(notify: notify)
+    }
+}
