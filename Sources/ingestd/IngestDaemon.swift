@@ -17,7 +17,7 @@ struct IngestDaemon: AsyncParsableCommand {
         subcommands: [
             InitCommand.self, RunCommand.self, SecretCommand.self, StateCommand.self,
             BackupCommand.self, RestoreCommand.self, RecoverCommand.self, RebuildCommand.self,
-            CheckConfigCommand.self,
+            ReassembleCommand.self, CheckConfigCommand.self,
         ],
         defaultSubcommand: RunCommand.self)
 }
