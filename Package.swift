@@ -149,9 +149,13 @@ let package = Package(
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ]),
         .target(
+            name: "FileImport",
+            dependencies: ["ImportPipeline", "Importer", "Multiformats", "PosixIO"]),
+        .target(
             name: "IngestClient",
             dependencies: [
-                "IngestAPI", "Multiformats",
+                "AsyncSupport", "FileImport", "ImportPipeline", "Importer", "IngestAPI",
+                "Multiformats", "PosixIO", "ShardPlanner",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
@@ -161,8 +165,8 @@ let package = Package(
         .executableTarget(
             name: "ingest-cli",
             dependencies: [
-                "CShims", "ImportPipeline", "Importer", "IngestAPI", "IngestClient", "Multiformats",
-                "PosixIO", "ShardPlanner", "Spill",
+                "CShims", "FileImport", "ImportPipeline", "Importer", "IngestAPI", "IngestClient",
+                "Multiformats", "PosixIO", "ShardPlanner", "Spill",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ]),
         .executableTarget(
@@ -246,11 +250,12 @@ let package = Package(
         .testTarget(
             name: "IngestCLITests",
             dependencies: [
-                "ImportPipeline", "Importer", "IngestAPI", "IngestClient", "Multiformats",
-                "PosixIO", "ShardPlanner", "Spill", "ingest-cli",
+                "FileImport", "ImportPipeline", "Importer", "IngestAPI", "IngestClient",
+                "Multiformats", "PosixIO", "ShardPlanner", "Spill", "ingest-cli",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ]),
-        .testTarget(name: "IngestClientTests", dependencies: ["IngestAPI", "IngestClient"]),
+        .testTarget(
+            name: "IngestClientTests", dependencies: ["AsyncSupport", "IngestAPI", "IngestClient"]),
         .testTarget(
             name: "MultiformatsTests",
             dependencies: [
