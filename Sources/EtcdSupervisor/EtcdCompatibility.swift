@@ -26,7 +26,7 @@ package enum EtcdCompatibility {
             log.warning("cannot compare etcd versions", metadata: ["error": "\(error)"])
             return
         }
-        guard own.canJoin(cluster) else { throw .etcdVersion(own: own, cluster: cluster) }
+        guard own.canJoin(cluster) else { throw .etcdVersion(own: "\(own)", cluster: "\(cluster)") }
     }
 
     /// The remedy for a version conflict reported in the output of an etcd that exited.

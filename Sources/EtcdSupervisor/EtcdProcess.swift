@@ -191,7 +191,7 @@ package struct EtcdSettings: Sendable {
     }
 
     /// Starts the member.
-    package func start(_ beginning: Beginning, by process: ProcessNonce) async throws
+    func start(_ beginning: Beginning, by process: ProcessNonce) async throws
         -> ChildProcess
     {
         guard let program = EtcdProgram("etcd") else { throw EtcdProcessError.notInstalled }

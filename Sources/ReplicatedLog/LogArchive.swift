@@ -16,13 +16,12 @@ package final class LogArchive: StateHistory {
     private let client: (any PeerNetwork)?
     private let keptCommandCount: Int
     private let workers: WorkerPool
-    private let timers: Timers
     private let log: Logger
     private let isReplaying = Mutex(false)
 
     package init(
         id: PeerID, driver: PinsetDriver, snapshots: SnapshotFiles, client: (any PeerNetwork)?,
-        keptCommandCount: Int, workers: WorkerPool, timers: Timers, log: Logger
+        keptCommandCount: Int, workers: WorkerPool, log: Logger
     ) {
         self.id = id
         self.driver = driver
@@ -30,7 +29,6 @@ package final class LogArchive: StateHistory {
         self.client = client
         self.keptCommandCount = keptCommandCount
         self.workers = workers
-        self.timers = timers
         self.log = log
     }
 
@@ -125,18 +123,9 @@ package final class LogArchive: StateHistory {
 
     /// Shortens the log when this peer is the one to do it, and keeps a snapshot that the archive
     /// continues.
-    package func keepHistory() async throws {
-        while true {
-            do {
-                try await snapshotIfFar()
-                try await shortenLog()
-            } catch let error as CancellationError {
-                throw error
-            } catch {
-                log.warning("cannot trim the cluster log", metadata: ["error": "\(error)"])
-            }
-            try await Task.sleep(for: timers.history)
-        }
+    package func maintain() async throws {
+        try await snapshotIfFar()
+        try await shortenLog()
     }
 
     private func snapshotIfFar() async throws {

@@ -74,7 +74,7 @@ extension StateStore {
         try setMeta(db, .format, format)
     }
 
-    package static func meta(_ db: Database, _ name: MetaName) throws -> Int64? {
+    static func meta(_ db: Database, _ name: MetaName) throws -> Int64? {
         let statement = try db.cachedStatement(sql: "SELECT value FROM meta WHERE name = ?")
         return try Int64.fetchOne(statement, arguments: [name.rawValue])
     }

@@ -109,7 +109,7 @@ struct Daemon: Sendable {
                 id: identity.peer, driver: driver,
                 snapshots: try SnapshotFiles(dataDirectory: directory), client: client,
                 keptCommandCount: configuration.cluster?.keptCommandCount ?? 0, workers: cores,
-                timers: configuration.timers, log: log),
+                log: log),
             storage: storage, client: client,
             gauge: CapacityGauge(
                 dataDirectory: directory, limitByteCount: configuration.capacityByteCount,

@@ -2,6 +2,7 @@ import ArgumentParser
 import CShims
 import ClusterCore
 import Foundation
+import IngestAPI
 import Logging
 import Multiformats
 import PeerTransport

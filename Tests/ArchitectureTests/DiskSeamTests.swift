@@ -9,8 +9,8 @@ struct DiskSeamTests {
             "PosixIO/FileDescriptor.swift: repeatingInterrupted { Glibc.open(path, flags | O_CLOEXEC, permissions) }",
             "PosixIO/FileDescriptor.swift: pwrite(number, rest.baseAddress, rest.count, offset + done)",
             "PosixIO/FileDescriptor.swift: Glibc.write(number, rest.baseAddress, rest.count)",
-            "PosixIO/FileDescriptor.swift: guard repeatingInterrupted({ fdatasync(number) }) == 0 else {",
-            "PosixIO/FileDescriptor.swift: guard repeatingInterrupted({ fsync(number) }) == 0 else {",
+            "PosixIO/FileDescriptor.swift: guard timedSync({ fdatasync(number) }) == 0 else {",
+            "PosixIO/FileDescriptor.swift: guard timedSync({ fsync(number) }) == 0 else {",
             "PosixIO/FileDescriptor.swift: guard repeatingInterrupted({ ftruncate(number, byteCount) }) == 0 else {",
             "PosixIO/FileDescriptor.swift: code = cshims_fallocate(number, range.lowerBound, range.count)",
             "PosixIO/FileDescriptor.swift: cshims_link_unnamed(number, path)",
@@ -53,23 +53,23 @@ struct DiskSeamTests {
             "ingestd/JSONLogHandler.swift: try? FileHandle.standardError.write(contentsOf: Data(line(event, at: .now)))",
         ],
         "transactions pass the seam": [
-            "ClusterCore/Log/StateStore.swift: let pool = try DatabasePool(path: path, configuration: configuration)",
-            "ClusterCore/Log/StateStore.swift: try pool.writeWithoutTransaction { db in",
-            "ClusterCore/Log/StateStore.swift: try db.inTransaction(.immediate) {",
-            "ClusterCore/Log/StateStore+Schema.swift: try db.inTransaction(.immediate) {",
+            "ReplicatedLog/StateStore.swift: let pool = try DatabasePool(path: path, configuration: configuration)",
+            "ReplicatedLog/StateStore.swift: try pool.writeWithoutTransaction { db in",
+            "ReplicatedLog/StateStore.swift: try db.inTransaction(.immediate) {",
+            "ReplicatedLog/StateStore+Schema.swift: try db.inTransaction(.immediate) {",
         ],
         "settings of the connection, and the tables, which pass the seam": [
-            "ClusterCore/Log/StateStore.swift: try pool.writeWithoutTransaction { db in"
+            "ReplicatedLog/StateStore.swift: try pool.writeWithoutTransaction { db in"
         ],
         "a copy for a backup, which a process of its own makes": [
-            "ClusterCore/Log/StateStore.swift: let target = try DatabaseQueue(path: copy)",
-            "ClusterCore/Log/StateStore.swift: try DatabaseQueue(path: path, configuration: reading).backup(to: target)",
+            "ReplicatedLog/StateStore.swift: let target = try DatabaseQueue(path: copy)",
+            "ReplicatedLog/StateStore.swift: try DatabaseQueue(path: path, configuration: reading).backup(to: target)",
         ],
         "the time of a change, which need not outlive a power cut": [
             "PosixIO/FileSystem.swift: guard utimensat(AT_FDCWD, path, nil, 0) == 0 else { throw IOError.current(\"touch\", path) }"
         ],
         "SQLite moves what is durable already from one of its files to another": [
-            "ClusterCore/Log/StateStore.swift: _ = try? pool.writeWithoutTransaction { try $0.checkpoint(.truncate) }"
+            "ReplicatedLog/StateStore.swift: _ = try? pool.writeWithoutTransaction { try $0.checkpoint(.truncate) }"
         ],
     ]
 

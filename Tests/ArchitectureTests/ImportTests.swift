@@ -40,6 +40,8 @@ struct ImportTests {
         let never: [(String, String)] = [
             ("ClusterCore", "Importer"), ("ClusterCore", "Hummingbird"), ("IngestAPI", "NIOCore"),
             ("IngestClient", "ClusterCore"), ("ImportPipeline", "ClusterCore"),
+            ("ClusterCore", "GRDB"), ("ClusterCore", "AsyncHTTPClient"), ("ClusterCore", "NIOSSL"),
+            ("ClusterCore", "EtcdClient"), ("UploadService", "Hummingbird"),
         ]
         for (target, module) in never {
             let found = try imports(of: target).filter { $0.module == module }

@@ -58,7 +58,7 @@ package struct CapacityGauge: Sendable {
     }
 
     /// - Parameter ownByteCount: What shards that wait here for other peers, and SQLite's log, may still take.
-    package func capacityByteCount(beside room: Room, taking ownByteCount: Int) throws -> Int {
+    func capacityByteCount(beside room: Room, taking ownByteCount: Int) throws -> Int {
         let free = try loadFreeByteCount()
         // Should something else take that room, there is what is kept free.
         let kept = max(Self.ownByteCount, keptByteCount - room.returningByteCount)

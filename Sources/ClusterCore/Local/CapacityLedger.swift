@@ -172,14 +172,17 @@ package final class CapacityLedger: Sendable {
     }
 
     /// Tells the state when the space this peer can lend has changed noticeably.
-    func reportCapacity() async throws {
+    func reportCapacity(to monitor: WorkerMonitor) async throws {
         while true {
             do {
                 try await capacityTurns.withLock { try await self.reportCapacityOnce() }
+                monitor.recordSuccess()
             } catch let error as IOError {
+                monitor.recordFailure(error)
                 log.warning("cannot report disk capacity", metadata: ["error": "\(error)"])
             } catch let error as LogError where error.isPassing {
                 // Uploads must not wait for this one's turn to end. The log's own messages say why.
+                monitor.recordFailure(error)
             } catch is CommandRefused {
                 // It was too late, or this peer is none any more, which is noticed elsewhere.
             }

@@ -8,6 +8,10 @@ package struct EtcdSpace: Sendable {
     /// Of etcd.
     package let directory: String
 
+    package init(directory: String) {
+        self.directory = directory
+    }
+
     /// How much of it is still to be taken.
     func missingByteCount() throws(IOError) -> Int {
         let member = directory + "/data/member/"

@@ -123,17 +123,19 @@ package final class LivenessMonitor: Sendable {
     }
 
     /// Tells the state of members that are not there, also of those that went while nobody looked.
-    func reportLostPeers() async throws {
+    func reportLostPeers(to monitor: WorkerMonitor) async throws {
         var missing: Set<PeerID> = []
         while true {
             try await Task.sleep(for: timers.liveness)
             let live: Set<PeerID>
             do throws(LogError) {
-                guard let found = try await driver.livePeers() else { return }
+                guard let found = try await driver.livePeers() else { return monitor.disable() }
+                monitor.recordSuccess()
                 signs.withLock { $0 = found }
                 live = Set(found.keys)
             } catch {
                 // Without the log nobody can say who is there.
+                monitor.recordFailure(error)
                 missing = []
                 continue
             }

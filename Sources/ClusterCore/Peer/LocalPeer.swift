@@ -23,6 +23,7 @@ package final class LocalPeer: Sendable {
     package let clock: ClusterClock
     package let versions: VersionGate
     package let receipts: ReceiptIssuer
+    package let workers = WorkerRegistry()
     package let log: Logger
     let currentPhase = Mutex(PeerPhase.starting)
 
@@ -127,13 +128,26 @@ package final class LocalPeer: Sendable {
     /// What a member does, until it is none.
     private func takePart(besides work: @escaping @Sendable () async throws -> Void) async throws {
         try await withThrowingDiscardingTaskGroup { loops in
-            loops.addTask { try await self.reconciler.run() }
-            loops.addTask { try await self.capacity.reportCapacity() }
-            loops.addTask { try await self.liveness.reportLostPeers() }
-            loops.addTask { try await self.history.keepHistory() }
+            loops.addTask { try await self.workers.run(self.makeWorkers()) }
             loops.addTask { try await work() }
             loops.addTask { try await self.liveness.watchMembership() }
         }
+    }
+
+    private func makeWorkers() -> [any BackgroundWorker] {
+        [
+            reconciler,
+            ClosureWorker(name: "capacity", capacity.reportCapacity),
+            ClosureWorker(name: "liveness", liveness.reportLostPeers),
+            ClosureWorker(name: "log-trim") { [history, settings, log] monitor in
+                while true {
+                    try await monitor.attempt("cannot trim the cluster log", log: log) {
+                        try await history.maintain()
+                    }
+                    try await Task.sleep(for: settings.timers.history)
+                }
+            },
+        ]
     }
 
     // MARK: Start

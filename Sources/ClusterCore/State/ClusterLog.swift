@@ -96,6 +96,12 @@ package struct LifeSign: Equatable, Sendable {
     package var headroomByteCount: Int?
     /// The highest cluster version that it accepts; `nil` for a release that advertises none.
     package var version: Int?
+
+    package init(address: String = "", headroomByteCount: Int? = nil, version: Int? = nil) {
+        self.address = address
+        self.headroomByteCount = headroomByteCount
+        self.version = version
+    }
 }
 
 /// A command on its way into the log.
@@ -106,12 +112,24 @@ package struct Proposal: Sendable {
     package var command: Command
     /// `command` as it is kept and sent.
     package var commandBytes: [UInt8]
+
+    package init(requestID: RequestID, time: LogTime, command: Command, commandBytes: [UInt8]) {
+        self.requestID = requestID
+        self.time = time
+        self.command = command
+        self.commandBytes = commandBytes
+    }
 }
 
 /// A command with its place in the order.
 package struct LogEntry: Sendable {
     package var index: LogIndex
     package var proposal: Proposal
+
+    package init(index: LogIndex, proposal: Proposal) {
+        self.index = index
+        self.proposal = proposal
+    }
 }
 
 /// Names one history of commands: which engine, and which life of it.

@@ -7,12 +7,22 @@ package struct LogPosition: Equatable, Sendable {
     package var applied: LogIndex
     /// The newest index this peer has heard of; the difference is what a plain read may miss.
     package var newestKnown: LogIndex
+
+    package init(applied: LogIndex, newestKnown: LogIndex) {
+        self.applied = applied
+        self.newestKnown = newestKnown
+    }
 }
 
 /// A digest of the whole state; equal on all peers that have applied the same commands.
 package struct StateDigest: Equatable, Sendable {
     package var appliedIndex: LogIndex
     package var digest: [UInt8]
+
+    package init(appliedIndex: LogIndex, digest: [UInt8]) {
+        self.appliedIndex = appliedIndex
+        self.digest = digest
+    }
 }
 
 extension PinsetState {

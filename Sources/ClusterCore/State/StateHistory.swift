@@ -5,8 +5,8 @@ import PosixIO
 package protocol StateHistory: Sendable {
     /// Applies the log until cancelled, fetching a snapshot if the log was trimmed.
     func applyLog() async throws
-    /// Takes snapshots and trims the log until cancelled.
-    func keepHistory() async throws
+    /// Takes a snapshot and trims the log, if either is due.
+    func maintain() async throws
     func state(at index: LogIndex) async throws -> PinsetState
     func state(before decision: KeptDecision) async throws -> PinsetState
     func firstKnownIndex() async throws -> LogIndex

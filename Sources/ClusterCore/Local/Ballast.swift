@@ -3,21 +3,26 @@ import PosixIO
 
 /// A file that only takes space, and gives it to etcd when the disk is full: a member that cannot write
 /// ends, and with it may end the agreement that removing something would need.
-struct Ballast: Sendable {
-    static let byteCount = 64 << 20
+package struct Ballast: Sendable {
+    package static let byteCount = 64 << 20
     /// With less than this free it is given away; with more than that it is taken again.
     private static let scarceByteCount = 32 << 20
     private static let ampleByteCount = 512 << 20
     private static let interval = Duration.seconds(5)
 
-    let path: String
-    let log: Logger
+    package let path: String
+    package let log: Logger
+
+    package init(path: String, log: Logger) {
+        self.path = path
+        self.log = log
+    }
 
     /// - Parameter directory: Of etcd.
-    static func path(in directory: String) -> String { directory + "/ballast" }
+    package static func path(in directory: String) -> String { directory + "/ballast" }
 
     /// Looks after it until the task is cancelled.
-    func keep() async throws {
+    package func keep() async throws {
         while true {
             do {
                 let free = try FileSystem.loadSpace(FileSystem.directory(of: path)).freeByteCount
