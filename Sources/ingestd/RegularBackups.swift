@@ -2,10 +2,11 @@ import ClusterCore
 import IngestAPI
 import IngestServer
 import Logging
+import Multiformats
 import PosixIO
 
 /// Saves a backup every so often, and removes the oldest.
-struct RegularBackups: Sendable {
+struct RegularBackups: BackgroundWorker {
     struct Settings: Sendable {
         let directory: String
         let interval: Duration
@@ -17,19 +18,23 @@ struct RegularBackups: Sendable {
 
     let settings: Settings
     let dataDirectory: String
-    let peer: LocalPeer
+    let peer: PeerID
+    let workers: WorkerPool
     let metrics: DaemonMetrics
     let log: Logger
+    let monitor = WorkerMonitor(name: "backup")
 
     /// Works until the task is cancelled.
     func run() async throws {
         metrics.backedUp(at: 0)
         while true {
             do {
-                metrics.backedUp(at: try await peer.storage.workers.run { try save(at: .now) })
+                metrics.backedUp(at: try await workers.run { try save(at: .now) })
+                monitor.recordSuccess(count: 0)
             } catch let error as CancellationError {
                 throw error
             } catch {
+                monitor.recordFailure(error)
                 log.error(
                     "scheduled backup failed; retrying", metadata: ["error": "\(error)"])
             }
@@ -40,7 +45,7 @@ struct RegularBackups: Sendable {
     /// - Returns: When the newest one was made, in seconds since 1970.
     private func save(at time: WallTime) throws -> Int64 {
         // Peers may share the directory.
-        let prefix = String("\(peer.id)".suffix(8)) + "-"
+        let prefix = String("\(peer)".suffix(8)) + "-"
         try FileSystem.makeDirectory(settings.directory, permissions: 0o700)
         let found = try Directory(settings.directory).loadNames()
             .map { String(decoding: $0, as: UTF8.self) }.filter { $0.hasPrefix(prefix) }.sorted()
