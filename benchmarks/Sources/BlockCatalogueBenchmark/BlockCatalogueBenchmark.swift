@@ -1,7 +1,7 @@
-import ClusterCore
 import Glibc
 import PosixIO
 import SeededRandom
+import ShardStorage
 
 /// Compares the block catalogue with a SQLite table of the same rows.
 ///

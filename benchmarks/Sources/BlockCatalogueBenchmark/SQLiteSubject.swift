@@ -1,4 +1,4 @@
-import CSQLite
+import GRDBSQLite
 import PosixIO
 
 /// The table one would write instead: the same two columns, clustered by key, a transaction a shard.

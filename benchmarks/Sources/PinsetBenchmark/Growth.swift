@@ -1,4 +1,4 @@
-import CMalloc
+import CShims
 import Multiformats
 import Pinset
 import PosixIO
@@ -20,7 +20,7 @@ enum Growth {
         printRow("---", "---", "---", "---", "---", "---", "---", "---")
         for size in sizes {
             try printLine(size)
-            malloc_trim(0)
+            cshims_trim_malloc()
         }
     }
 
@@ -29,7 +29,7 @@ enum Growth {
         var cluster = Cluster(
             try PinsetState(rows: LargeState(peerCount: size.peers, shardCount: size.shards)),
             number: 0)
-        malloc_trim(0)
+        cshims_trim_malloc()
         let memory = ProcessFigures.residentByteCount - before
 
         var decision = Samples()
