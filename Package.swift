@@ -286,6 +286,15 @@ let package = Package(
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "Yams", package: "Yams"),
             ]),
+        .executableTarget(
+            name: "BlockCatalogueBenchmark",
+            dependencies: ["PosixIO", "SeededRandom", "ShardStorage"],
+            path: "benchmarks/Sources/BlockCatalogueBenchmark"),
+        .executableTarget(
+            name: "PinsetBenchmark",
+            dependencies: [
+                "CShims", "Multiformats", "Pinset", "PosixIO", "SeededRandom", "ShardPlanner",
+            ], path: "benchmarks/Sources/PinsetBenchmark"),
     ],
     swiftLanguageModes: [.v6]
 )
