@@ -1,66 +1,122 @@
+import CoreMetrics
 import Synchronization
 
-/// Counters and gauges by name and labels, written out in the Prometheus text format
-/// (version 0.0.4). No package on the list of dependencies has an exporter.
-package final class MetricsRegistry: Sendable {
-    package enum Kind: String, Sendable {
-        case counter, gauge
+/// A swift-metrics backend that exports the Prometheus text format, version 0.0.4.
+///
+/// It exports only the families that it was created with, so every metric is documented.
+final class MetricsRegistry: MetricsFactory {
+    private struct Series {
+        /// By family name, then by formatted labels.
+        var scalars: [String: [[String]: ScalarSeries]] = [:]
+        var histograms: [String: [[String]: HistogramSeries]] = [:]
     }
 
-    private struct Family {
-        let kind: Kind
-        let help: String
-        var values: [String: Double] = [:]
+    private let families: [MetricFamily]
+    /// Locked because any thread may create a series.
+    private let series = Mutex(Series())
+
+    init(_ families: [MetricFamily]) {
+        self.families = families.sorted { $0.name < $1.name }
     }
 
-    private let families = Mutex<[String: Family]>([:])
+    // MARK: MetricsFactory
 
-    /// Names a family before it is used, so that it is listed from the start.
-    package func declare(_ name: String, _ kind: Kind, _ help: String) {
-        families.withLock { families in
-            if families[name] == nil { families[name] = Family(kind: kind, help: help) }
+    func makeCounter(label: String, dimensions: [(String, String)]) -> any CounterHandler {
+        scalar(label, dimensions)
+    }
+
+    func makeFloatingPointCounter(
+        label: String, dimensions: [(String, String)]
+    ) -> any FloatingPointCounterHandler {
+        scalar(label, dimensions)
+    }
+
+    func makeRecorder(
+        label: String, dimensions: [(String, String)], aggregate: Bool
+    ) -> any RecorderHandler {
+        if aggregate { return histogram(label, dimensions) }
+        return scalar(label, dimensions)
+    }
+
+    func makeTimer(label: String, dimensions: [(String, String)]) -> any TimerHandler {
+        histogram(label, dimensions)
+    }
+
+    // Handlers with equal labels are shared, so a series lasts as long as the registry.
+    func destroyCounter(_ handler: any CounterHandler) {}
+    func destroyFloatingPointCounter(_ handler: any FloatingPointCounterHandler) {}
+    func destroyRecorder(_ handler: any RecorderHandler) {}
+    func destroyTimer(_ handler: any TimerHandler) {}
+
+    private func scalar(_ name: String, _ dimensions: [(String, String)]) -> ScalarSeries {
+        let labels = dimensions.map(Self.label)
+        return series.withLock { series in
+            if let known = series.scalars[name]?[labels] { return known }
+            let created = ScalarSeries()
+            series.scalars[name, default: [:]][labels] = created
+            return created
         }
     }
 
-    /// Every family in the order of their names.
-    var declarations: [(name: String, kind: Kind, help: String)] {
-        families.withLock { $0 }.sorted { $0.key < $1.key }.map {
-            ($0.key, $0.value.kind, $0.value.help)
+    private func histogram(_ name: String, _ dimensions: [(String, String)]) -> HistogramSeries {
+        let labels = dimensions.map(Self.label)
+        return series.withLock { series in
+            if let known = series.histograms[name]?[labels] { return known }
+            let created = HistogramSeries()
+            series.histograms[name, default: [:]][labels] = created
+            return created
         }
     }
 
-    package func add(_ name: String, _ amount: Double = 1, labels: [(String, String)] = []) {
-        let key = Self.key(labels)
-        families.withLock { $0[name]?.values[key, default: 0] += amount }
-    }
+    // MARK: Export
 
-    package func set(_ name: String, _ value: Double, labels: [(String, String)] = []) {
-        let key = Self.key(labels)
-        families.withLock { $0[name]?.values[key] = value }
-    }
-
-    /// All families in the order of their names.
-    package func text() -> String {
-        let snapshot = families.withLock { $0 }
+    /// All families in the order of their names. An unused counter or gauge is reported as 0.
+    func text() -> String {
+        let snapshot = series.withLock { $0 }
         var text = ""
-        for name in snapshot.keys.sorted() {
-            let family = snapshot[name]!
+        for family in families {
+            let name = family.name
             text += "# HELP \(name) \(family.help)\n# TYPE \(name) \(family.kind.rawValue)\n"
-            let values = family.values.isEmpty ? ["": 0] : family.values
-            for key in values.keys.sorted() {
-                text += "\(name)\(key) \(Self.number(values[key]!))\n"
+            if family.kind == .histogram {
+                for (labels, histogram) in Self.sorted(snapshot.histograms[name] ?? [:]) {
+                    text += Self.lines(name, labels, histogram.samples)
+                }
+            } else if let scalars = snapshot.scalars[name] {
+                for (labels, scalar) in Self.sorted(scalars) {
+                    text += Self.line(name, labels, scalar.value)
+                }
+            } else {
+                text += Self.line(name, [], 0)
             }
         }
         return text
     }
 
-    private static func key(_ labels: [(String, String)]) -> String {
-        guard !labels.isEmpty else { return "" }
-        let pairs = labels.map { name, value in "\(name)=\"\(escaped(value))\"" }
-        return "{" + pairs.joined(separator: ",") + "}"
+    private static func sorted<Value>(_ series: [[String]: Value]) -> [(
+        key: [String], value: Value
+    )] {
+        series.sorted { $0.key.lexicographicallyPrecedes($1.key) }
     }
 
-    private static func escaped(_ value: String) -> String {
+    private static func lines(
+        _ name: String, _ labels: [String], _ samples: HistogramSeries.Samples
+    ) -> String {
+        var text = ""
+        var total = 0.0
+        for (bound, count) in zip(HistogramSeries.bounds, samples.counts) {
+            total += Double(count)
+            text += line("\(name)_bucket", labels + [label("le", number(bound))], total)
+        }
+        return text + line("\(name)_sum", labels, samples.sum)
+            + line("\(name)_count", labels, total)
+    }
+
+    private static func line(_ name: String, _ labels: [String], _ value: Double) -> String {
+        let braces = labels.isEmpty ? "" : "{\(labels.joined(separator: ","))}"
+        return "\(name)\(braces) \(number(value))\n"
+    }
+
+    private static func label(_ name: String, _ value: String) -> String {
         var escaped = ""
         for character in value.unicodeScalars {
             switch character {
@@ -70,10 +126,11 @@ package final class MetricsRegistry: Sendable {
             default: escaped.unicodeScalars.append(character)
             }
         }
-        return escaped
+        return "\(name)=\"\(escaped)\""
     }
 
     private static func number(_ value: Double) -> String {
-        value == value.rounded() && abs(value) < 1e15 ? String(Int64(value)) : String(value)
+        if value == .infinity { return "+Inf" }
+        return value == value.rounded() && abs(value) < 1e15 ? String(Int64(value)) : String(value)
     }
 }

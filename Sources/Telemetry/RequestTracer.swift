@@ -8,6 +8,8 @@ import Tracing
 package struct RequestTracer: Tracer {
     package let exporter: SpanExporter
 
+    package init(exporter: SpanExporter) { self.exporter = exporter }
+
     package func startSpan<Instant: TracerInstant>(
         _ operationName: String, context: @autoclosure () -> ServiceContext, ofKind kind: SpanKind,
         at instant: @autoclosure () -> Instant, function: String, file fileID: String, line: UInt
@@ -32,14 +34,14 @@ package struct RequestTracer: Tracer {
             .flatMap(TracePosition.init(parsing:))
     }
 
-    func inject<Carrier, Inject: Injector>(
+    package func inject<Carrier, Inject: Injector>(
         _ context: ServiceContext, into carrier: inout Carrier, using injector: Inject
     ) where Inject.Carrier == Carrier {
         guard let position = context[TracePositionKey.self] else { return }
         injector.inject(position.text, forKey: TracePosition.fieldName, into: &carrier)
     }
 
-    func forceFlush() {}
+    package func forceFlush() {}
 }
 
 /// What is told of a span when it has ended.
@@ -57,10 +59,10 @@ struct SpanRecord: Sendable {
 }
 
 /// One request, or one part of it.
-final class RequestSpan: Span {
+package final class RequestSpan: Span {
     private static let eventLimit = 16
 
-    let context: ServiceContext
+    package let context: ServiceContext
     private let exporter: SpanExporter?
     /// `nil` where nobody wants to see it, and after its end.
     private let record: Mutex<SpanRecord?>
@@ -74,28 +76,28 @@ final class RequestSpan: Span {
     /// An answer whose client has gone is never finished.
     deinit { end() }
 
-    var isRecording: Bool { record.withLock { $0 != nil } }
+    package var isRecording: Bool { record.withLock { $0 != nil } }
 
-    var operationName: String {
+    package var operationName: String {
         get { record.withLock { $0?.name ?? "" } }
         set { record.withLock { $0?.name = newValue } }
     }
 
-    var attributes: SpanAttributes {
+    package var attributes: SpanAttributes {
         get { record.withLock { $0?.attributes ?? [:] } }
         set { record.withLock { $0?.attributes = newValue } }
     }
 
-    func setStatus(_ status: SpanStatus) { record.withLock { $0?.status = status } }
+    package func setStatus(_ status: SpanStatus) { record.withLock { $0?.status = status } }
 
-    func addEvent(_ event: SpanEvent) {
+    package func addEvent(_ event: SpanEvent) {
         record.withLock { record in
             guard let count = record?.events.count, count < Self.eventLimit else { return }
             record?.events.append(event)
         }
     }
 
-    func recordError<Instant: TracerInstant>(
+    package func recordError<Instant: TracerInstant>(
         _ error: any Error, attributes: SpanAttributes, at instant: @autoclosure () -> Instant
     ) {
         var attributes = attributes
@@ -105,9 +107,9 @@ final class RequestSpan: Span {
     }
 
     /// Nothing here has more than one cause.
-    func addLink(_ link: SpanLink) {}
+    package func addLink(_ link: SpanLink) {}
 
-    func end<Instant: TracerInstant>(at instant: @autoclosure () -> Instant) {
+    package func end<Instant: TracerInstant>(at instant: @autoclosure () -> Instant) {
         let ended = record.withLock { record in
             defer { record = nil }
             return record

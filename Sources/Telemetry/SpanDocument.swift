@@ -1,3 +1,4 @@
+import IngestAPI
 import Tracing
 
 /// Spans as a collector takes them: OTLP in JSON, where whole numbers of 64 bits are texts

@@ -25,7 +25,7 @@ package final class SpanExporter: Sendable {
         self.log = log
     }
 
-    package func add(_ record: SpanRecord) {
+    func add(_ record: SpanRecord) {
         waiting.withLock { waiting in
             if waiting.records.count < Self.limit {
                 waiting.records.append(record)

@@ -177,6 +177,14 @@ package enum ErrorCode: String, CaseIterable, Sendable {
 /// An error that knows what the API calls it.
 package protocol CodedError: Error, CustomStringConvertible {
     var errorCode: ErrorCode { get }
+    var retryAfterSeconds: Int? { get }
+    /// The offset of an upload, and the different one that the client sent.
+    var offsets: (expected: Int, provided: Int)? { get }
+}
+
+extension CodedError {
+    package var retryAfterSeconds: Int? { nil }
+    package var offsets: (expected: Int, provided: Int)? { nil }
 }
 
 extension ParameterError: CodedError {

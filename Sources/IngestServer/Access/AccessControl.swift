@@ -2,18 +2,17 @@ import ClusterCore
 import Foundation
 import IngestAPI
 import Pinset
-import ShardPlanner
 import UploadService
 
 /// Who may do what: by the tokens of this peer's file, and by those of the cluster.
 struct AccessControl: Sendable {
-    let file: AccessTokens
-    let peer: LocalPeer
+    let file: FileTokens
+    let driver: any ReplicatedState
     private let search = TokenSearch()
 
-    init(file: AccessTokens, peer: LocalPeer) {
+    init(file: FileTokens, driver: any ReplicatedState) {
         self.file = file
-        self.peer = peer
+        self.driver = driver
     }
 
     /// - Parameter authorization: The request's field: `Bearer TOKEN`, or `Basic` with the token as its password,
@@ -28,11 +27,11 @@ struct AccessControl: Sendable {
         // Digests are compared, so that the time tells nothing of a token.
         let digest = TokenRecord.digest(of: Self.token(in: authorization))
         var found = file.token(digest: digest)
-        if found == nil { found = try await peer.driver.read { $0.token(digest: digest) } }
+        if found == nil { found = try await driver.read { $0.token(digest: digest) } }
         if found == nil {
             // It may have been made a moment ago, through another peer.
-            await search.catchUp(peer)
-            found = try await peer.driver.read { $0.token(digest: digest) }
+            await search.catchUp(driver)
+            found = try await driver.read { $0.token(digest: digest) }
         }
         guard let found, found.removedAt == nil else {
             throw Problem(.unauthorized, "unknown or revoked token")
@@ -53,14 +52,6 @@ struct AccessControl: Sendable {
         return found
     }
 
-    /// How much may be stored with a token, also when it has ended; `nil` for no limit, or for a token that nobody
-    /// knows any more.
-    func quota(of token: String) async throws -> TokenQuota? {
-        var found = file.token(id: token)
-        if found == nil { found = try await peer.driver.read { $0.token(id: token) } }
-        return found?.quotaByteCount.map { TokenQuota(token: token, byteCount: $0) }
-    }
-
     private static func token(in authorization: String) -> String {
         let words = authorization.split(separator: " ", maxSplits: 1).map(String.init)
         guard words.count == 2 else { return "" }
@@ -79,9 +70,9 @@ struct AccessControl: Sendable {
 private actor TokenSearch {
     private var last: (began: ContinuousClock.Instant, task: Task<Void, Never>)?
 
-    func catchUp(_ peer: LocalPeer) async {
+    func catchUp(_ driver: any ReplicatedState) async {
         if let last, .now - last.began < .seconds(1) { return await last.task.value }
-        let task = Task { _ = await peer.driver.catchUp(within: .seconds(2)) }
+        let task = Task { _ = await driver.catchUp(within: .seconds(2)) }
         last = (.now, task)
         await task.value
     }

@@ -3,10 +3,10 @@ import IngestAPI
 import Multiformats
 import Pinset
 
-/// Replaces a pin name in a request's path with the CID of its newest version.
-struct RootResolver {
+/// Resolves a CID, or a pin name to its newest version.
+struct RootResolver: Sendable {
     /// The roots that a name can refer to.
-    private enum Scope {
+    enum Scope {
         case pinned
         /// A restore prefers removed versions.
         case removedFirst
@@ -14,48 +14,35 @@ struct RootResolver {
         case pinnedOrRemoved
     }
 
-    let peer: LocalPeer
-    /// `nil` without access control.
-    let token: TokenRecord?
+    let driver: any ReplicatedState
 
-    /// The route with a CID in place of a name. Other routes are returned unchanged.
-    func resolve(_ route: Route, _ target: RequestTarget) async throws -> Route {
-        func cid(_ text: String) async throws -> String {
-            try await resolve(text, of: route, try QueryString.parse(target.query))
-        }
-        switch route {
-        case .allocation(let text): return .allocation(try await cid(text))
-        case .pin(let text): return .pin(try await cid(text))
-        case .recoverPin(let text): return .recoverPin(try await cid(text))
-        case .removePin(let text): return .removePin(try await cid(text))
-        case .shardTable(let text): return .shardTable(try await cid(text))
-        case .receipt(let text): return .receipt(try await cid(text))
-        // Longer paths address content below a root, which the route rejects.
-        case .addPin(let text) where target.path.last == Array(text.utf8):
-            return .addPin(try await cid(text))
-        case .content(let path):
-            let root = try await cid(String(decoding: path[0], as: UTF8.self))
-            return .content([Array(root.utf8)] + path.dropFirst())
-        default: return route
-        }
+    /// Resolves the argument of a call, with its `owner` parameter and token.
+    func resolve(_ call: APICall, in scope: Scope = .pinned, forWrite: Bool = false) async throws
+        -> CID
+    {
+        let owner = try call.query().first { $0.name == "owner" && $0.value != "" }?.value
+        return try await resolve(
+            call.argument, owner: owner, token: call.token, in: scope, forWrite: forWrite)
     }
 
-    private func resolve(_ text: String, of route: Route, _ query: [QueryItem]) async throws
-        -> String
-    {
+    /// - Parameter forWrite: Fail instead of resolving a name from state that may be stale.
+    func resolve(
+        _ text: String, owner: String?, token: TokenRecord?, in scope: Scope = .pinned,
+        forWrite: Bool = false
+    ) async throws -> CID {
         let cidError: CIDError
         do {
-            _ = try CID(text)
-            return text
+            return try CID(text)
         } catch {
             cidError = error
         }
-        let owner = query.first { $0.name == "owner" && $0.value != "" }?.value
         // Another peer may have just acknowledged a newer version.
-        let isCurrent = await peer.driver.catchUp(within: .seconds(2))
-        let found = try await versions(text, owner: owner, in: try Self.scope(of: route, query))
+        let isCurrent = await driver.catchUp(within: .seconds(2))
+        var found = try await versions(text, owner: owner, in: scope)
+        // A token that cannot list pins must not learn other owners' CIDs from their names.
+        if let token, !token.mayListAllPins { found.removeAll { $0.owner != token.id } }
         let name = "'\(text.prefix(255))'"
-        guard isCurrent || (!found.isEmpty && !route.isChange) else {
+        guard isCurrent || (!found.isEmpty && !forWrite) else {
             throw Problem(
                 .unavailable,
                 "cannot resolve the name \(name): the replicated log is unreachable; retry or use the CID"
@@ -72,29 +59,18 @@ struct RootResolver {
                 "the name \(name) has several owners (\(owners.joined(separator: ", "))); select one "
                     + "with --owner or ?owner=, or use the CID")
         }
-        return newest.root.description
-    }
-
-    private static func scope(of route: Route, _ query: [QueryItem]) throws -> Scope {
-        switch route {
-        case .addPin: try StateRoutes.pinParameters(query).isUpdate ? .pinned : .removedFirst
-        case .removePin where !query.contains(where: { $0.name == "keep-for" }): .pinnedOrRemoved
-        default: .pinned
-        }
+        return newest.root
     }
 
     /// The candidates, best first.
     private func versions(_ name: String, owner: String?, in scope: Scope) async throws
         -> [RootRecord]
     {
-        let found = try await peer.driver.read { state -> [RootRecord] in
+        try await driver.read { state -> [RootRecord] in
             let pinned = state.versions(named: name, owner: owner)
             if scope == .pinned { return pinned }
             let all = state.removedVersions(named: name, owner: owner) + pinned
             return scope == .removedFirst ? all : all.sorted { $0.isNewer(than: $1) }
         }
-        // A token that cannot list pins must not learn other owners' CIDs from their names.
-        guard let token, token.scopes.isDisjoint(with: [.read, .admin]) else { return found }
-        return found.filter { $0.owner == token.id }
     }
 }

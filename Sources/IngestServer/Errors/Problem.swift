@@ -52,7 +52,10 @@ struct Problem: Error, Sendable {
     init(_ error: any Error) {
         switch error {
         case let problem as Problem: self = problem
-        case let error as any CodedError: self.init(error.errorCode, error.description)
+        case let error as any CodedError:
+            self.init(
+                error.errorCode, error.description, retryAfterSeconds: error.retryAfterSeconds)
+            uploadOffsets = error.offsets
         case let error as GzipError: self.init(.badEncoding, "\(error)")
         case is ArchiveContentError, is CARError: self.init(.badCAR, "\(error)")
         case let error as CARImportError: self.init(error)
@@ -60,7 +63,6 @@ struct Problem: Error, Sendable {
         case is PackingError, is ImportPipelineError: self.init(.blockTooLarge, "\(error)")
         case is HashError, is ListNodeError, is AllocationPolicyError:
             self.init(.badParameter, "\(error)")
-        case let error as RequestTarget.Malformation: self.init(.badRequest, "\(error)")
         case let error as CIDError: self.init(.badCID, "\(error)")
         case let error as PeerIDError: self.init(.badPeerID, "\(error)")
         case let error as CommandRefused: self.init(error.refusal)

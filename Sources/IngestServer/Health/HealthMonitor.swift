@@ -1,3 +1,4 @@
+import AsyncSupport
 import ClusterCore
 import IngestAPI
 import Multiformats
@@ -10,7 +11,8 @@ actor HealthMonitor {
     private static let timeout = Duration.seconds(3)
     private static let shardsPerSlice = 5_000
 
-    private let peer: LocalPeer
+    private let localID: PeerID
+    private let driver: any ReplicatedState
     private let defaultReplicas: Int
     private let peerProbe: SharedProbe<[PeerID: PeerProbe]>
     private let quorumProbe: SharedProbe<Bool>
@@ -19,19 +21,21 @@ actor HealthMonitor {
 
     /// - Parameter voters: Returns no voters unless the peers manage etcd themselves.
     init(
-        peer: LocalPeer, isClustered: Bool, defaultReplicas: Int,
+        localID: PeerID, driver: any ReplicatedState, liveness: LivenessMonitor, isClustered: Bool,
+        defaultReplicas: Int,
         voters: @escaping @Sendable () async throws -> [PeerID: Bool]
     ) {
-        self.peer = peer
+        self.localID = localID
+        self.driver = driver
         self.defaultReplicas = defaultReplicas
         peerProbe = SharedProbe(
             isSuccess: { $0.values.allSatisfy { $0.failure == nil } },
-            load: { try await peer.liveness.probeMembers(timeout: Self.timeout) })
+            load: { try await liveness.probeMembers(timeout: Self.timeout) })
         quorumProbe = SharedProbe(
             isSuccess: { $0 },
             load: {
                 guard isClustered else { return true }
-                return await peer.driver.catchUp(within: Self.timeout)
+                return await driver.catchUp(within: Self.timeout)
             })
         voterProbe = SharedProbe(
             isSuccess: { $0.members?.values.contains(false) == false },
@@ -56,8 +60,8 @@ actor HealthMonitor {
     /// Members and probe results only.
     func reachability(refresh: Bool) async throws -> HealthObservations {
         let probes = try await peerProbe.value(refresh: refresh)
-        let members = try await peer.driver.read { $0.members }
-        return HealthObservations(observer: peer.id, members: members, probes: probes)
+        let members = try await driver.read { $0.members }
+        return HealthObservations(observer: localID, members: members, probes: probes)
     }
 
     /// Members whose replicas this peer cannot read.
@@ -72,7 +76,7 @@ actor HealthMonitor {
     private func observeState() async throws -> HealthObservations {
         let policy = try AllocationPolicy(
             replicationMin: defaultReplicas, replicationMax: defaultReplicas)
-        return try await peer.driver.read { [id = peer.id] state in
+        return try await driver.read { [id = localID] state in
             var observed = HealthObservations(observer: id, members: state.members)
             observed.drainStalls = state.drainStalls
             observed.clusterVersion = state.clusterVersion
@@ -91,14 +95,14 @@ actor HealthMonitor {
     }
 
     private func survey(offline: Set<PeerID>) async throws -> RootSurvey {
-        let index = try await peer.driver.read { $0.appliedIndex }
+        let index = try await driver.read { $0.appliedIndex }
         if let lastSurvey, lastSurvey.index == index, lastSurvey.offline == offline {
             return lastSurvey.roots
         }
         var roots = RootSurvey()
         var cursor: CID?
         repeat {
-            let (slice, next) = try await peer.driver.read { [cursor] in
+            let (slice, next) = try await driver.read { [cursor] in
                 $0.survey(after: cursor, shardLimit: Self.shardsPerSlice, offline: offline)
             }
             roots.add(slice)
@@ -112,19 +116,10 @@ actor HealthMonitor {
         _ voters: @escaping @Sendable () async throws -> [PeerID: Bool]
     ) async -> HealthObservations.Voters {
         do {
-            return try await withThrowingTaskGroup(of: HealthObservations.Voters.self) { group in
-                let timedOut = HealthObservations.Voters.unknown(cause: "the request timed out")
-                group.addTask {
-                    let members = try await voters()
-                    return members.isEmpty ? .unmanaged : .known(members)
-                }
-                group.addTask {
-                    try await Task.sleep(for: timeout)
-                    return timedOut
-                }
-                defer { group.cancelAll() }
-                return try await group.next() ?? timedOut
+            guard let members = try await withTimeout(timeout, voters) else {
+                return .unknown(cause: "the request timed out")
             }
+            return members.isEmpty ? .unmanaged : .known(members)
         } catch {
             return .unknown(cause: "\(error)")
         }

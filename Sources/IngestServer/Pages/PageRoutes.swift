@@ -2,10 +2,11 @@ import HTTPTypes
 import Hummingbird
 import Multiformats
 import NIOCore
+import WebAssets
 
 /// Files that are part of the program: the placement page at `/ui/`, and what describes the API. They hold no
 /// data, so no token is asked for.
-struct PageRoute: Sendable {
+struct PageRoutes: Sendable {
     private struct File {
         let type: String
         let bytes: [UInt8]
@@ -21,19 +22,26 @@ struct PageRoute: Sendable {
         }
     }
 
-    private static let files = [
-        "": File("text/html; charset=utf-8", PackageResources.index_html),
-        "page.css": File("text/css; charset=utf-8", PackageResources.page_css),
-        "page.js": File("text/javascript; charset=utf-8", PackageResources.page_js),
-        "api.js": File("text/javascript; charset=utf-8", PackageResources.api_js),
-        "map.js": File("text/javascript; charset=utf-8", PackageResources.map_js),
-        "placement.js": File("text/javascript; charset=utf-8", PackageResources.placement_js),
-    ]
+    private static let files = WebAssetFiles.webUI.mapValues { File($0.mediaType, $0.bytes) }
+    private static let description = File(
+        WebAssetFiles.openAPI.mediaType, WebAssetFiles.openAPI.bytes)
 
-    private static let description = File("application/yaml", PackageResources.openapi_yaml)
+    var routes: [Route] {
+        let pages = ["/ui", "/ui/{file}"].map { path in
+            Route(.get, path, scopes: [], freshness: .local, availability: .always, label: "/ui/") {
+                try respond(to: $0.request, name: $0.argument)
+            }
+        }
+        let description = Route(
+            .get, "/openapi.yaml", scopes: [], freshness: .local, availability: .always
+        ) {
+            respond(to: $0.request, with: Self.description)
+        }
+        return pages + [description]
+    }
 
     /// - Parameter name: What follows `/ui/`.
-    func respond(to request: Request, name: String) throws -> Response {
+    private func respond(to request: Request, name: String) throws -> Response {
         let target = request.head.path ?? ""
         let path = target.prefix { $0 != "?" }
         if name.isEmpty, !path.hasSuffix("/") {
@@ -48,11 +56,9 @@ struct PageRoute: Sendable {
         return respond(to: request, with: file)
     }
 
-    func describe(to request: Request) -> Response { respond(to: request, with: Self.description) }
-
     private func respond(to request: Request, with file: File) -> Response {
         var response = Response(status: .notModified)
-        if !ContentQuery.matches(file.etag, request.headers[.ifNoneMatch] ?? "") {
+        if !EntityTag.matches(file.etag, request.headers[.ifNoneMatch] ?? "") {
             response = Response(
                 status: .ok, headers: [.contentType: file.type],
                 body: ResponseBody(byteBuffer: ByteBuffer(bytes: file.bytes)))

@@ -1,18 +1,20 @@
 import IngestAPI
 
 /// A request's path and query, taken apart. Path components are bytes: file names need not be text.
-struct RequestTarget: Sendable {
+package struct RequestTarget: Sendable {
     /// Decoded components between the slashes, empty ones left out.
     let path: [[UInt8]]
     /// What follows the question mark, still encoded.
     let query: String
 
-    enum Malformation: Error, CustomStringConvertible {
+    enum Malformation: CodedError {
         case noLeadingSlash
         case tooLong(byteCount: Int)
         case percentEncoding
         case nul
         case dotComponent
+
+        var errorCode: ErrorCode { .badRequest }
 
         var description: String {
             switch self {

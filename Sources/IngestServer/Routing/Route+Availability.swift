@@ -1,14 +1,13 @@
 import ClusterCore
-import HTTPTypes
 import IngestAPI
 
 extension Route {
     /// Rejects a request that the peer cannot serve in its current phase.
-    func checkAvailability(_ method: HTTPRequest.Method, in phase: PeerPhase) throws {
-        guard needsMembership else { return }
+    func checkAvailability(in phase: PeerPhase) throws {
+        guard availability != .always else { return }
         switch phase {
         case .ready: return
-        case .awaitingQuorum where isServedFromStaleState(method): return
+        case .awaitingQuorum where availability == .withStaleState: return
         case .starting, .awaitingQuorum:
             throw Problem(
                 .unavailable,
@@ -19,14 +18,6 @@ extension Route {
             throw Problem(
                 .unavailable,
                 "this peer was removed from the cluster and is shutting down; use another peer")
-        }
-    }
-
-    private func isServedFromStaleState(_ method: HTTPRequest.Method) -> Bool {
-        switch self {
-        // An offset query reopens its upload, and a receipt vouches for files not yet checked.
-        case .ready, .uploadOffset, .receipt: false
-        default: method == .get || method == .head || method == .options
         }
     }
 }

@@ -4,12 +4,18 @@ import Telemetry
 import Tracing
 
 /// Makes a span of every request, from its head to the last byte of its answer.
-struct TracedResponder<Inner: HTTPResponder>: HTTPResponder where Inner.Context == APIContext {
+package struct TracedResponder<Inner: HTTPResponder>: HTTPResponder
+where Inner.Context == APIContext {
     let inner: Inner
     /// `nil` where no traces are wanted.
     let tracer: RequestTracer?
 
-    func respond(to request: Request, context: APIContext) async throws -> Response {
+    package init(inner: Inner, tracer: RequestTracer?) {
+        self.inner = inner
+        self.tracer = tracer
+    }
+
+    package func respond(to request: Request, context: APIContext) async throws -> Response {
         guard let tracer else { return try await inner.respond(to: request, context: context) }
         var parent = ServiceContext.topLevel
         tracer.extract(request.headers, into: &parent, using: FieldExtractor())

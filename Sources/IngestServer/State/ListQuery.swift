@@ -1,15 +1,12 @@
-import HTTPTypes
 import IngestAPI
 import Multiformats
 import Pinset
 
-extension HTTPField.Name {
-    /// Where the next page of a list begins, to be given as `after`.
-    static let nextPage = HTTPField.Name("X-Next-After")!
-}
-
 /// The query of a list of pins: `filter`, `limit`, `after`, `cids`, `name`, `owner`.
 struct ListQuery: Sendable {
+    /// The largest page; the rest is requested with `after`.
+    static let pageLimit = 100_000
+
     var types: Set<PinType>
     var limit: Int
     var after: PinCursor?

@@ -5,26 +5,56 @@ import Multiformats
 import Pinset
 import ShardPlanner
 
-extension StateRoutes {
-    func identity() async throws -> PeerDocument {
-        let members = try await peer.driver.read { $0.members }
-        guard let own = members.first(where: { $0.peer == peer.id }) else {
-            throw Problem(.unavailable, "this peer has not joined the cluster yet; retry later")
-        }
-        return Self.document(own, peer.liveness.lifeSigns[peer.id], members: members)
+/// Lists, drains and removes the members of the cluster.
+struct MemberRoutes: Sendable {
+    let localID: PeerID
+    let driver: any ReplicatedState
+    let liveness: LivenessMonitor
+    let monitor: HealthMonitor
+
+    var routes: [Route] {
+        [
+            Route(.get, "/id", scopes: [.read, .ingest], freshness: .local, availability: .always) {
+                _ in try .json(await identity())
+            },
+            Route(.get, "/peers", scopes: [.read]) { _ in try .lines(await members()) },
+            Route(.post, "/peers", scopes: [.admin], freshness: .local) {
+                try await Self.refuseJoin($0)
+            },
+            Route(.delete, "/peers/{id}", scopes: [.admin]) {
+                try await removePeer($0.argument, $0.query())
+            },
+            Route(.post, "/peers/{id}/drain", scopes: [.admin]) {
+                try await setDraining($0.argument, true)
+            },
+            Route(.delete, "/peers/{id}/drain", scopes: [.admin]) {
+                try await setDraining($0.argument, false)
+            },
+            Route(.get, "/peers/{id}/safe-to-stop", scopes: [.read]) {
+                try .json(await safeToStop($0.argument))
+            },
+        ]
     }
 
-    func members() async throws -> [PeerDocument] {
-        let (members, spare) = try await peer.driver.read { state in
+    private func identity() async throws -> PeerDocument {
+        let members = try await driver.read { $0.members }
+        guard let own = members.first(where: { $0.peer == localID }) else {
+            throw Problem(.unavailable, "this peer has not joined the cluster yet; retry later")
+        }
+        return PeerDocument(own, liveness.lifeSigns[localID], members: members)
+    }
+
+    private func members() async throws -> [PeerDocument] {
+        let (members, spare) = try await driver.read { state in
             let draining = state.members.filter(\.isDraining).map(\.peer)
             return (state.members, draining.filter(state.isSpare))
         }
-        let signs = peer.liveness.lifeSigns
+        let signs = liveness.lifeSigns
         async let listed = monitor.voters(refresh: false)
         let probes = try await monitor.reachability(refresh: true).probes
         let voters = try await listed.members
         return members.map { member in
-            var document = Self.document(member, signs[member.peer], members: members)
+            var document = PeerDocument(member, signs[member.peer], members: members)
             document.error = probes[member.peer]?.failure ?? ""
             document.isVoter = voters?.keys.contains(member.peer)
             if member.isDraining { document.storage?.isSpare = spare.contains(member.peer) }
@@ -32,61 +62,20 @@ extension StateRoutes {
         }
     }
 
-    static func document(
-        _ record: PeerRecord, _ sign: LifeSign?, members: [PeerRecord]
-    ) -> PeerDocument {
-        PeerDocument(
-            id: record.peer.description, peername: record.name, version: Version.text,
-            addresses: record.addresses.map(multiaddress),
-            clusterPeers: members.map(\.peer.description),
-            storage: .init(
-                capacityBytes: UInt64(record.capacityByteCount),
-                usedBytes: UInt64(record.usedByteCount),
-                reservedBytes: UInt64(record.reservedByteCount),
-                headroomBytes: sign?.headroomByteCount.map(UInt64.init(clamping:)),
-                zone: record.zone, host: record.host, state: record.stateName))
-    }
-
-    /// HOST:PORT as ipfs-cluster's clients read it.
-    private static func multiaddress(_ address: String) -> String {
-        guard let colon = address.lastIndex(of: ":") else { return address }
-        let host = address[..<colon].filter { !"[]".contains($0) }
-        let kind =
-            host.contains(":")
-            ? "ip6" : host.allSatisfy { $0.isNumber || $0 == "." } ? "ip4" : "dns"
-        return "/\(kind)/\(host)/tcp/\(address[address.index(after: colon)...])"
-    }
-
-    var scrubStatus: ScrubStatus {
-        let round = scrubber.state
-        return ScrubStatus(
-            peer: peer.id.description, peername: peer.name, began: round.beganAt.map(WallTime.init),
-            ended: round.endedAt.map(WallTime.init), bytes: UInt64(round.byteCount),
-            whole: round.wholeCount, damaged: round.damagedCount)
-    }
-
-    func beginScrub() throws -> ScrubStatus {
-        guard scrubber.begin() else {
-            throw Problem(
-                .conflict, "scrubbing is disabled on this peer because storage.scrub-rate is 0")
-        }
-        return scrubStatus
-    }
-
-    func setDraining(_ text: String, _ isDraining: Bool) async throws -> Response {
+    private func setDraining(_ text: String, _ isDraining: Bool) async throws -> Response {
         let member = try await member(text)
-        try await peer.driver.perform(isDraining ? .drainPeer(member) : .undrainPeer(member))
+        try await driver.perform(isDraining ? .drainPeer(member) : .undrainPeer(member))
         return Response(status: .noContent)
     }
 
-    func removePeer(_ text: String, _ query: [QueryItem]) async throws -> Response {
+    private func removePeer(_ text: String, _ query: [QueryItem]) async throws -> Response {
         let member = try await member(text)
-        guard member != peer.id else {
+        guard member != localID else {
             throw Problem(
                 .conflict, "peer \(member) cannot remove itself; send the request to another peer")
         }
         let acceptsLoss = query.contains { $0.name == "accept-loss" && $0.value == "true" }
-        let (isUp, copyCount, isSpare, lost) = try await peer.driver.read { state in
+        let (isUp, copyCount, isSpare, lost) = try await driver.read { state in
             (
                 state.peer(member)?.status == .up, state.peer(member)?.copyCount ?? 0,
                 state.isSpare(member),
@@ -98,7 +87,7 @@ extension StateRoutes {
             throw Problem(.conflict, Self.lossText(of: member, isUp: isUp, copyCount, lost))
         }
         // Nobody else can end them, and what they reserved would keep the peer.
-        let (orphans, isPromised) = try await peer.driver.read { state in
+        let (orphans, isPromised) = try await driver.read { state in
             (
                 state.allOpenUploads.filter { $0.options.coordinator == member }.map(\.id),
                 state.isPromisedToOthers(member)
@@ -111,14 +100,14 @@ extension StateRoutes {
         }
         for upload in orphans {
             do {
-                try await peer.driver.perform(
+                try await driver.perform(
                     .abortUpload(upload, reason: "peer \(member), which took it, was removed"))
             } catch let error as CommandRefused {
                 // It has ended by itself.
                 guard case .uploadEnded = error.refusal else { throw error }
             }
         }
-        try await peer.driver.perform(.forgetPeer(member, acceptingLoss: acceptsLoss))
+        try await driver.perform(.forgetPeer(member, acceptingLoss: acceptsLoss))
         return Response(status: .noContent)
     }
 
@@ -137,11 +126,11 @@ extension StateRoutes {
             """
     }
 
-    func safeToStop(_ text: String) async throws -> SafeToStop {
+    private func safeToStop(_ text: String) async throws -> SafeToStop {
         let member = try await member(text)
         async let listed = monitor.voters(refresh: true)
         let offline = try await monitor.reachability(refresh: true).offline
-        let (unreadable, uploads) = try await peer.driver.read { state in
+        let (unreadable, uploads) = try await driver.read { state in
             (
                 state.names(ofRoots: state.roots(unreadableWithout: member, offline: offline)),
                 state.allOpenUploads.filter { $0.options.coordinator == member }.count
@@ -163,7 +152,7 @@ extension StateRoutes {
 
     private func member(_ text: String) async throws -> PeerID {
         let id = try PeerID(text)
-        let isKnown = try await peer.driver.read { $0.peer(id) != nil }
+        let isKnown = try await driver.read { $0.peer(id) != nil }
         guard isKnown else {
             throw Problem(
                 .peerNotFound, "peer \(id) is not a member; GET /peers lists the members")
@@ -171,10 +160,22 @@ extension StateRoutes {
         return id
     }
 
-    /// What tells whether this peer agrees with another one that has applied as much.
-    func stateDigest() async throws -> StateDigestDocument {
-        let digest = try await peer.driver.stateDigest()
-        return StateDigestDocument(
-            appliedIndex: digest.appliedIndex.description, digest: Hexadecimal.text(digest.digest))
+    /// Whoever knows the secret joins by itself; what is sent is judged all the same.
+    private static func refuseJoin(_ call: APICall) async throws
+        -> Response
+    {
+        struct Join: Decodable {
+            let peerID: String
+
+            enum CodingKeys: String, CodingKey {
+                case peerID = "peer_id"
+            }
+        }
+        let join = try JSONBody.decode(Join.self, from: await call.body())
+        _ = try PeerID(join.peerID)
+        throw Problem(
+            .conflict,
+            "peers cannot be added through the API; run ingestd init --join on the new peer"
+        )
     }
 }

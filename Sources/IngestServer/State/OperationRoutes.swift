@@ -1,5 +1,7 @@
 import ClusterCore
+import Hummingbird
 import IngestAPI
+import Multiformats
 import Pinset
 
 extension ClusterMode {
@@ -12,37 +14,73 @@ extension ClusterMode {
     }
 }
 
-extension LocalPeer {
-    /// - Throws: When an operator has said that nothing is to be added or removed.
-    func checkIsWritable() async throws {
-        let isReadOnly = try await driver.read { $0.modes.contains(.readOnly) }
-        guard isReadOnly else { return }
-        throw Problem(
-            .readOnly,
-            "the cluster is read-only; retry after the operator runs `ingest-cli read-only off`",
-            retryAfterSeconds: 60)
-    }
-}
-
 /// What an operator turns on and off, and what the cluster makes of it.
-extension StateRoutes {
-    func modes() async throws -> [String: Bool] {
-        let modes = try await peer.driver.read { $0.modes }
+struct OperationRoutes: Sendable {
+    let localID: PeerID
+    let localName: String
+    let driver: any ReplicatedState
+    let scrubber: Scrubber
+
+    var routes: [Route] {
+        [
+            Route(.get, "/modes", scopes: [.read]) { _ in try .json(await modes()) },
+            Route(.post, "/modes/{name}", scopes: [.admin]) {
+                try .json(await setMode($0.argument, isOn: true))
+            },
+            Route(.delete, "/modes/{name}", scopes: [.admin]) {
+                try .json(await setMode($0.argument, isOn: false))
+            },
+            Route(.get, "/balance", scopes: [.read]) { _ in try .json(await balance()) },
+            Route(.get, "/scrub", scopes: [.read], freshness: .local) { _ in try .json(scrubStatus)
+            },
+            Route(.post, "/scrub", scopes: [.admin], freshness: .local) { _ in
+                try .json(beginScrub())
+            },
+            Route(.get, "/state/digest", scopes: [.read], freshness: .local, availability: .always)
+            { _ in try .json(await stateDigest()) },
+        ]
+    }
+
+    private var scrubStatus: ScrubStatus {
+        let round = scrubber.state
+        return ScrubStatus(
+            peer: localID.description, peername: localName, began: round.beganAt.map(WallTime.init),
+            ended: round.endedAt.map(WallTime.init), bytes: UInt64(round.byteCount),
+            whole: round.wholeCount, damaged: round.damagedCount)
+    }
+
+    private func beginScrub() throws -> ScrubStatus {
+        guard scrubber.begin() else {
+            throw Problem(
+                .conflict, "scrubbing is disabled on this peer because storage.scrub-rate is 0")
+        }
+        return scrubStatus
+    }
+
+    /// What tells whether this peer agrees with another one that has applied as much.
+    private func stateDigest() async throws -> StateDigestDocument {
+        let digest = try await driver.stateDigest()
+        return StateDigestDocument(
+            appliedIndex: digest.appliedIndex.description, digest: Hexadecimal.text(digest.digest))
+    }
+
+    private func modes() async throws -> [String: Bool] {
+        let modes = try await driver.read { $0.modes }
         return Dictionary(
             uniqueKeysWithValues: ClusterMode.allCases.map { ($0.name, modes.contains($0)) })
     }
 
-    func setMode(_ name: String, isOn: Bool) async throws -> [String: Bool] {
+    private func setMode(_ name: String, isOn: Bool) async throws -> [String: Bool] {
         guard let mode = ClusterMode.allCases.first(where: { $0.name == name }) else {
             let known = ClusterMode.allCases.map(\.name).joined(separator: " or ")
             throw Problem(.notFound, "unknown mode '\(name.prefix(40))'; expected \(known)")
         }
-        try await peer.driver.perform(.setMode(mode, isOn: isOn))
+        try await driver.perform(.setMode(mode, isOn: isOn))
         return try await modes()
     }
 
-    func balance() async throws -> BalanceDocument {
-        let (plan, members, isOn) = try await peer.driver.read(.plain) { state in
+    private func balance() async throws -> BalanceDocument {
+        let (plan, members, isOn) = try await driver.read(.plain) { state in
             (
                 state.balancePlan(limit: BalanceDocument.moveLimit), state.members,
                 state.modes.contains(.balancing)

@@ -2,6 +2,7 @@ import ClusterCore
 import HTTPTypes
 import Hummingbird
 import IngestAPI
+import Logging
 import Multiformats
 import Pinset
 import ShardPlanner
@@ -11,13 +12,48 @@ extension HTTPField.Name {
     static let pinRestored = HTTPField.Name("X-Pin-Restored")!
 }
 
-extension StateRoutes {
-    func allocations(_ query: [QueryItem]) async throws -> Response {
-        var reader = ListQuery(types: Set(PinType.allCases), limit: Self.pageLimit)
+/// Lists, updates, removes and restores pins.
+struct PinRoutes: Sendable {
+    let driver: any ReplicatedState
+    let clock: ClusterClock
+    let versions: VersionGate
+    let recorder: RootRecorder
+    let log: Logger
+
+    var routes: [Route] {
+        let reads = [
+            Route(.get, "/allocations", scopes: [.read]) { try await allocations($0.query()) },
+            Route(.get, "/allocations/{root}", scopes: [.read]) {
+                try .json(await pinDocument($0.cid()))
+            },
+        ]
+        // ipfs-cluster's client uses the second form.
+        return reads + writes(at: "/pins/{cid}") + writes(at: "/pins/ipfs/{cid}")
+    }
+
+    /// These handlers resolve names themselves, because a name may refer to a removed pin.
+    private func writes(at path: String) -> [Route] {
+        let label = "/pins/{cid}"
+        return [
+            Route(.post, path, scopes: [.ingest], traits: .audited, label: label) {
+                try await addPin($0)
+            },
+            Route(.delete, path, scopes: [.admin], label: label) { try await removePin($0) },
+            Route(.post, path + "/{path*}", scopes: [.ingest], traits: .audited, label: label) {
+                _ = try $0.cid()
+                throw Problem(
+                    .notImplemented,
+                    "a path below a root cannot be pinned; upload its content with POST /add")
+            },
+        ]
+    }
+
+    private func allocations(_ query: [QueryItem]) async throws -> Response {
+        var reader = ListQuery(types: Set(PinType.allCases), limit: ListQuery.pageLimit)
         try reader.read(query)
         let selection = reader
         guard !selection.isRemoved else {
-            let pins = try await peer.driver.read { state -> [PinRecord] in
+            let pins = try await driver.read { state -> [PinRecord] in
                 let selected = Set(
                     state.removedVersions(named: selection.name, owner: selection.owner).map(\.root)
                 )
@@ -25,13 +61,13 @@ extension StateRoutes {
             }
             return try .lines(pins.map(Self.document))
         }
-        let page = try await peer.driver.read { selection.page(in: $0) }
+        let page = try await driver.read { selection.page(in: $0) }
         var response = try Response.lines(page.pins.map(Self.document))
         response.headers[.nextPage] = page.next?.description
         return response
     }
 
-    func pinDocument(_ cid: CID) async throws -> PinDocument {
+    private func pinDocument(_ cid: CID) async throws -> PinDocument {
         guard let pin = try await firstPin(of: cid) else {
             throw Problem(.pinNotFound, "\(cid) is not pinned; list pins with `ingest-cli pin ls`")
         }
@@ -39,7 +75,7 @@ extension StateRoutes {
     }
 
     private func firstPin(of cid: CID) async throws -> PinRecord? {
-        try await peer.driver.read { state in state.pins(for: cid).first }
+        try await driver.read { state in state.pins(for: cid).first }
     }
 
     private static func document(_ pin: PinRecord) -> PinDocument {
@@ -68,46 +104,43 @@ extension StateRoutes {
         return document
     }
 
-    /// The query of `POST /pins/{root}`, without the part that `RootResolver` consumes.
-    static func pinParameters(_ query: [QueryItem]) throws -> PinUpdateParameters {
-        try PinUpdateParameters(parsing: query.filter { $0.name != "owner" }, now: .now)
+    /// - Throws: When an operator has said that nothing is to be added or removed.
+    private func checkIsWritable() async throws {
+        let isReadOnly = try await driver.read { $0.modes.contains(.readOnly) }
+        guard isReadOnly else { return }
+        throw Problem(
+            .readOnly,
+            "the cluster is read-only; retry after the operator runs `ingest-cli read-only off`",
+            retryAfterSeconds: 60)
     }
 
     /// Only what was uploaded can be pinned: there is no network to fetch other data from.
-    func addPin(_ text: String, _ query: [QueryItem], by token: TokenRecord?) async throws
-        -> Response
-    {
-        let name = text.hasPrefix("ipfs/") ? String(text.dropFirst(5)) : text
-        let parts = name.split(separator: "/")
-        let cid = try Self.cid(parts.first.map(String.init) ?? "")
-        guard parts.count < 2 else {
-            throw Problem(
-                .notImplemented,
-                "a path below a root cannot be pinned; upload its content with POST /add")
-        }
-        let parameters = try Self.pinParameters(query)
+    private func addPin(_ call: APICall) async throws -> Response {
+        let query = try call.query().filter { $0.name != "owner" }
+        let parameters = try PinUpdateParameters(parsing: query, now: .now)
+        let cid = try await RootResolver(driver: driver).resolve(
+            call, in: parameters.isUpdate ? .pinned : .removedFirst, forWrite: true)
         guard parameters.isUpdate else {
             return try await restorePin(cid, expecting: parameters.pin)
         }
-        let caller = PinCaller(token: token?.id, isAdmin: token?.scopes.contains(.admin) ?? true)
-        return try await updatePin(cid, parameters, by: caller)
+        return try await updatePin(cid, parameters, by: call.caller)
     }
 
     private func updatePin(_ cid: CID, _ parameters: PinUpdateParameters, by caller: PinCaller)
         async throws -> Response
     {
-        try await peer.checkIsWritable()
-        try await peer.versions.require(version: 2, for: "updating a pin")
-        let change = try PinChange(parameters, now: try await peer.clock.synchronizeClusterTime())
-        let root = try await peer.driver.read(.linearizable) { $0.root(cid)?.root ?? cid }
-        try await peer.driver.perform(.updatePin(root, change, by: caller))
-        try await peer.reconciler.recorder.record(root)
+        try await checkIsWritable()
+        try await versions.require(version: 2, for: "updating a pin")
+        let change = try PinChange(parameters, now: try await clock.synchronizeClusterTime())
+        let root = try await driver.read(.linearizable) { $0.root(cid)?.root ?? cid }
+        try await driver.perform(.updatePin(root, change, by: caller))
+        try await recorder.record(root)
         return try .json(try await pinDocument(root))
     }
 
     private func restorePin(_ cid: CID, expecting wanted: PinParameters) async throws -> Response {
         // Another peer may have just removed it.
-        _ = await peer.driver.catchUp(within: .seconds(1))
+        _ = await driver.catchUp(within: .seconds(1))
         let before = try await firstPin(of: cid)
         var found = before
         // One that was added again for a while may have been pinned for longer.
@@ -133,21 +166,25 @@ extension StateRoutes {
 
     /// - Returns: `false` for what was not removed, or is gone.
     private func bringBack(_ cid: CID) async throws -> Bool {
-        let isThere = try await peer.driver.read { state in
+        let isThere = try await driver.read { state in
             state.allRemovedRoots.contains { $0.record.root == cid }
         }
         guard isThere else { return false }
-        try await peer.checkIsWritable()
-        try await peer.driver.perform(.restoreRoot(cid))
-        try await peer.reconciler.recorder.record(cid)
+        try await checkIsWritable()
+        try await driver.perform(.restoreRoot(cid))
+        try await recorder.record(cid)
         return true
     }
 
-    func removePin(_ cid: CID, _ query: [QueryItem]) async throws -> Response {
-        try await peer.checkIsWritable()
+    private func removePin(_ call: APICall) async throws -> Response {
+        let query = try call.query()
+        let isRestorable = query.contains { $0.name == "keep-for" }
+        let cid = try await RootResolver(driver: driver).resolve(
+            call, in: isRestorable ? .pinned : .pinnedOrRemoved, forWrite: true)
+        try await checkIsWritable()
         // The clock of this machine may be behind that of the others, which end what is over.
         let now = WallTime(
-            milliseconds: try await peer.clock.synchronizeClusterTime().millisecondsSinceEpoch)
+            milliseconds: try await clock.synchronizeClusterTime().millisecondsSinceEpoch)
         let end = try Self.endOfKeeping(query, from: now)
         guard let pin = try await pinToRemove(cid) else {
             throw Problem(.pinNotFound, "\(cid) is not pinned; list pins with `ingest-cli pin ls`")
@@ -158,15 +195,15 @@ extension StateRoutes {
                 "\(cid) is a \(pin.type.rawValue) of root \(pin.root); unpin the root instead")
         }
         guard let end else {
-            try await peer.driver.perform(.unpin(pin.root))
+            try await driver.perform(.unpin(pin.root))
             return try .json(Self.document(pin))
         }
-        try await peer.driver.perform(.removeRoot(pin.root, until: LogTime(end)))
+        try await driver.perform(.removeRoot(pin.root, until: LogTime(end)))
         do {
-            try await peer.reconciler.recorder.record(pin.root)
+            try await recorder.record(pin.root)
         } catch {
             // Removal must work on a full disk.
-            peer.log.warning(
+            log.warning(
                 "cannot update the root record; retrying in the background",
                 metadata: ["root": "\(pin.root)", "error": "\(error)"])
         }
@@ -177,7 +214,7 @@ extension StateRoutes {
 
     /// What was removed before can still be ended at once.
     private func pinToRemove(_ cid: CID) async throws -> PinRecord? {
-        try await peer.driver.read { state in
+        try await driver.read { state in
             state.pins(for: cid).first ?? state.removedPins.last { $0.root == cid }
         }
     }

@@ -5,12 +5,30 @@ import Multiformats
 import Pinset
 import ShardPlanner
 
-extension StateRoutes {
+/// The status of pins on each peer, in ipfs-cluster's terms.
+struct PinStatusRoutes: Sendable {
     /// Pins whose shards are examined while the log waits.
     private static let pinsPerRead = 256
 
-    func pins(_ query: [QueryItem]) async throws -> Response {
-        var reader = ListQuery(types: [.meta], limit: Self.pageLimit)
+    let driver: any ReplicatedState
+    let monitor: HealthMonitor
+
+    /// Repair is automatic, so ipfs-cluster's `recover` only reports the status.
+    var routes: [Route] {
+        [
+            Route(.get, "/pins", scopes: [.read]) { try await pins($0.query()) },
+            Route(.get, "/pins/{root}", scopes: [.read]) { try .json(await pinInfo($0.cid())) },
+            Route(.post, "/pins/recover", scopes: [.read], label: "/pins") {
+                try await pins($0.query())
+            },
+            Route(.post, "/pins/{root}/recover", scopes: [.ingest]) {
+                try .json(await pinInfo($0.cid()))
+            },
+        ]
+    }
+
+    private func pins(_ query: [QueryItem]) async throws -> Response {
+        var reader = ListQuery(types: [.meta], limit: ListQuery.pageLimit)
         try reader.read(query)
         if let cids = reader.cids {
             var infos: [GlobalPinInfo] = []
@@ -23,7 +41,7 @@ extension StateRoutes {
         var infos: [GlobalPinInfo] = []
         repeat {
             reader.limit = min(Self.pinsPerRead, limit - infos.count)
-            let (found, next) = try await peer.driver.read { [reader] state in
+            let (found, next) = try await driver.read { [reader] state in
                 let page = reader.page(in: state)
                 let found = page.pins.compactMap { pin -> GlobalPinInfo? in
                     let info = GlobalPinInfo(pin, in: state, offline: offline)
@@ -49,9 +67,9 @@ extension StateRoutes {
     }
 
     /// - Parameter isWanted: It is an error that there is no such pin.
-    func pinInfo(_ cid: CID, isWanted: Bool = true) async throws -> GlobalPinInfo {
+    private func pinInfo(_ cid: CID, isWanted: Bool = true) async throws -> GlobalPinInfo {
         let offline = try await monitor.offlinePeers()
-        let (info, names) = try await peer.driver.read { state in
+        let (info, names) = try await driver.read { state in
             (
                 state.pins(for: cid).first.map { GlobalPinInfo($0, in: state, offline: offline) },
                 state.members.map { ($0.peer, $0.name) }

@@ -7,13 +7,57 @@ import ReplicatedLog
 import ShardPlanner
 
 /// Where shards are, were or would be, and why.
-extension StateRoutes {
-    func shardTables() async throws -> [ShardTable] {
-        let roots = try await peer.driver.read { $0.allRoots.map(\.root) }
+struct ShardRoutes: Sendable {
+    let driver: any ReplicatedState
+    let history: any StateHistory
+    let liveness: LivenessMonitor
+    let receipts: ReceiptIssuer
+    let monitor: HealthMonitor
+
+    var routes: [Route] {
+        [
+            Route(.get, "/shards", scopes: [.read]) { _ in try .lines(await shardTables()) },
+            Route(.get, "/shards/{root}", scopes: [.read]) {
+                try .json(await shardTable($0.cid()))
+            },
+            Route(.get, "/shards/{cid}/why", scopes: [.read]) {
+                try .json(await why($0.cid(), $0.query()))
+            },
+            // A receipt must not vouch for files that have not been checked since the start.
+            Route(.get, "/receipts/{root}", scopes: [.read], availability: .whenReady) {
+                try await receipt($0.cid())
+            },
+            Route(.get, "/placement", scopes: [.read]) { call in
+                try await unlessKnown(to: call.request) { try .json(await placement(call.query())) }
+            },
+        ]
+    }
+
+    /// For what follows from the state and from what live peers show: whoever has it as of now is told so.
+    private func unlessKnown(
+        to request: Request, _ body: () async throws -> Response
+    ) async throws -> Response {
+        // Before the state is read, which may be newer then: it is sent once more, and never too seldom.
+        let kept = liveness.lifeSigns.values.reduce(0) { $0 &+ ($1.headroomByteCount ?? 0) }
+        let offline = try await monitor.offlinePeers()
+        let suffix = offline.sorted().map { "-\($0)" }.joined()
+        let etag = "W/\"\(driver.position.applied)-\(kept)\(suffix)\""
+        var response = Response(status: .notModified)
+        if !EntityTag.matches(etag, request.headers[.ifNoneMatch] ?? "") {
+            response = try await body()
+            // Reachability can change back, so the tag must not cover a body from another probe.
+            guard try await monitor.offlinePeers() == offline else { return response }
+        }
+        response.headers[.eTag] = etag
+        return response
+    }
+
+    private func shardTables() async throws -> [ShardTable] {
+        let roots = try await driver.read { $0.allRoots.map(\.root) }
         var tables: [ShardTable] = []
         let offline = try await monitor.offlinePeers()
         for root in roots {
-            let table = try await peer.driver.read {
+            let table = try await driver.read {
                 Self.shardTable(root, in: $0, offline: offline)
             }
             // The root may have been unpinned since the list was read.
@@ -22,9 +66,9 @@ extension StateRoutes {
         return tables
     }
 
-    func shardTable(_ cid: CID) async throws -> ShardTable {
+    private func shardTable(_ cid: CID) async throws -> ShardTable {
         let offline = try await monitor.offlinePeers()
-        let table = try await peer.driver.read { Self.shardTable(cid, in: $0, offline: offline) }
+        let table = try await driver.read { Self.shardTable(cid, in: $0, offline: offline) }
         guard let table else {
             throw Problem(.pinNotFound, "\(cid) is not a pinned root; GET /pins lists the roots")
         }
@@ -55,8 +99,8 @@ extension StateRoutes {
         return table
     }
 
-    func receipt(_ cid: CID) async throws -> Response {
-        guard let receipt = try await peer.receipts.receipt(of: cid) else {
+    private func receipt(_ cid: CID) async throws -> Response {
+        guard let receipt = try await receipts.receipt(of: cid) else {
             throw Problem(.pinNotFound, "\(cid) is not a pinned root; GET /pins lists the roots")
         }
         return .text(receipt.text)
@@ -68,7 +112,7 @@ extension StateRoutes {
     private static let placedShardLimit = 100_000
 
     /// Peers and shards, now or `at` an earlier place in the log.
-    func placement(_ query: [QueryItem]) async throws -> PlacementDocument {
+    private func placement(_ query: [QueryItem]) async throws -> PlacementDocument {
         var index: LogIndex?
         for item in query {
             guard item.name == "at", let text = item.value, let number = UInt64(text) else {
@@ -80,13 +124,13 @@ extension StateRoutes {
         }
         // Once, however often it was asked for: it takes a whole state.
         let past: PinsetState? =
-            if let index { try await peer.history.state(at: index) } else { nil }
+            if let index { try await history.state(at: index) } else { nil }
         // The log waits for one root at a time only.
         func read<Result: Sendable>(
             _ body: @Sendable (PinsetState) throws -> Result
         ) async throws -> Result {
             if let past { return try body(past) }
-            return try await peer.driver.read(.plain, body)
+            return try await driver.read(.plain, body)
         }
         let (applied, time, members, roots) = try await read {
             ($0.appliedIndex, $0.logTime, $0.members, $0.allRoots.map(\.root))
@@ -106,19 +150,19 @@ extension StateRoutes {
             shardCount += table.shards.count
             tables.append(table)
         }
-        let signs = past == nil ? peer.liveness.lifeSigns : [:]
+        let signs = past == nil ? liveness.lifeSigns : [:]
         return PlacementDocument(
             index: applied.rawValue, time: WallTime(milliseconds: time.millisecondsSinceEpoch),
-            firstIndex: try await peer.history.firstKnownIndex().rawValue,
-            peers: members.map { Self.document($0, signs[$0.peer], members: []) }, roots: tables,
+            firstIndex: try await history.firstKnownIndex().rawValue,
+            peers: members.map { PeerDocument($0, signs[$0.peer], members: []) }, roots: tables,
             omittedRoots: omitted)
     }
 
     /// Explains a shard's latest placement from the state on which it was decided.
-    func why(_ cid: CID, _ query: [QueryItem]) async throws -> ShardWhy {
+    private func why(_ cid: CID, _ query: [QueryItem]) async throws -> ShardWhy {
         let verifies = query.contains { $0.name == "replay" && $0.value == "true" }
         let offline = try await monitor.offlinePeers()
-        let found = try await peer.driver.read { state in
+        let found = try await driver.read { state in
             state.shard(cid).map { ($0.decision, ShardWhy($0, in: state, offline: offline)) }
         }
         guard let (decision, recorded) = found else {
@@ -127,41 +171,12 @@ extension StateRoutes {
         }
         var why = recorded
         do {
-            why.addVerdicts(of: decision, madeOn: try await peer.history.state(before: decision))
+            why.addVerdicts(of: decision, madeOn: try await history.state(before: decision))
         } catch  where !verifies && (error is StateReplayError || error is HistoryInUse) {
             why.historyError = "\(error)"
         }
         if verifies { why.isReplayedEqually = why.historyError == nil }
         return why
-    }
-
-    /// Most shards of one plan.
-    private static let plannedShardLimit = 100_000
-
-    /// Where shards would go, decided as for an upload but without reserving anything.
-    func plan(
-        _ body: [UInt8], _ query: [QueryItem], copyCount: Int
-    ) async throws -> Response {
-        let request = try JSONBody.decode(PlanRequest.self, from: body)
-        let sizes = request.fileBytes.map { Int(clamping: $0) }
-        guard sizes.count <= Self.plannedShardLimit, sizes.allSatisfy({ $0 > 0 }) else {
-            throw Problem(
-                .badParameter,
-                "file_bytes must list at most \(Self.plannedShardLimit) sizes, each at least 1")
-        }
-        let policy = try AllocationPolicy(
-            PinParameters(parsing: query, now: .now), copyCount: copyCount)
-        // The log does not wait for it, nor does who has hung up.
-        var plan = try await peer.driver.read { $0.planner }
-        let upload = UploadID.random()
-        var shards: [[String]] = []
-        for (number, byteCount) in sizes.enumerated() {
-            try Task.checkCancellation()
-            let peers = try plan.place(
-                upload, number: number, fileByteCount: byteCount, policy: policy)
-            shards.append(peers.map(\.description))
-        }
-        return try .json(PlanAnswer(shards: shards))
     }
 }
 

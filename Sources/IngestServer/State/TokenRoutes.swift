@@ -5,17 +5,29 @@ import Multiformats
 import Pinset
 
 /// Tokens that are good on all peers.
-extension StateRoutes {
+struct TokenRoutes: Sendable {
     private static let tokenByteCount = 24
 
-    func tokens() async throws -> [TokenDocument] {
-        try await peer.driver.read { $0.allTokens }.map { Self.document($0) }
+    let driver: any ReplicatedState
+    let liveness: LivenessMonitor
+    let isAuthenticationEnabled: Bool
+
+    var routes: [Route] {
+        [
+            Route(.get, "/tokens", scopes: [.admin]) { _ in try .lines(await tokens()) },
+            Route(.post, "/tokens", scopes: [.admin]) { try .json(await addToken($0.query())) },
+            Route(.delete, "/tokens/{id}", scopes: [.admin]) { try await removeToken($0.argument) },
+        ]
+    }
+
+    private func tokens() async throws -> [TokenDocument] {
+        try await driver.read { $0.allTokens }.map { Self.document($0) }
     }
 
     /// Makes a token. It is told once and kept nowhere.
-    func addToken(_ query: [QueryItem]) async throws -> TokenDocument {
+    private func addToken(_ query: [QueryItem]) async throws -> TokenDocument {
         let parameters = try TokenParameters(parsing: query, now: .now)
-        guard asksForTokens else {
+        guard isAuthenticationEnabled else {
             throw Problem(
                 .conflict,
                 "authentication is disabled; set api.token-file to a file with an admin token first"
@@ -40,7 +52,7 @@ extension StateRoutes {
         let token = TokenRecord(
             text, name: parameters.name, scopes: Set(scopes),
             end: parameters.expireAt.map { LogTime($0) }, quotaByteCount: parameters.quota)
-        try await peer.driver.perform(.addToken(token))
+        try await driver.perform(.addToken(token))
         return Self.document(token, text: text)
     }
 
@@ -48,8 +60,8 @@ extension StateRoutes {
     private func checkVersions() async throws {
         let begin = ContinuousClock.now
         while true {
-            let signs = peer.liveness.lifeSigns
-            let other = try await peer.driver.read { state in
+            let signs = liveness.lifeSigns
+            let other = try await driver.read { state in
                 state.members.first {
                     $0.status == .up && signs[$0.peer]?.headroomByteCount == nil
                 }
@@ -66,10 +78,10 @@ extension StateRoutes {
         }
     }
 
-    func removeToken(_ idOrName: String) async throws -> Response {
-        let tokens = try await peer.driver.read(.plain) { $0.allTokens }
+    private func removeToken(_ idOrName: String) async throws -> Response {
+        let tokens = try await driver.read(.plain) { $0.allTokens }
         let token = try Self.token(idOrName, among: tokens)
-        try await peer.driver.perform(.removeToken(digest: token.digest))
+        try await driver.perform(.removeToken(digest: token.digest))
         return Response(status: .noContent)
     }
 

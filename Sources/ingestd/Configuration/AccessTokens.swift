@@ -60,12 +60,4 @@ struct AccessTokens: Sendable {
         }
         return tokens
     }
-
-    func token(digest: [UInt8]) -> TokenRecord? {
-        file.content.first { $0.digest == digest }
-    }
-
-    func token(id: String) -> TokenRecord? {
-        file.content.first { $0.id == id }
-    }
 }

@@ -1,0 +1,74 @@
+import ClusterCore
+import ImportPipeline
+import Logging
+import Multiformats
+import ShardStorage
+import Telemetry
+import UploadService
+
+/// Assembles the route table from a peer's parts.
+package struct APIService: Sendable {
+    package let responder: APIResponder
+    package let uploads: OpenUploads
+
+    /// - Parameter voters: Whether each voter's etcd works; empty unless the peers manage etcd.
+    package init(
+        peer: LocalPeer, settings: APISettings, reader: BlockReader, scrubber: Scrubber,
+        workers: WorkerRegistry, slabs: SlabPool,
+        voters: @escaping @Sendable () async throws -> [PeerID: Bool]
+    ) {
+        let (driver, log, metrics) = (peer.driver, peer.log, DaemonMetrics())
+        let access = settings.fileTokens.map {
+            AccessControl(file: FileTokens(current: $0), driver: driver)
+        }
+        let slots = UploadSlots(limit: settings.maxUploads)
+        let maker = UploadMaker(
+            peer: peer, client: peer.client, access: access, slabs: slabs,
+            copyCount: settings.defaultReplicas, log: log)
+        uploads = OpenUploads(maker: maker, lease: settings.uploadLease, metrics: metrics)
+        let monitor = HealthMonitor(
+            localID: peer.id, driver: driver, liveness: peer.liveness,
+            isClustered: peer.client != nil, defaultReplicas: settings.defaultReplicas,
+            voters: voters)
+        let collector = MetricsCollector(
+            metrics: metrics, localID: peer.id, driver: driver, monitor: monitor,
+            scrubber: scrubber, workers: workers, slots: slots,
+            certificateExpiry: settings.certificateExpiry)
+        var reader = reader
+        reader.whenDamaged = { error in
+            if case BlockReadError.corrupt = error { metrics.foundCorruptBlock() }
+            log.error("cannot read a local block", metadata: ["error": "\(error)"])
+        }
+        let groups: [[Route]] = [
+            UploadRoutes(uploads: uploads, maker: maker, slots: slots, metrics: metrics).routes,
+            ContentRoute(reader: reader, scratch: peer.storage.scratch, metrics: metrics).routes,
+            PinStatusRoutes(driver: driver, monitor: monitor).routes,
+            PinRoutes(
+                driver: driver, clock: peer.clock, versions: peer.versions,
+                recorder: peer.reconciler.recorder, log: log
+            ).routes,
+            ShardRoutes(
+                driver: driver, history: peer.history, liveness: peer.liveness,
+                receipts: peer.receipts, monitor: monitor
+            ).routes,
+            MemberRoutes(
+                localID: peer.id, driver: driver, liveness: peer.liveness, monitor: monitor
+            ).routes,
+            OperationRoutes(
+                localID: peer.id, localName: peer.settings.name, driver: driver, scrubber: scrubber
+            ).routes,
+            TokenRoutes(
+                driver: driver, liveness: peer.liveness, isAuthenticationEnabled: access != nil
+            ).routes,
+            MonitoringRoutes(monitor: monitor, collector: collector).routes,
+            PageRoutes().routes,
+        ]
+        let freshness = FreshnessGate(driver: driver) { try await peer.reconciler.makeReadable() }
+        responder = APIResponder(
+            table: RouteTable(Array(groups.joined())),
+            pages: PageGuard(names: access == nil ? settings.hostNames : nil), access: access,
+            rates: settings.requestRate.map(RequestRates.init), phase: { peer.phase },
+            resolver: RootResolver(driver: driver), freshness: peer.client == nil ? nil : freshness,
+            metrics: metrics, log: log)
+    }
+}

@@ -1,0 +1,23 @@
+import Pinset
+import ShardPlanner
+
+/// The settings that the API uses. Closures return the current contents of reloadable files.
+package struct APISettings: Sendable {
+    package let maxUploads: Int
+    package let uploadLease: Duration
+    package let defaultReplicas: Int
+    /// `nil` disables authentication.
+    package var fileTokens: (@Sendable () -> [TokenRecord])?
+    /// Host names that clients may use while authentication is disabled.
+    package var hostNames: Set<String> = []
+    /// Requests per second and client; `nil` for no limit.
+    package var requestRate: Int?
+    /// Unix time; `nil` without TLS.
+    package var certificateExpiry: @Sendable () -> Int? = { nil }
+
+    package init(maxUploads: Int, uploadLease: Duration, defaultReplicas: Int) {
+        self.maxUploads = maxUploads
+        self.uploadLease = uploadLease
+        self.defaultReplicas = defaultReplicas
+    }
+}

@@ -1,0 +1,35 @@
+import Hummingbird
+import HummingbirdCore
+import HummingbirdTLS
+import NIOCore
+import NIOSSL
+
+extension HTTPServerBuilder {
+    /// The HTTP/1.1 server of the API port or the peer port.
+    package static func ingest(
+        tls: TLSConfiguration?, idleTimeout: Duration, isPeerPort: Bool
+    ) throws -> HTTPServerBuilder {
+        let timeout = TimeAmount.seconds(idleTimeout.components.seconds)
+        let handlers: @Sendable () -> [any RemovableChannelHandler] = {
+            var handlers: [any RemovableChannelHandler] = [
+                FormerVersions(), ReceiveTuningHandler(), SilentClientHandler(patience: timeout),
+                StalledReaderHandler(patience: timeout), PipelinedRequestsHandler(),
+                MalformedRequestHandler(), InterimHandler(), UnreadBodyHandler(),
+            ]
+            if isPeerPort { handlers.append(SilenceHandler()) }
+            return handlers
+        }
+        let http = HTTPServerBuilder { responder in
+            ClosingChannel(
+                http: HTTP1Channel(
+                    responder: responder,
+                    configuration: .init(
+                        additionalChannelHandlers: handlers(),
+                        httpDecoderConfiguration: .init(
+                            maxHeaderFieldSize: 64 << 10, maxHeaderListSize: 128 << 10,
+                            maxHeaderFieldCount: 256))))
+        }
+        guard let tls else { return http }
+        return try .tls(http, tlsConfiguration: tls)
+    }
+}

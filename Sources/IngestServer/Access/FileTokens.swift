@@ -1,0 +1,15 @@
+import Pinset
+
+/// The tokens in this peer's token file, which can change at any time.
+struct FileTokens: Sendable {
+    let current: @Sendable () -> [TokenRecord]
+
+    func token(digest: [UInt8]) -> TokenRecord? { current().first { $0.digest == digest } }
+
+    func token(id: String) -> TokenRecord? { current().first { $0.id == id } }
+}
+
+extension TokenRecord {
+    /// Whether the token may see the pins of other owners.
+    var mayListAllPins: Bool { !scopes.isDisjoint(with: [.read, .admin]) }
+}

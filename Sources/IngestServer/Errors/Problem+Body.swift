@@ -1,0 +1,28 @@
+import IngestAPI
+
+/// Whether a response has ipfs-cluster's shape or Kubo's.
+enum AnswerDialect: Sendable {
+    case cluster
+    case kubo
+}
+
+extension Problem {
+    /// The JSON of this error, without a line feed.
+    func body(dialect: AnswerDialect, instance: String?, requestID: String?) -> [UInt8] {
+        let message = Redaction.redact(self.message)
+        do {
+            switch dialect {
+            case .cluster:
+                var document = ErrorDocument(
+                    code, message, instance: instance, requestID: requestID)
+                document.expectedOffset = uploadOffsets?.expected
+                document.providedOffset = uploadOffsets?.provided
+                return try JSONBody.encode(document)
+            case .kubo:
+                return try JSONBody.encode(KuboErrorDocument(code, message))
+            }
+        } catch {
+            preconditionFailure("an error is strings and numbers, which JSON can hold: \(error)")
+        }
+    }
+}

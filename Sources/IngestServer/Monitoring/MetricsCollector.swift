@@ -1,0 +1,78 @@
+import ClusterCore
+import Foundation
+import IngestAPI
+import Multiformats
+import Pinset
+import PosixIO
+import Telemetry
+import UploadService
+
+/// Updates the gauges for a scrape. It reads counters and never walks the shards.
+struct MetricsCollector: Sendable {
+    let metrics: DaemonMetrics
+    let localID: PeerID
+    let driver: any ReplicatedState
+    let monitor: HealthMonitor
+    let scrubber: Scrubber
+    let workers: WorkerRegistry
+    let slots: UploadSlots
+    let certificateExpiry: @Sendable () -> Int?
+
+    func scrape() async throws -> String {
+        record(try await monitor.report(refresh: false))
+        try await driver.read { recordState($0) }
+        let endings = await driver.endings(of: localID)
+        for ending in UploadRecord.Ending.allCases {
+            metrics.set(.uploads, endings[ending] ?? 0, labels: [("outcome", ending.rawValue)])
+        }
+        recordProcess()
+        return metrics.text()
+    }
+
+    private func record(_ report: HealthReport) {
+        for state in Health.allCases.map(\.rawValue) {
+            metrics.set(.health, report.health == state ? 1 : 0, labels: [("state", state)])
+            metrics.set(.rootsByHealth, report.roots[state] ?? 0, labels: [("state", state)])
+        }
+        for code in HealthIssue.Code.allCases.map(\.rawValue) {
+            let count = report.issues.count { $0.code == code }
+            metrics.set(.healthIssues, count, labels: [("code", code)])
+        }
+        metrics.set(.unavailableShards, report.shards.unavailable)
+        let tolerated = report.toleratedFailures
+        metrics.set(.toleratedFailures, tolerated?.hosts ?? -1, labels: [("domain", "host")])
+        metrics.set(.toleratedFailures, tolerated?.zones ?? -1, labels: [("domain", "zone")])
+    }
+
+    private func recordState(_ state: PinsetState) {
+        let own = state.peer(localID)
+        metrics.set(.capacity, own?.capacityByteCount ?? 0)
+        metrics.set(.used, own?.usedByteCount ?? 0)
+        metrics.set(.reserved, own?.reservedByteCount ?? 0)
+        let replicas = state.copyFigures(of: localID)
+        metrics.set(.shortShards, replicas.short)
+        metrics.set(.damagedCopies, replicas.damaged)
+        metrics.set(.roots, state.rootCount)
+        metrics.set(.shards, state.shardCount)
+        metrics.set(.appliedIndex, Int(clamping: state.appliedIndex.rawValue))
+        metrics.set(.openUploads, state.allOpenUploads.count { $0.options.coordinator == localID })
+        for name in ["up", "draining", "down"] {
+            let count = state.members.count { $0.stateName == name }
+            metrics.set(.peers, count, labels: [("state", name)])
+        }
+    }
+
+    private func recordProcess() {
+        for worker in workers.statuses {
+            metrics.set(.workerBacklog, worker.backlog, labels: [("worker", worker.name)])
+            metrics.set(.workerErrors, worker.errorCount, labels: [("worker", worker.name)])
+        }
+        metrics.set(.activeUploads, slots.takenCount)
+        metrics.set(.scrubEnd, seconds: scrubber.state.endedAt?.timeIntervalSince1970 ?? 0)
+        metrics.set(.certificateEnd, certificateExpiry() ?? 0)
+        metrics.set(.build, 1, labels: [("version", Version.text)])
+        metrics.set(.residentMemory, ProcessFigures.residentByteCount)
+        metrics.set(.allocatedMemory, ProcessFigures.allocatedByteCount)
+        metrics.set(.openFiles, ProcessFigures.openFileCount)
+    }
+}

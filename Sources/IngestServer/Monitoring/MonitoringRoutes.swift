@@ -1,0 +1,36 @@
+import HTTPTypes
+import Hummingbird
+import IngestAPI
+import Pinset
+
+/// Probes, versions, the health report and metrics. None of them needs quorum to respond.
+struct MonitoringRoutes: Sendable {
+    let monitor: HealthMonitor
+    let collector: MetricsCollector
+
+    var routes: [Route] {
+        [
+            Route(.get, "/livez", scopes: [], freshness: .local, availability: .always) { _ in
+                .text("alive\n")
+            },
+            Route(.get, "/readyz", scopes: [], freshness: .local, availability: .whenReady) { _ in
+                .text("ready\n")
+            },
+            Route(
+                .get, "/version", scopes: [.read, .ingest], freshness: .local, availability: .always
+            ) { _ in try .json(VersionDocument(version: Version.text)) },
+            Route(
+                .post, "/api/v0/version", scopes: [.read, .ingest], freshness: .local,
+                availability: .always, traits: .kuboErrors
+            ) { _ in try .json(KuboVersionDocument()) },
+            Route(.get, "/health/report", scopes: [.read], freshness: .local) { _ in
+                try .json(await monitor.report(refresh: true))
+            },
+            Route(.get, "/metrics", scopes: [.metrics], freshness: .local, availability: .always) {
+                _ in
+                .text(
+                    try await collector.scrape(), type: "text/plain; version=0.0.4; charset=utf-8")
+            },
+        ]
+    }
+}

@@ -1,0 +1,41 @@
+import Hummingbird
+import IngestAPI
+import Multiformats
+import NIOCore
+import Pinset
+
+/// A request that has been matched to a route and authorized.
+struct APICall: Sendable {
+    let request: Request
+    var target: RequestTarget
+    let context: APIContext
+    /// `nil` without access control, on public routes and for forwarded requests.
+    var token: TokenRecord?
+    /// The value of the pattern's placeholder. For `{root}` it is a CID.
+    var argument: String
+    /// The components that `{path*}` matched.
+    let subpath: [[UInt8]]
+    /// Another peer has authorized the request and passed it on.
+    var isForwarded = false
+
+    var caller: PinCaller {
+        PinCaller(token: token?.id, isAdmin: token?.scopes.contains(.admin) ?? true)
+    }
+
+    func cid() throws -> CID { try CID(argument) }
+
+    func query() throws -> [QueryItem] { try QueryString.parse(target.query) }
+
+    /// Reads a body of at most 1 MiB.
+    func body() async throws -> [UInt8] {
+        context.acceptBody()
+        var bytes: [UInt8] = []
+        for try await piece in request.body {
+            bytes += Array(buffer: piece)
+            guard bytes.count <= 1 << 20 else {
+                throw Problem(.bodyTooLarge, "the body is longer than 1 MiB")
+            }
+        }
+        return bytes
+    }
+}

@@ -1,0 +1,7 @@
+import HTTPTypes
+
+extension HTTPField.Name {
+    static let requestID = HTTPField.Name("X-Request-ID")!
+    /// Where the next page of a list begins, to be given as `after`.
+    static let nextPage = HTTPField.Name("X-Next-After")!
+}

@@ -1,0 +1,68 @@
+/// A route's path, such as `/ipfs/{root}/{path*}`. It matches bytes: file names need not be text.
+///
+/// `{name}` matches one component, and a final `{name*}` any number of them. `{root}` is a CID or
+/// a pin name, which is resolved before the handler runs.
+struct PathPattern: Equatable, Sendable {
+    private enum Segment: Equatable {
+        case literal([UInt8])
+        case argument
+        case subpath
+    }
+
+    private let segments: [Segment]
+    let hasRoot: Bool
+    /// The pattern without its subpath, and with `{cid}` for `{root}`.
+    let label: String
+
+    init(_ text: String) {
+        let words = text.split(separator: "/").map(String.init)
+        let parsed = words.map { word -> Segment in
+            if word.hasSuffix("*}") { return .subpath }
+            return word.hasPrefix("{") ? .argument : .literal(Array(word.utf8))
+        }
+        precondition(parsed.count { $0 == .argument } <= 1, "\(text) has several arguments")
+        precondition(!parsed.dropLast().contains(.subpath), "\(text) continues after its subpath")
+        segments = parsed
+        hasRoot = words.contains("{root}")
+        label = words.filter { !$0.hasSuffix("*}") }.map { $0 == "{root}" ? "/{cid}" : "/\($0)" }
+            .joined()
+    }
+
+    /// Patterns that differ only in the names of their placeholders are equal.
+    static func == (left: PathPattern, right: PathPattern) -> Bool {
+        left.segments == right.segments
+    }
+
+    /// The values of the placeholders, or `nil` if the path does not match.
+    func match(_ path: [[UInt8]]) -> (argument: String, subpath: [[UInt8]])? {
+        var argument = ""
+        var rest = path[...]
+        for segment in segments {
+            switch segment {
+            case .literal(let bytes):
+                guard rest.popFirst() == bytes else { return nil }
+            case .argument:
+                guard let component = rest.popFirst() else { return nil }
+                argument = String(decoding: component, as: UTF8.self)
+            case .subpath:
+                return (argument, Array(rest))
+            }
+        }
+        return rest.isEmpty ? (argument, []) : nil
+    }
+
+    /// From left to right, a literal precedes an argument, which precedes a subpath.
+    func isMoreSpecific(than other: PathPattern) -> Bool {
+        ranks.lexicographicallyPrecedes(other.ranks)
+    }
+
+    private var ranks: [Int] {
+        segments.map { segment -> Int in
+            switch segment {
+            case .literal: 0
+            case .argument: 1
+            case .subpath: 2
+            }
+        }
+    }
+}

@@ -1,0 +1,55 @@
+import HTTPTypes
+import IngestAPI
+
+/// Finds the route for a method and path. The most specific pattern wins, in any declaration order.
+struct RouteTable: Sendable {
+    struct Match: Sendable {
+        let route: Route
+        let argument: String
+        let subpath: [[UInt8]]
+    }
+
+    /// Routes grouped by pattern, the most specific pattern first.
+    private var resources: [(pattern: PathPattern, routes: [Route])] = []
+
+    init(_ routes: [Route]) {
+        for route in routes {
+            guard let index = resources.firstIndex(where: { $0.pattern == route.pattern }) else {
+                resources.append((route.pattern, [route]))
+                continue
+            }
+            let isDuplicate = resources[index].routes.contains { $0.method == route.method }
+            precondition(!isDuplicate, "\(route.method) \(route.label) is declared twice")
+            resources[index].routes.append(route)
+        }
+        resources.sort { $0.pattern.isMoreSpecific(than: $1.pattern) }
+    }
+
+    var routes: [Route] { resources.flatMap { $0.routes } }
+
+    /// HEAD falls back to GET.
+    ///
+    /// - Throws: A `Problem` for an unknown path, or for a method that the path does not allow.
+    func match(_ method: HTTPRequest.Method, _ path: [[UInt8]]) throws -> Match {
+        for (pattern, routes) in resources {
+            guard let (argument, subpath) = pattern.match(path) else { continue }
+            let exact = routes.first { $0.method == method }
+            guard let route = exact ?? routes.first(where: { method == .head && $0.method == .get })
+            else { throw Self.rejection(of: method, allowing: routes.map(\.method)) }
+            return Match(route: route, argument: argument, subpath: subpath)
+        }
+        throw Problem(.pathUnknown, "unknown path; GET /openapi.yaml lists the routes")
+    }
+
+    private static func rejection(
+        of method: HTTPRequest.Method, allowing declared: [HTTPRequest.Method]
+    ) -> Problem {
+        var methods = declared
+        if methods.contains(.get), !methods.contains(.head) { methods.append(.head) }
+        let allowed = methods.map(\.rawValue).joined(separator: ", ")
+        var problem = Problem(
+            .methodNotAllowed, "\(method.rawValue) is not allowed for this path; use \(allowed)")
+        problem.allowedMethods = allowed
+        return problem
+    }
+}

@@ -1,0 +1,36 @@
+import ClusterCore
+import IngestAPI
+import Multiformats
+import Pinset
+
+extension PeerDocument {
+    init(
+        _ record: PeerRecord, _ sign: LifeSign?, members: [PeerRecord]
+    ) {
+        self.init(
+            id: record.peer.description, peername: record.name, version: Version.text,
+            addresses: record.addresses.map(Self.multiaddress),
+            clusterPeers: members.map(\.peer.description),
+            storage: .init(
+                capacityBytes: UInt64(record.capacityByteCount),
+                usedBytes: UInt64(record.usedByteCount),
+                reservedBytes: UInt64(record.reservedByteCount),
+                headroomBytes: sign?.headroomByteCount.map(UInt64.init(clamping:)),
+                zone: record.zone, host: record.host, state: record.stateName))
+    }
+
+    /// HOST:PORT as ipfs-cluster's clients read it.
+    private static func multiaddress(_ address: String) -> String {
+        guard let colon = address.lastIndex(of: ":") else { return address }
+        let host = address[..<colon].filter { !"[]".contains($0) }
+        let kind =
+            host.contains(":")
+            ? "ip6" : host.allSatisfy { $0.isNumber || $0 == "." } ? "ip4" : "dns"
+        return "/\(kind)/\(host)/tcp/\(address[address.index(after: colon)...])"
+    }
+}
+
+extension PeerRecord {
+    /// As the API calls it.
+    var stateName: String { status != .up ? "down" : isDraining ? "draining" : "up" }
+}

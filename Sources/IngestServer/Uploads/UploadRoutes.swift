@@ -1,0 +1,162 @@
+import ClusterCore
+import HTTPTypes
+import Hummingbird
+import IngestAPI
+import Multiformats
+import Pinset
+import ShardPlanner
+import Telemetry
+import UploadService
+
+/// Plans, receives and lists uploads.
+struct UploadRoutes: Sendable {
+    let uploads: OpenUploads
+    let maker: UploadMaker
+    let slots: UploadSlots
+    let metrics: DaemonMetrics
+
+    private var driver: any ReplicatedState { maker.peer.driver }
+
+    var routes: [Route] { singleRequestRoutes + resumableRoutes }
+
+    private var singleRequestRoutes: [Route] {
+        let add = AddRoute(maker: maker, slots: slots, metrics: metrics)
+        return [
+            Route(
+                .post, "/add", scopes: [.ingest], freshness: .local,
+                traits: [.audited, .beginsUpload]
+            ) {
+                try await add.respond(
+                    to: $0.request, target: $0.target, context: $0.context, dialect: .cluster)
+            },
+            Route(
+                .post, "/api/v0/add", scopes: [.ingest], freshness: .local,
+                traits: [.audited, .beginsUpload, .kuboErrors]
+            ) {
+                try await add.respond(
+                    to: $0.request, target: $0.target, context: $0.context, dialect: .kubo)
+            },
+            Route(.post, "/plans", scopes: [.read, .ingest], freshness: .local) { call in
+                let body = try await call.body()
+                try await maker.checkLog()
+                return try await plan(body, call.query(), copyCount: maker.copyCount)
+            },
+        ]
+    }
+
+    private var resumableRoutes: [Route] {
+        let resumable = UploadsRoute(uploads: uploads, maker: maker, slots: slots, metrics: metrics)
+        return [
+            Route(.get, "/uploads", scopes: [.read]) { _ in try .lines(await openUploads()) },
+            Route(
+                .post, "/uploads", scopes: [.ingest], freshness: .local,
+                traits: [.audited, .beginsUpload, .forwardable]
+            ) {
+                try await resumable.open($0.request, $0.target, $0.context)
+            },
+            Route(.options, "/uploads", scopes: [.read, .ingest]) { _ in resumable.limits() },
+            Route(.get, "/uploads/{id}", scopes: [.read, .ingest], traits: .forwardable) { call in
+                if !call.isForwarded,
+                    let response = try await resumable.toldElsewhere(
+                        call.request, call.argument, call.context)
+                {
+                    return response
+                }
+                return try .json(await upload(call.argument))
+            },
+            // An offset query interrupts the request in progress and reopens the upload.
+            Route(
+                .head, "/uploads/{id}", scopes: [.ingest], availability: .whenReady,
+                traits: .forwardable
+            ) {
+                try await resumable.describe($0.request, $0.argument, $0.context)
+            },
+            Route(.patch, "/uploads/{id}", scopes: [.ingest], traits: .forwardable) {
+                try await resumable.append($0.request, $0.argument, $0.context)
+            },
+            Route(
+                .delete, "/uploads/{id}", scopes: [.ingest], freshness: .current,
+                traits: [.audited, .forwardable]
+            ) {
+                try await resumable.abort($0.request, $0.argument, $0.context)
+            },
+            Route(.options, "/uploads/{id}", scopes: [.read, .ingest], label: "/uploads") { _ in
+                resumable.limits()
+            },
+        ]
+    }
+
+    private func upload(_ text: String) async throws -> UploadStatus {
+        let found: (UploadRecord, UploadProgress?)? =
+            try await driver.read { state in
+                guard let id = UploadID(text), let record = state.upload(id) else { return nil }
+                return (record, state.progress(of: id))
+            }
+        guard let (record, progress) = found else {
+            throw Problem(
+                .uploadNotFound,
+                "upload '\(text.prefix(64))' does not exist, or its record has expired")
+        }
+        return await status(record, progress)
+    }
+
+    private func openUploads() async throws -> [UploadStatus] {
+        let found = try await driver.read { state in
+            state.allOpenUploads.map { ($0, state.progress(of: $0.id)) }
+        }
+        var answers: [UploadStatus] = []
+        for (record, progress) in found { answers.append(await status(record, progress)) }
+        return answers
+    }
+
+    private func status(_ record: UploadRecord, _ progress: UploadProgress?) async -> UploadStatus {
+        var status = UploadStatus(
+            id: record.id.description, state: .open, name: record.options.name,
+            coordinator: record.options.coordinator.description,
+            opened: WallTime(milliseconds: record.openedAt.millisecondsSinceEpoch),
+            offset: await uploads.offset(of: record.id).map { UInt64($0) },
+            received: slots.receivedByteCount(of: record.id).map { UInt64($0) },
+            length: record.options.expectedByteCount.map(UInt64.init),
+            shardsSealed: progress?.sealedCount ?? 0,
+            reservedBytes: UInt64(progress?.reservedByteCount ?? 0))
+        switch record.phase {
+        case .open: break
+        case .committed(let root, _):
+            status.state = .committed
+            status.root = root.description
+        case .aborted(let reason, _):
+            status.state = .aborted
+            status.error = ErrorDocument(.uploadNotFound, reason)
+        }
+        return status
+    }
+
+    /// Most shards of one plan.
+    private static let plannedShardLimit = 100_000
+
+    /// Where shards would go, decided as for an upload but without reserving anything.
+    private func plan(
+        _ body: [UInt8], _ query: [QueryItem], copyCount: Int
+    ) async throws -> Response {
+        let request = try JSONBody.decode(PlanRequest.self, from: body)
+        let sizes = request.fileBytes.map { Int(clamping: $0) }
+        guard sizes.count <= Self.plannedShardLimit, sizes.allSatisfy({ $0 > 0 }) else {
+            throw Problem(
+                .badParameter,
+                "file_bytes must list at most \(Self.plannedShardLimit) sizes, each at least 1")
+        }
+        let policy = try AllocationPolicy(
+            PinParameters(parsing: query, now: .now), copyCount: copyCount)
+        // The log does not wait for it, nor does who has hung up.
+        var plan = try await driver.read { $0.planner }
+        let upload = UploadID.random()
+        var shards: [[String]] = []
+        for (number, byteCount) in sizes.enumerated() {
+            try Task.checkCancellation()
+            let peers = try plan.place(
+                upload, number: number, fileByteCount: byteCount, policy: policy)
+            shards.append(peers.map(\.description))
+        }
+        return try .json(PlanAnswer(shards: shards))
+    }
+}

@@ -1,0 +1,13 @@
+import IngestServer
+
+extension APISettings {
+    init(_ configuration: DaemonConfiguration) {
+        self.init(
+            maxUploads: configuration.maxUploads, uploadLease: configuration.uploadLease,
+            defaultReplicas: configuration.cluster?.copyCount ?? 1)
+        if let tokens = configuration.tokens { fileTokens = { tokens.file.content } }
+        hostNames = configuration.apiNames
+        requestRate = configuration.requestRate
+        certificateExpiry = { configuration.certificate?.content.end }
+    }
+}
