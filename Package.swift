@@ -114,6 +114,7 @@ let package = Package(
             dependencies: [
                 "IngestAPI", "Multiformats",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
@@ -132,14 +133,15 @@ let package = Package(
         .target(
             name: "IngestServer",
             dependencies: [
-                "ClusterCore", "EtcdSupervisor", "ImportPipeline", "Importer", "IngestAPI",
-                "Multiformats", "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog",
-                "ShardPlanner", "ShardStorage", "Spill", "Telemetry", "UploadService",
+                "AsyncSupport", "ClusterCore", "EtcdSupervisor", "ImportPipeline", "Importer",
+                "IngestAPI", "Multiformats", "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog",
+                "ShardPlanner", "ShardStorage", "Spill", "Telemetry", "UploadService", "WebAssets",
                 .product(name: "AsyncAlgorithms", package: "swift-async-algorithms"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
+                .product(name: "HummingbirdTLS", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
