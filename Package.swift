@@ -290,8 +290,10 @@ let package = Package(
             ]),
         .executableTarget(
             name: "BlockCatalogueBenchmark",
-            dependencies: ["PosixIO", "SeededRandom", "ShardStorage"],
-            path: "benchmarks/Sources/BlockCatalogueBenchmark"),
+            dependencies: [
+                "PosixIO", "SeededRandom", "ShardStorage",
+                .product(name: "GRDBSQLite", package: "GRDB.swift"),
+            ], path: "benchmarks/Sources/BlockCatalogueBenchmark"),
         .executableTarget(
             name: "PinsetBenchmark",
             dependencies: [
