@@ -7,6 +7,11 @@ let package = Package(
     products: [
         .executable(name: "ingestd", targets: ["ingestd"]),
         .executable(name: "ingest-cli", targets: ["ingest-cli"]),
+        .library(name: "Multiformats", targets: ["Multiformats"]),
+        .library(name: "Chunker", targets: ["Chunker"]),
+        .library(name: "Importer", targets: ["Importer", "FileImport"]),
+        .library(name: "ShardPlanner", targets: ["ShardPlanner"]),
+        .library(name: "IngestClient", targets: ["IngestClient"]),
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
