@@ -72,13 +72,7 @@ extension ManagedEtcd {
                 if let member = try await leadingMember(),
                     let step = try await nextStep(by: driver, own: member, &learners)
                 {
-                    // A member writes down what is committed with what comes next: killed before, it
-                    // would not know of its vote, or wait for one that has gone for good. Also where
-                    // the answer is lost.
-                    switch step {
-                    case .promote, .remove: isKnown = false
-                    case .addLearner, .handOver: break
-                    }
+                    if step.requiresWrite { isKnown = false }
                     try await Self.take(step, through: client, at: settings.clientURL)
                     log.notice("changed etcd membership", metadata: ["step": "\(step)"])
                     if !isKnown { continue }
@@ -138,33 +132,21 @@ extension ManagedEtcd {
                 continue
             }
             let url = String(decoding: keyValue.value, as: UTF8.self)
-            let hasTimedOut = learners.timedOutURLs.contains(url)
             candidates.append(
                 VoterCandidate(
-                    peer: record.peer, peerURL: url,
-                    isUp: record.status == .up && !record.isDraining && !hasTimedOut,
-                    host: record.host, failureCount: learners.failureCount(of: url)))
+                    record, url: url, hasTimedOut: learners.timedOutURLs.contains(url),
+                    failureCount: learners.failureCount(of: url)))
         }
-        var passed: Set<UInt64> = []
-        while let step = VoterPlan.next(
-            members: members, candidates: candidates, own: own.memberID, passing: passed)
-        {
-            let concerned: EtcdMember
-            let isPossible: Bool
-            switch step {
-            case .addLearner, .promote: return step
-            case .handOver(let member):
-                concerned = member
-                isPossible = await answers(member)
-            case .remove(let member):
-                concerned = member
-                isPossible = await canAgree(members, without: member)
+        var responses: [UInt64: Bool] = [:]
+        while true {
+            switch VoterPlan.decide(
+                members: members, candidates: candidates, own: own.memberID, responses: responses)
+            {
+            case .take(let step): return step
+            case .probe(let member): responses[member.id] = await answers(member)
+            case .wait: return nil
             }
-            if isPossible { return step }
-            // What comes after it may be what the others need first.
-            passed.insert(concerned.id)
         }
-        return nil
     }
 
     private func observe(
@@ -195,16 +177,6 @@ extension ManagedEtcd {
         else { return }
         log.notice("restarting an interrupted etcd join")
         current.child.send(signal: SIGKILL)
-    }
-
-    /// Whether those with a vote would still have a quorum. etcd itself asks for that only where it believes
-    /// the one to go to be there.
-    private func canAgree(_ members: [EtcdMember], without gone: EtcdMember) async -> Bool {
-        guard !gone.isLearner else { return true }
-        let voters = members.filter { !$0.isLearner && $0.id != gone.id }
-        var answerCount = 0
-        for voter in voters where await answers(voter) { answerCount += 1 }
-        return answerCount * 2 > voters.count
     }
 
     /// Whether a member is there, and knows who leads.

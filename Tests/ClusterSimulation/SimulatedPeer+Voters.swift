@@ -146,10 +146,7 @@ extension SimulatedPeer {
                 voters.propose(.withdrawal(peer, since: announcement.revision))
                 continue
             }
-            candidates.append(
-                VoterCandidate(
-                    peer: peer, peerURL: announcement.url,
-                    isUp: record.status == .up && !record.isDraining))
+            candidates.append(VoterCandidate(record, url: announcement.url))
         }
         return candidates
     }
@@ -157,35 +154,25 @@ extension SimulatedPeer {
     private func nextStep(
         _ members: [EtcdMember], _ candidates: [VoterCandidate], own: UInt64
     ) -> VoterStep? {
-        var passed: Set<UInt64> = []
-        while let step = VoterPlan.next(
-            members: members, candidates: candidates, own: own, passing: passed)
-        {
-            switch step {
-            case .addLearner, .promote: return step
-            case .handOver(let member):
-                if world.mistake != .neverHandsOver, voters.answers(member, to: self) {
-                    return step
-                }
-                passed.insert(member.id)
-            case .remove(let member):
-                if canAgree(members, without: member) { return step }
-                passed.insert(member.id)
+        var responses: [UInt64: Bool] = [:]
+        while true {
+            switch VoterPlan.decide(
+                members: members, candidates: candidates, own: own, responses: responses)
+            {
+            case .take(.handOver) where world.mistake == .neverHandsOver: return nil
+            case .take(let step): return step
+            case .probe(let member):
+                responses[member.id] =
+                    voters.answers(member, to: self) || world.mistake == .removesWithoutQuorum
+            case .wait: return nil
             }
         }
-        return nil
-    }
-
-    private func canAgree(_ members: [EtcdMember], without gone: EtcdMember) -> Bool {
-        if gone.isLearner || world.mistake == .removesWithoutQuorum { return true }
-        let others = members.filter { !$0.isLearner && $0.id != gone.id }
-        return others.count { voters.answers($0, to: self) } * 2 > others.count
     }
 
     /// Late, twice or never.
     private func take(_ step: VoterStep) {
         world.count(.voterStep)
-        if case .promote = step { isAnnounced = false }
+        if step.requiresWrite { isAnnounced = false }
         let copies = world.mishap(10) ? 2 : 1
         for _ in 0..<copies where !world.mishap(10) {
             world.voterStepCount += 1
