@@ -8,6 +8,8 @@ package enum ArchiveRecord: Equatable, Sendable {
     case header(roots: [CID])
     /// A block that was new.
     case block(CID, byteCount: Int, CARImport.Facts)
+    /// A new block that the dataset index keeps a copy of. Since cluster version 2.
+    case node(CID, [UInt8])
 
     /// - Throws: `ImportRecordError` when the bytes are not those of records.
     package static func decodeAll(_ bytes: [UInt8]) throws -> [ArchiveRecord] {
@@ -26,6 +28,10 @@ package enum ArchiveRecord: Equatable, Sendable {
             Self.append(facts.links, to: &bytes)
             bytes.appendNumber(UInt64(facts.roots.count))
             for root in facts.roots { Self.append(root, to: &bytes) }
+        case .node(let cid, let block):
+            bytes.append(2)
+            bytes.append(cid)
+            bytes.appendRun(block)
         }
     }
 
@@ -38,6 +44,7 @@ package enum ArchiveRecord: Equatable, Sendable {
             var roots: [CARImport.Root] = []
             for _ in 0..<(try cursor.count()) { roots.append(try root(&cursor)) }
             return .block(cid, byteCount: byteCount, CARImport.Facts(links: links, roots: roots))
+        case 2: return .node(try cursor.cid(), try cursor.run())
         default: throw ByteCursorError()
         }
     }

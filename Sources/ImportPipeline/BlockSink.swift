@@ -41,11 +41,18 @@ package protocol BlockSink: AnyObject {
     /// A block that was put before, at the same place among all others, by an import that is repeated.
     func putAgain(_ cid: CID, blockByteCount: Int) async throws
 
+    /// Like `putAgain(_:blockByteCount:)`, for a block whose bytes the repeated import has.
+    func putAgain(_ cid: CID, bytes: [UInt8]) async throws
+
     /// A file, symlink or directory is complete.
     func entryDone(_ entry: ImportedEntry) async throws
 }
 
 extension BlockSink {
+    package func putAgain(_ cid: CID, bytes: [UInt8]) async throws {
+        try await putAgain(cid, blockByteCount: bytes.count)
+    }
+
     package func putAgain(_ cid: CID, blockByteCount: Int) async throws {
         preconditionFailure("no import is repeated into this sink")
     }

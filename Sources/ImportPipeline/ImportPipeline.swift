@@ -185,6 +185,12 @@ package final class ImportPipeline {
         updateUsableEnd()
     }
 
+    /// Adds a file whose DAG is already known, without emitting its blocks.
+    package func addHashedFile(_ path: ImportPath, _ file: HashedFile) {
+        precondition(records == nil, "a hashed file has no import record")
+        current.steps.append(.hashedFile(path, file))
+    }
+
     package func addDirectory(_ path: ImportPath, _ metadata: EntryMetadata) {
         current.steps.append(.directory(path, metadata))
     }
@@ -382,6 +388,8 @@ package final class ImportPipeline {
             }
         case .endFile:
             record(try endFileInImporter())
+        case .hashedFile(let path, let file):
+            try importer.addHashedFile(path, file)
         case .directory(let path, let metadata):
             try importer.addDirectory(path, metadata)
             record(.directory(path, metadata))
@@ -453,7 +461,7 @@ package final class ImportPipeline {
             switch output {
             case .block(let cid, let bytes):
                 if isReplaying {
-                    try await sink.putAgain(cid, blockByteCount: bytes.count)
+                    try await sink.putAgain(cid, bytes: bytes)
                 } else {
                     try await put(cid, bytes)
                 }

@@ -8,6 +8,7 @@ enum ImportStep: Sendable {
     /// Chunks of the open file, as positions in the slab's chunk list.
     case chunks(Range<Int>)
     case endFile
+    case hashedFile(ImportPath, HashedFile)
     case directory(ImportPath, EntryMetadata)
     case symlink(ImportPath, target: [UInt8], EntryMetadata)
 }
@@ -97,25 +98,39 @@ package final class Slab: @unchecked Sendable {
         }
     }
 
+    /// Chunks that are hashed together, at most.
+    private static let batchChunkCount = 64
+
     private func hashChunks(_ encoder: LeafEncoder, _ function: HashFunction) throws {
         let hasher = try BlockHasher(function)
+        let width = LeafEncoder.maximumFrameByteCount
+        let frames = UnsafeMutableRawBufferPointer.allocate(
+            byteCount: Self.batchChunkCount * width, alignment: 8)
+        defer { frames.deallocate() }
         cids.reserveCapacity(chunks.count)
         var filledEnd = 0
-        try withUnsafeTemporaryAllocation(
-            byteCount: LeafEncoder.maximumFrameByteCount, alignment: 8
-        ) { frame in
-            for chunk in chunks {
-                let end = chunk.offset + chunk.byteCount
-                if end > filledEnd, !fills.isEmpty {
-                    // A chunk at a time, so that it is hashed while the cache still has it; small
-                    // chunks in larger reads.
-                    filledEnd = max(end, filledEnd + Self.smallestFillByteCount)
-                    try fill(upTo: filledEnd)
-                }
-                let (prefix, suffix) = encoder.parts(chunkByteCount: chunk.byteCount, frame)
-                cids.append(try encoder.cid(prefix, bytes(of: chunk), suffix, hasher: hasher))
+        while cids.count < chunks.count {
+            let batch = nextBatch()
+            if let last = batch.last, last.offset + last.byteCount > filledEnd {
+                filledEnd = max(
+                    last.offset + last.byteCount, filledEnd + Self.smallestFillByteCount)
+                try fill(upTo: filledEnd)
             }
+            let blocks = batch.enumerated().map { position, chunk -> BatchSHA256.Parts in
+                let frame = UnsafeMutableRawBufferPointer(rebasing: frames[(position * width)...])
+                let (prefix, suffix) = encoder.parts(chunkByteCount: chunk.byteCount, frame)
+                return (prefix, bytes(of: chunk), suffix)
+            }
+            cids += try encoder.cids(of: blocks, hasher: hasher)
         }
+    }
+
+    /// Large chunks that must be read first go in pairs, so that they are hashed while cached.
+    private func nextBatch() -> ArraySlice<Chunk> {
+        let rest = chunks[cids.count...]
+        guard !fills.isEmpty else { return rest.prefix(Self.batchChunkCount) }
+        let pairCount = max(1, Self.smallestFillByteCount / max(1, chunks[cids.count].byteCount))
+        return rest.prefix(min(2 * pairCount, Self.batchChunkCount))
     }
 }
 

@@ -1,62 +1,93 @@
 import Multiformats
 import Spill
 
+/// Walks from the roots over the recorded links, after the last block has been added.
 extension CARImport {
-    /// What a search from the roots found missing.
-    private struct Missing {
-        var first: (cid: CID, parent: CID?)?
-        var count = 0
+    /// A breadth-first search that pauses at each missing block.
+    struct Search {
+        /// The unvisited links of `parent`, in reverse order.
+        var links: [CID]
+        /// `nil` while the roots are visited.
+        var parent: CID?
+        /// Offsets of link lists. It is a scratch file because it may hold every block.
+        var queue: (any ScratchFile)?
+        var queuePosition: UInt64 = 0
+        /// Blocks of the CAR that have been reached.
+        var reachedCount = 0
     }
 
-    /// Walks from the roots over the recorded links, breadth first, and fails at a missing block.
+    /// The next block that a root reaches and the CAR omits. Each is returned once.
     ///
-    /// The queue is a scratch file too: it may hold every block.
-    ///
-    /// - Returns: The number of blocks reached.
-    mutating func checkReachable() throws(CARImportError) -> Int {
-        var reachedCount = 0
-        var missing = Missing()
-        do {
-            let queue = try scratch.makeFile()
-            reachedCount += try visit(roots, linkedFrom: nil, &missing, queue)
-            var position: UInt64 = 0
-            while position < queue.byteCount {
-                var offset: UInt64 = 0
-                try withUnsafeMutableBytes(of: &offset) { try queue.read(at: position, into: $0) }
-                position += 8
-                let list = try linkLists.read(at: offset)
-                reachedCount += try visit(list.links, linkedFrom: list.cid, &missing, queue)
+    /// `finish` accepts such a block, so the caller must have it elsewhere, and must `descend` into
+    /// it if it is a root or may have links.
+    package mutating func nextMissingBlock() throws(CARImportError) -> CID? {
+        while let cid = try nextLink() {
+            if cid.isIdentity {
+                search.links += try Self.resolvingIdentities([cid]).reversed()
+                continue
             }
-        } catch let error as CARImportError {
-            throw error
-        } catch {
-            throw .scratch(error)
-        }
-        guard let (cid, parent) = missing.first else { return reachedCount }
-        guard let parent else { throw .missingRoot(cid) }
-        throw .missingBlock(cid, linkedFrom: parent, others: missing.count - 1)
-    }
-
-    /// - Returns: The number of blocks reached for the first time.
-    private mutating func visit(
-        _ links: [CID], linkedFrom parent: CID?, _ missing: inout Missing,
-        _ queue: any ScratchFile
-    ) throws -> Int {
-        var reachedCount = 0
-        for cid in try Self.resolvingIdentities(links) {
             let key = keys.key(of: cid.asV1)
             var state = try lookup(key) ?? .awaited
             if state.isReached { continue }
             state.isReached = true
-            reachedCount += 1
             try store(key, state)
-            if !state.isPresent {
-                missing.count += 1
-                if missing.first == nil { missing.first = (cid, parent) }
-            } else if let list = state.list {
-                _ = try withUnsafeBytes(of: list) { try queue.append($0) }
-            }
+            guard state.isPresent else { return cid }
+            search.reachedCount += 1
+            if let list = state.list { try enqueue(list) }
         }
-        return reachedCount
+        return nil
+    }
+
+    package func isRoot(_ cid: CID) -> Bool { rootIndices[keys.key(of: cid.asV1)] != nil }
+
+    /// Extends the search to the links of a missing block.
+    package mutating func descend(
+        into cid: CID, _ block: UnsafeRawBufferPointer
+    ) throws(CARImportError) {
+        for index in rootIndices[keys.key(of: cid.asV1)] ?? [] {
+            described[index] = try Self.describe(roots[index], block)
+        }
+        let links = try Self.links(of: cid, block)
+        guard !links.isEmpty else { return }
+        let list = try append(links, of: cid)
+        try enqueue(list)
+    }
+
+    /// Completes the search, and fails if it finds another missing block.
+    ///
+    /// - Returns: The number of added blocks that a root reaches.
+    mutating func checkReachable() throws(CARImportError) -> Int {
+        guard let missing = try nextMissingBlock() else { return search.reachedCount }
+        guard let parent = search.parent else { throw .missingRoot(missing) }
+        var otherCount = 0
+        while try nextMissingBlock() != nil { otherCount += 1 }
+        throw .missingBlock(missing, linkedFrom: parent, others: otherCount)
+    }
+
+    private mutating func nextLink() throws(CARImportError) -> CID? {
+        if let link = search.links.popLast() { return link }
+        let position = search.queuePosition
+        guard let queue = search.queue, position < queue.byteCount else { return nil }
+        do {
+            var offset: UInt64 = 0
+            try withUnsafeMutableBytes(of: &offset) { try queue.read(at: position, into: $0) }
+            let list = try linkLists.read(at: offset)
+            search.queuePosition += 8
+            search.parent = list.cid
+            search.links = list.links.reversed()
+        } catch {
+            throw .scratch(error)
+        }
+        return search.links.popLast()
+    }
+
+    private mutating func enqueue(_ list: UInt64) throws(CARImportError) {
+        do {
+            let queue = try search.queue ?? scratch.makeFile()
+            search.queue = queue
+            _ = try withUnsafeBytes(of: list) { try queue.append($0) }
+        } catch {
+            throw .scratch(error)
+        }
     }
 }

@@ -62,13 +62,15 @@ package struct CARImport {
     }
 
     let roots: [CID]
-    private var described: [Root?]
-    private var rootIndices: [Key32: [Int]] = [:]
+    var described: [Root?]
+    var rootIndices: [Key32: [Int]] = [:]
 
     let keys: CIDKeys
     private let blocks: SpillTable
     let linkLists: LinkListFile
     let scratch: any ScratchSpace
+
+    var search: Search
 
     /// Linked or named as a root, but not added so far.
     private var awaitedCount = 0
@@ -93,6 +95,7 @@ package struct CARImport {
         self.roots = roots
         self.scratch = scratch
         described = Array(repeating: nil, count: roots.count)
+        search = Search(links: Array(roots.reversed()))
         keys = CIDKeys(seed: seed)
         blocks = SpillTable(scratch: scratch, seed: seed)
         do {
@@ -196,7 +199,7 @@ package struct CARImport {
         }
     }
 
-    private func append(_ links: [CID], of cid: CID) throws(CARImportError) -> UInt64 {
+    func append(_ links: [CID], of cid: CID) throws(CARImportError) -> UInt64 {
         do {
             return try linkLists.append(links, of: cid)
         } catch {

@@ -61,6 +61,22 @@ package struct LeafEncoder: Sendable {
         return try hasher.cid(version: version, codec: codec, prefix, chunk, suffix)
     }
 
+    /// The CIDs of several leaf blocks. With sha2-256, they are hashed two at a time.
+    package func cids(of blocks: [BatchSHA256.Parts], hasher: BlockHasher) throws -> [CID] {
+        guard hasher.function == .sha2_256 else {
+            return try blocks.map { try cid($0.prefix, $0.payload, $0.suffix, hasher: hasher) }
+        }
+        return try zip(blocks, BatchSHA256.digests(ofParts: blocks)).map { block, digest in
+            let byteCount = block.prefix.count + block.payload.count + block.suffix.count
+            if let inlineLimit, byteCount <= inlineLimit {
+                return try cid(block.prefix, block.payload, block.suffix, hasher: hasher)
+            }
+            return digest.withUnsafeBytes {
+                CID(version: version, codec: codec, hashFunction: .sha2_256, digest: $0)
+            }
+        }
+    }
+
     /// A leaf block in one piece, for a file whose only leaf is its root.
     func block(payload: UnsafeRawBufferPointer, metadata: EntryMetadata) -> [UInt8] {
         guard codec == .dagPB else { return Array(payload) }

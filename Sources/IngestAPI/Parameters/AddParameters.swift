@@ -12,6 +12,13 @@ package struct AddParameters: Equatable, Sendable {
         case car
     }
 
+    /// The client's counts for a CAR, which are only displayed. A partial CAR omits the blocks from
+    /// which the daemon could compute them.
+    package struct Totals: Equatable, Sendable {
+        package var contentByteCount: Int?
+        package var fileCount: Int?
+    }
+
     package var format = Format.unixfs
     package var profile = ImportProfile.unixfsV0_2015
     /// What was asked for beyond the profile.
@@ -21,6 +28,7 @@ package struct AddParameters: Equatable, Sendable {
     package var base: String?
     /// Selects among several owners of the name in `base`.
     package var baseOwner: String?
+    package var totals = Totals()
     /// False asks for a single shard without size limit.
     package var isSharded = true
     /// ipfs-cluster's way to add first to the peer that was asked, and to pin afterwards. Where the
@@ -67,6 +75,7 @@ package struct AddParameters: Equatable, Sendable {
         try readImportParameters(&reader)
         pin = try PinParameters(&reader, now: now)
         try readBase(&reader)
+        try readTotals(&reader)
         isSharded = try reader.flag("shard") ?? true
         prefersLocalPeer = try reader.flag("local") ?? false
         streamsOutput = try reader.flag("stream-channels") ?? true
@@ -93,6 +102,8 @@ package struct AddParameters: Equatable, Sendable {
         items += overrides.queryItems + pin.queryItems
         add("base", base)
         add("base-owner", baseOwner)
+        add("content-size", totals.contentByteCount.map { "\($0)" })
+        add("file-count", totals.fileCount.map { "\($0)" })
         add("shard", isSharded, default: true)
         add("local", prefersLocalPeer, default: false)
         add("stream-channels", streamsOutput, default: true)
@@ -108,7 +119,7 @@ package struct AddParameters: Equatable, Sendable {
         [
             "format", "profile", "mode", "shard", "local", "stream-channels", "progress", "no-pin",
             "nocopy", "only-hash", "pin", "to-files", "trickle", "cid-base",
-            "upgrade-cidv0-in-output", "base", "base-owner",
+            "upgrade-cidv0-in-output", "base", "base-owner", "content-size", "file-count",
         ] + ImportOptions.Overrides.names + PinParameters.names + clientOptions
 
     /// Options that act in the client, which sends them all the same. Walking directories,
@@ -162,6 +173,15 @@ package struct AddParameters: Equatable, Sendable {
         if base == nil, let baseOwner {
             throw .unsupported(name: "base-owner", value: baseOwner, advice: "it requires base")
         }
+    }
+
+    private mutating func readTotals(_ reader: inout ParameterReader) throws(ParameterError) {
+        let range = 0...Int(1) << 53
+        totals.contentByteCount = try reader.number("content-size", in: range)
+        totals.fileCount = try reader.number("file-count", in: range)
+        guard format != .car, totals != Totals() else { return }
+        throw .contradiction(
+            "content-size or file-count", "a file upload", advice: "they require format=car")
     }
 
     /// As in Kubo, `cid-base` implies `upgrade-cidv0-in-output` unless that is set explicitly.

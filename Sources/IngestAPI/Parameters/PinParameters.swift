@@ -214,7 +214,9 @@ private func isControl(_ byte: UInt8) -> Bool {
 extension PinParameters {
     /// Whether a pin is as it is asked for; what is not said is as it is.
     package func isMet(by pin: PinDocument) -> Bool {
-        (name.isEmpty || name == pin.name)
+        if let erasure, erasure.description != pin.erasure { return false }
+        if replication != ReplicationFactors(), pin.erasure != nil { return false }
+        return (name.isEmpty || name == pin.name)
             && [0, pin.replicationFactorMin].contains(replication.minimum)
             && [0, pin.replicationFactorMax].contains(replication.maximum)
             && (userAllocations.isEmpty

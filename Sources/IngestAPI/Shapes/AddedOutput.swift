@@ -15,6 +15,18 @@ package struct AddedOutput: Equatable, Sendable, Codable {
     package var size: UInt64?
     /// Peers that hold it.
     package var allocations: [String]?
+    /// Block bytes in new shards, for one replica. Only on the root of an upload with a base.
+    package var storedBytes: UInt64?
+    /// Block bytes that the base already held.
+    package var reusedBytes: UInt64?
+
+    package typealias Reuse = (storedByteCount: Int, reusedByteCount: Int)
+
+    enum CodingKeys: String, CodingKey {
+        case name, cid, bytes, size, allocations
+        case storedBytes = "stored_bytes"
+        case reusedBytes = "reused_bytes"
+    }
 
     package init(
         name: String, cid: String?, bytes: UInt64? = nil, size: UInt64? = nil,
@@ -33,6 +45,7 @@ package struct AddedOutput: Equatable, Sendable, Codable {
     /// - Parameter name: Bytes of the path; what is not UTF-8 in it is shown as U+FFFD.
     package static func appendLine(
         name: some Collection<UInt8>, cid: CID, size: UInt64, allocations: [PeerID] = [],
+        reuse: Reuse? = nil,
         to output: inout [UInt8]
     ) {
         JSONText.appendRaw("{\"name\":", to: &output)
@@ -45,6 +58,12 @@ package struct AddedOutput: Equatable, Sendable, Codable {
             JSONText.appendNumber(size, to: &output)
         }
         if !allocations.isEmpty { append(allocations, to: &output) }
+        if let reuse {
+            JSONText.appendRaw(",\"stored_bytes\":", to: &output)
+            JSONText.appendNumber(UInt64(reuse.storedByteCount), to: &output)
+            JSONText.appendRaw(",\"reused_bytes\":", to: &output)
+            JSONText.appendNumber(UInt64(reuse.reusedByteCount), to: &output)
+        }
         JSONText.appendRaw("}\n", to: &output)
     }
 
