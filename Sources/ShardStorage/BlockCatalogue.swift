@@ -70,11 +70,15 @@ package final class BlockCatalogue: Sendable {
                 try FileSystem.removeFile(run.path)
             } else {
                 covered.formUnion(live)
-                snapshot.dead.formUnion(run.serials.filter { !liveSerials.contains($0) })
                 snapshot.runs.append(run)
             }
         }
         snapshot.sortRuns()
+        for run in snapshot.runs {
+            for serial in run.serials where !liveSerials.contains(serial) {
+                snapshot.remove(serial)
+            }
+        }
         return (
             BlockCatalogue(directory: directory, limits: limits, snapshot),
             liveSerials.subtracting(covered).sorted()
@@ -138,6 +142,7 @@ package final class BlockCatalogue: Sendable {
         try changing.withLock { _ in
             var next = snapshot.withLock { $0 }
             guard next.dead.contains(serial) || !next.covers(serial) else { return }
+            next.revive(serial)
             var keys: [UInt64] = []
             while keys.count < limits.memoryEntryLimit, let key = try nextKey() { keys.append(key) }
             if keys.count < limits.memoryEntryLimit {
@@ -150,7 +155,6 @@ package final class BlockCatalogue: Sendable {
                     serial: serial, entryCount: UInt32(writer.entryCount))
                 next.append(try writer.finish(shards: [shard], sequence: next.nextSequence))
             }
-            next.dead.remove(serial)
             next.nextSerial = max(next.nextSerial, serial + 1)
             if next.recent.count >= limits.memoryEntryLimit
                 || next.recent.shards.count >= limits.memoryShardLimit
@@ -168,10 +172,8 @@ package final class BlockCatalogue: Sendable {
     /// Takes a shard out. Its entries go when their runs are merged.
     package func remove(_ serial: UInt32) {
         changing.withLock { _ in
-            var next = snapshot.withLock { $0 }
-            next.recent.remove(serial)
-            if next.runs.contains(where: { $0.covers(serial) }) { next.dead.insert(serial) }
-            snapshot.withLock { $0 = next }
+            // In place: changing a second reference would copy the set of dead shards.
+            snapshot.withLock { $0.remove(serial) }
         }
     }
 

@@ -65,14 +65,18 @@ final class BlockCatalogueRun: Sendable {
         }
     }
 
-    func covers(_ serial: UInt32) -> Bool {
+    func covers(_ serial: UInt32) -> Bool { entryCount(of: serial) != nil }
+
+    /// `nil` if the run does not cover the shard.
+    func entryCount(of serial: UInt32) -> Int? {
         var low = 0
         var high = shards.count
         while low < high {
             let middle = (low + high) / 2
             if shards[middle].serial < serial { low = middle + 1 } else { high = middle }
         }
-        return low < shards.count && shards[low].serial == serial
+        guard low < shards.count, shards[low].serial == serial else { return nil }
+        return Int(shards[low].entryCount)
     }
 
     func appendSerials(for key: UInt64, to found: inout [UInt32]) throws(IOError) {

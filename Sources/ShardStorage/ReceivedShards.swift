@@ -6,7 +6,7 @@ import Synchronization
 
 /// Shards that other peers' uploads have brought here, until those uploads end.
 ///
-/// Each has a small file `received/<upload>.<number>` from before its first byte on: after a restart it
+/// Each has a small file `received/<upload>.<number>` from before its rename on: after a restart it
 /// tells that a shard file the state does not name yet belongs to an upload that may still be open.
 package final class ReceivedShards: Sendable {
     /// One shard of an upload.
@@ -33,7 +33,7 @@ package final class ReceivedShards: Sendable {
 
     private struct State {
         /// All there is something of: a marker, a file in staging or a copy.
-        var places: Set<Place> = []
+        var places: [UploadID: Set<Place>] = [:]
         /// Being written at this moment.
         var arriving: Set<Place> = []
         /// What arrived, claimed. Of a shard there may be several generations, whose numbers do not tell which
@@ -42,7 +42,7 @@ package final class ReceivedShards: Sendable {
 
         /// - Returns: Whether the copy was there before: one claim is enough.
         mutating func put(_ copy: ShardCopyID, at place: Place) -> Bool {
-            places.insert(place)
+            places[place.upload, default: []].insert(place)
             if copies[place, default: []].contains(copy) { return true }
             copies[place, default: []].append(copy)
             return false
@@ -75,27 +75,28 @@ package final class ReceivedShards: Sendable {
             let shard = try? CID(String(decoding: bytes.prefix { $0 > 0x20 }, as: UTF8.self))
             let claimed = shard.map(store.claimAll) ?? []
             state.withLock { state in
-                state.places.insert(place)
+                state.places[place.upload, default: []].insert(place)
                 state.copies[place] = claimed
             }
         }
     }
 
     /// Uploads that brought something here.
-    package var uploads: Set<UploadID> { state.withLock { Set($0.places.map(\.upload)) } }
+    package var uploads: Set<UploadID> { state.withLock { Set($0.places.keys) } }
 
     /// Notes durably that a shard is about to arrive.
     ///
+    /// - Parameter shard: `nil` if it is not known yet; `announce` it before the file is renamed.
     /// - Returns: `false` while the same one is arriving already.
-    package func begin(_ place: Place, shard: CID) async throws -> Bool {
+    package func begin(_ place: Place, shard: CID?) async throws -> Bool {
         let isFirst = state.withLock { state in
             guard state.arriving.insert(place).inserted else { return false }
-            state.places.insert(place)
+            state.places[place.upload, default: []].insert(place)
             return true
         }
         guard isFirst else { return false }
         do {
-            try await save(shard, at: place)
+            if let shard { try await save(shard, at: place) }
         } catch {
             failed(place)
             throw error
@@ -109,10 +110,10 @@ package final class ReceivedShards: Sendable {
         }
     }
 
-    /// Notes durably that a shard of an upload of this peer is about to get its name here.
+    /// Notes durably that a shard is about to get its name here.
     package func announce(_ upload: UploadID, number: Int, shard: CID) async throws {
         let place = Place(upload: upload, number: number)
-        state.withLock { _ = $0.places.insert(place) }
+        state.withLock { _ = $0.places[place.upload, default: []].insert(place) }
         try await save(shard, at: place)
     }
 
@@ -158,12 +159,13 @@ package final class ReceivedShards: Sendable {
     /// - Returns: Copies whose claims are to be released.
     package func forget(_ upload: UploadID) async throws -> [ShardCopyID] {
         let places = state.withLock { state in
-            state.places.filter { $0.upload == upload && !state.arriving.contains($0) }
+            state.places[upload, default: []].subtracting(state.arriving)
         }
         let paths = places.map { directory + "/" + $0.name }
         try await workers.run { for path in paths { try FileSystem.removeFile(path) } }
         return state.withLock { state in
-            state.places.subtract(places)
+            state.places[upload]?.subtract(places)
+            if state.places[upload]?.isEmpty == true { state.places[upload] = nil }
             return places.flatMap { state.copies.removeValue(forKey: $0) ?? [] }
         }
     }

@@ -42,19 +42,47 @@ package final class ShardStore: Sendable {
 
     private func readDirectory() throws {
         let names = try Directory(directory).loadNames()
+        var clashes: [ShardFileName] = []
         state.withLock { state in
             for text in names {
                 guard let name = ShardFileName(parsing: String(decoding: text, as: UTF8.self))
                 else { continue }
-                state.names[name.copy] = name.serial
-                state.copies[name.serial] = name.copy
-                state.nextSerial = max(state.nextSerial, name.serial + 1)
+                if state.copies[name.serial] == nil {
+                    state.insert(name.copy, serial: name.serial)
+                } else {
+                    clashes.append(name)
+                }
             }
         }
+        if !clashes.isEmpty { try renumber(clashes) }
     }
 
-    /// The copies on disk, in no order.
-    package var copies: [ShardCopyID] { state.withLock { Array($0.names.keys) } }
+    /// Gives new serials to files that share one with another file, e.g. after an operator copied them
+    /// from another peer. The catalogue is discarded, because its entries may refer to either file.
+    private func renumber(_ names: [ShardFileName]) throws {
+        try FileSystem.removeTree(catalogueDirectory)
+        try FileSystem.makeDirectory(catalogueDirectory)
+        try state.withLock { state in
+            for name in names {
+                let new = ShardFileName(copy: name.copy, serial: state.nextSerial)
+                try FileSystem.rename(directory + "/" + name.text, to: directory + "/" + new.text)
+                state.insert(new.copy, serial: new.serial)
+            }
+        }
+        try FileSystem.synchronizeDirectory(directory)
+    }
+
+    /// The copies on disk, in no order. This scans the store: use it only at start and in audits.
+    package var copies: [ShardCopyID] { state.withLock { $0.copies.all } }
+
+    package var copyCount: Int { state.withLock { $0.copies.count } }
+
+    package func contains(_ copy: ShardCopyID) -> Bool { state.withLock { $0.copies[copy] != nil } }
+
+    /// All stored generations of a shard, in ascending order.
+    package func copies(of shard: CID) -> [ShardCopyID] {
+        state.withLock { $0.copies.copies(of: shard) }
+    }
 
     /// Opens the catalogue for the copies whose blocks may be read, and adds what it lacks.
     ///
@@ -62,7 +90,11 @@ package final class ShardStore: Sendable {
     @discardableResult
     package func openCatalogue(readable: [ShardCopyID]) throws -> [ShardFileError] {
         let serials = state.withLock { state in
-            state.readable = Set(readable.compactMap { state.names[$0] })
+            state.unreadable.formUnion(state.readable)
+            state.readable = []
+            for copy in readable {
+                if let serial = state.copies[copy] { state.markReadable(serial) }
+            }
             return state.readable
         }
         let (catalogue, missing) = try BlockCatalogue.open(
@@ -85,7 +117,7 @@ package final class ShardStore: Sendable {
     /// One damaged file must not keep the blocks of others from being found.
     private func note(_ serial: UInt32, unusable error: ShardFileError) {
         state.withLock { state in
-            state.readable.remove(serial)
+            if state.readable.remove(serial) != nil { state.unreadable.insert(serial) }
             state.unusable.insert(serial)
             state.damaged.insert(serial)
         }
@@ -112,13 +144,13 @@ package final class ShardStore: Sendable {
     /// Notes that something seems to be wrong with a copy.
     package func noteSuspicion(of copy: ShardCopyID) {
         state.withLock { state in
-            if let serial = state.names[copy] { state.damaged.insert(serial) }
+            if let serial = state.copies[copy] { state.damaged.insert(serial) }
         }
     }
 
     /// Number of the last claim on a copy: another one may have come with another file.
     package func lastClaim(on copy: ShardCopyID) -> UInt64 {
-        state.withLock { $0.lastClaim[copy] ?? 0 }
+        state.withLock { $0.copies.lastClaim(on: copy) }
     }
 
     /// Notes that a copy was read and is damaged: nobody signs for it, and it is not looked at again soon.
@@ -126,11 +158,11 @@ package final class ShardStore: Sendable {
     /// - Returns: `false` when somebody has claimed it since `lastClaim`; then it is still to be looked at.
     package func condemn(_ copy: ShardCopyID, lastClaim: UInt64) -> Bool {
         state.withLock { state in
-            guard let serial = state.names[copy] else { return true }
+            guard let serial = state.copies[copy] else { return true }
             state.damaged.insert(serial)
             // It remembers blocks as whole.
             state.close(serial)
-            guard state.lastClaim[copy] ?? 0 == lastClaim else { return false }
+            guard state.copies.lastClaim(on: copy) == lastClaim else { return false }
             state.condemned.insert(serial)
             return true
         }
@@ -139,7 +171,7 @@ package final class ShardStore: Sendable {
     /// Notes that a copy was read and is whole.
     package func acquit(_ copy: ShardCopyID) {
         state.withLock { state in
-            guard let serial = state.names[copy] else { return }
+            guard let serial = state.copies[copy] else { return }
             state.damaged.remove(serial)
             state.condemned.remove(serial)
         }
@@ -152,14 +184,14 @@ package final class ShardStore: Sendable {
     package func inspect(_ copy: ShardCopyID, _ description: ShardDescription) throws
         -> ShardInspection?
     {
-        guard let serial = state.withLock({ $0.names[copy] }) else { return nil }
+        guard let serial = state.withLock({ $0.copies[copy] }) else { return nil }
         let path = directory + "/" + ShardFileName(copy: copy, serial: serial).text
         do {
             return try ShardInspection(
                 ShardFile(path: path, copy: copy, serial: serial), description)
         } catch let error as IOError where error.isNotFound {
             // Removed or renamed between the look-up and the opening.
-            guard state.withLock({ $0.names[copy] }) == serial else {
+            guard state.withLock({ $0.copies[copy] }) == serial else {
                 return try inspect(copy, description)
             }
             throw ShardFileError.gone(path: path)
@@ -190,7 +222,7 @@ package final class ShardStore: Sendable {
     }
 
     private func path(of copy: ShardCopyID) -> String? {
-        state.withLock { $0.names[copy] }.map {
+        state.withLock { $0.copies[copy] }.map {
             directory + "/" + ShardFileName(copy: copy, serial: $0).text
         }
     }
@@ -206,19 +238,13 @@ package final class ShardStore: Sendable {
         let copy = ShardCopyID(shard: staged.cid, generation: generation)
         // The rename happens under the lock: whoever looks for the copy finds its file.
         let isNew = try state.withLock { state in
-            let known = state.names[copy]
+            let known = state.copies[copy]
             let serial = known ?? state.nextSerial
             let name = ShardFileName(copy: copy, serial: serial).text
             try FileSystem.rename(staged.path, to: directory + "/" + name)
+            if known == nil { state.insert(copy, serial: serial) } else { state.replaced(serial) }
             state.claim(copy)
-            guard known == nil else {
-                state.replaced(serial)
-                return false
-            }
-            state.nextSerial += 1
-            state.names[copy] = serial
-            state.copies[serial] = copy
-            return true
+            return known == nil
         }
         do {
             try FileSystem.synchronizeDirectory(directory)
@@ -233,7 +259,7 @@ package final class ShardStore: Sendable {
     /// Gives the file of a claimed copy its former name again: its upload goes on from there.
     private func takeBack(_ copy: ShardCopyID, isNew: Bool, to staged: StagedShard) throws {
         let shared = try state.withLock { state -> String? in
-            guard let serial = state.names[copy] else { return nil }
+            guard let serial = state.copies[copy] else { return nil }
             let name = directory + "/" + ShardFileName(copy: copy, serial: serial).text
             // Others may know of the copy: another upload of the same shard, or the state.
             guard isNew, state.claims[copy] == 1 else { return name }
@@ -258,7 +284,7 @@ package final class ShardStore: Sendable {
     ) throws -> ShardCopyID {
         let renewed = ShardCopyID(shard: copy.shard, generation: generation)
         try state.withLock { state in
-            if state.names[renewed] == nil, let serial = state.names[copy],
+            if state.copies[renewed] == nil, let serial = state.copies[copy],
                 !state.damaged.contains(serial)
             {
                 let isShared = keepsFormer || state.claims[copy, default: 0] > 1
@@ -267,18 +293,17 @@ package final class ShardStore: Sendable {
                 let newName = ShardFileName(copy: renewed, serial: newSerial).text
                 if isShared {
                     try FileSystem.link(directory + "/" + oldName, as: directory + "/" + newName)
-                    state.nextSerial += 1
+                    state.insert(renewed, serial: newSerial)
                 } else {
                     try FileSystem.rename(directory + "/" + oldName, to: directory + "/" + newName)
-                    state.names[copy] = nil
+                    state.copies.remove(serial)
+                    state.copies.insert(renewed, serial: serial)
                     state.hidden[serial] = nil
                     state.close(serial)
                 }
-                state.names[renewed] = newSerial
-                state.copies[newSerial] = renewed
             }
             // Whoever signs for a copy must have it.
-            guard let serial = state.names[renewed], !state.damaged.contains(serial) else {
+            guard let serial = state.copies[renewed], !state.damaged.contains(serial) else {
                 throw ShardStoreError.gone(renewed)
             }
             state.claim(renewed)
@@ -296,8 +321,7 @@ package final class ShardStore: Sendable {
     /// Claims the newest copy of a shard that is here.
     package func claimNewest(of shard: CID) -> ShardCopyID? {
         state.withLock { state in
-            let newest = state.names.keys.filter { $0.shard == shard }
-                .max { $0.generation < $1.generation }
+            let newest = state.copies.copies(of: shard).last
             if let newest { state.claim(newest) }
             return newest
         }
@@ -306,7 +330,7 @@ package final class ShardStore: Sendable {
     /// Claims all copies of a shard that are here.
     func claimAll(of shard: CID) -> [ShardCopyID] {
         state.withLock { state in
-            let copies = state.names.keys.filter { $0.shard == shard }
+            let copies = state.copies.copies(of: shard)
             for copy in copies { state.claim(copy) }
             return copies
         }
@@ -322,7 +346,7 @@ package final class ShardStore: Sendable {
     ///   replicated state, read after this, does not list the copy, call `removeUnheld` with it.
     package func release(_ copy: ShardCopyID) -> UInt64? {
         state.withLock { state in
-            state.unclaim(copy) > 0 ? nil : state.lastClaim[copy] ?? 0
+            state.unclaim(copy) > 0 ? nil : state.copies.lastClaim(on: copy)
         }
     }
 
@@ -330,17 +354,18 @@ package final class ShardStore: Sendable {
     /// claim, as `release` gives it.
     package func unclaimedCopies(besides copy: ShardCopyID) -> [ShardCopyID: UInt64] {
         state.withLock { state in
-            let others = state.names.keys.filter {
-                $0.shard == copy.shard && $0 != copy && state.claims[$0] == nil
+            let others = state.copies.copies(of: copy.shard).filter {
+                $0 != copy && state.claims[$0] == nil
             }
-            return Dictionary(uniqueKeysWithValues: others.map { ($0, state.lastClaim[$0] ?? 0) })
+            return Dictionary(
+                uniqueKeysWithValues: others.map { ($0, state.copies.lastClaim(on: $0)) })
         }
     }
 
     /// Removes a copy that the state does not list, unless somebody has claimed it again.
     package func removeUnheld(_ copy: ShardCopyID, lastClaim: UInt64) throws {
         try removeFile(of: copy) { state in
-            state.claims[copy] == nil && state.lastClaim[copy] ?? 0 == lastClaim
+            state.claims[copy] == nil && state.copies.lastClaim(on: copy) == lastClaim
         }
     }
 
@@ -353,12 +378,12 @@ package final class ShardStore: Sendable {
         // One at a time: whoever finds a copy readable relies on the catalogue having it already.
         try publishing.withLock { _ in
             let serials = state.withLock { state in
-                copies.compactMap { state.names[$0] }.filter { !state.readable.contains($0) }
+                copies.compactMap { state.copies[$0] }.filter { !state.readable.contains($0) }
             }
             for serial in serials {
                 do {
                     try addToCatalogue(serial)
-                    state.withLock { _ = $0.readable.insert(serial) }
+                    state.withLock { $0.markReadable(serial) }
                 } catch let error as ShardFileError {
                     note(serial, unusable: error)
                     damage.append(error)
@@ -385,8 +410,8 @@ package final class ShardStore: Sendable {
         let removal = ShardRemoval(shard: shard, generation: generation)
         // Looked at and forgotten in one step, so that nobody claims a copy in between.
         let forgotten = state.withLock { state -> [ForgottenCopy]? in
-            let dropped = state.names.keys.filter {
-                $0.shard == shard && $0.generation < generation
+            let dropped = state.copies.copies(of: shard).filter {
+                $0.generation < generation
             }
             let firstLater = state.waiting[removal] ?? state.nextRead
             let mustWait =
@@ -395,7 +420,7 @@ package final class ShardStore: Sendable {
                     && state.reads.contains { $0 < firstLater && !others.contains($1) }
             state.waiting[removal] = mustWait ? firstLater : nil
             guard mustWait else { return dropped.compactMap { state.forget($0) } }
-            for copy in dropped { state.hidden[state.names[copy]!] = firstLater }
+            for copy in dropped { state.hidden[state.copies[copy]!] = firstLater }
             return nil
         }
         guard let forgotten else { return false }
@@ -432,9 +457,15 @@ package final class ShardStore: Sendable {
     /// Sealed copies whose blocks cannot be found yet.
     package var unreadableCopies: [ShardCopyID] {
         state.withLock { state in
-            state.copies.filter {
-                !state.readable.contains($0.key) && !state.unusable.contains($0.key)
-            }.map(\.value)
+            state.unreadable.subtracting(state.unusable).compactMap { state.copies[$0] }
+        }
+    }
+
+    /// Whether `unreadableCopies` includes the copy.
+    package func isUnreadable(_ copy: ShardCopyID) -> Bool {
+        state.withLock { state in
+            guard let serial = state.copies[copy] else { return false }
+            return state.unreadable.contains(serial) && !state.unusable.contains(serial)
         }
     }
 
@@ -457,7 +488,7 @@ package final class ShardStore: Sendable {
     private func putBack(_ forgotten: ForgottenCopy) {
         let name = ShardFileName(copy: forgotten.copy, serial: forgotten.serial).text
         state.withLock { state in
-            guard state.names[forgotten.copy] == nil,
+            guard state.copies[forgotten.copy] == nil,
                 case .some(.some) = try? FileSystem.loadStatus(directory + "/" + name)
             else { return }
             state.remember(forgotten)

@@ -2,15 +2,14 @@ import Multiformats
 
 /// What `ShardStore` knows of the copies on disk, of who holds on to them, and of who reads.
 struct ShardStoreState {
-    var names: [ShardCopyID: UInt32] = [:]
-    var copies: [UInt32: ShardCopyID] = [:]
+    var copies = CopyTable()
+    var names: CopyTable { copies }
     var open: [UInt32: ShardFile] = [:]
     /// Serials of open files, least recently used first.
     var recency: [UInt32] = []
     /// Copies whose upload does not know yet whether they are held: nobody removes them.
     var claims: [ShardCopyID: Int] = [:]
-    /// Number of the last claim on a copy; claims are counted through the life of the store.
-    var lastClaim: [ShardCopyID: UInt64] = [:]
+    /// Claims are numbered through the life of the store.
     var claimCount: UInt64 = 0
     var nextSerial: UInt32 = 0
     var lastHit: UInt32?
@@ -22,6 +21,8 @@ struct ShardStoreState {
     var condemned: Set<UInt32> = []
     /// Sealed copies that belong to a committed root, so that their blocks may be read.
     var readable: Set<UInt32> = []
+    /// All other copies, so that listing them does not scan the store.
+    var unreadable: Set<UInt32> = []
     /// What is being read, by the number of the read.
     var reads: [UInt64: CID] = [:]
     var nextRead: UInt64 = 0
@@ -30,10 +31,25 @@ struct ShardStoreState {
     /// Copies that wait for that, by serial: the number of the first read that does not see them.
     var hidden: [UInt32: UInt64] = [:]
 
+    mutating func insert(_ copy: ShardCopyID, serial: UInt32, lastClaim: UInt64 = 0) {
+        copies.insert(copy, serial: serial, lastClaim: lastClaim)
+        unreadable.insert(serial)
+        nextSerial = max(nextSerial, serial + 1)
+    }
+
+    mutating func markReadable(_ serial: UInt32) {
+        guard unreadable.remove(serial) != nil else { return }
+        readable.insert(serial)
+        // Iterating a set takes time in proportion to its capacity, which never shrinks by itself.
+        if unreadable.capacity > 8 * max(unreadable.count, 64) {
+            unreadable = Set(Array(unreadable))
+        }
+    }
+
     mutating func claim(_ copy: ShardCopyID) {
         claims[copy, default: 0] += 1
         claimCount += 1
-        lastClaim[copy] = claimCount
+        copies.setLastClaim(claimCount, on: copy)
     }
 
     /// - Returns: How many claims are left.
@@ -60,15 +76,15 @@ struct ShardStoreState {
 
     /// Brings back a copy whose file could not be removed; its blocks stay hidden.
     mutating func remember(_ forgotten: ForgottenCopy) {
-        names[forgotten.copy] = forgotten.serial
-        copies[forgotten.serial] = forgotten.copy
-        lastClaim[forgotten.copy] = forgotten.lastClaim
+        insert(forgotten.copy, serial: forgotten.serial, lastClaim: forgotten.lastClaim)
     }
 
     /// Takes a copy out of everything that leads to it; its file is still there.
     mutating func forget(_ copy: ShardCopyID) -> ForgottenCopy? {
-        guard let serial = names.removeValue(forKey: copy) else { return nil }
-        copies[serial] = nil
+        guard let serial = copies[copy] else { return nil }
+        let lastClaim = copies.lastClaim(on: copy)
+        copies.remove(serial)
+        unreadable.remove(serial)
         hidden[serial] = nil
         readable.remove(serial)
         unusable.remove(serial)
@@ -78,7 +94,7 @@ struct ShardStoreState {
         if lastHit == serial { lastHit = nil }
         return ForgottenCopy(
             copy: copy, serial: serial, open: open.removeValue(forKey: serial),
-            lastClaim: lastClaim.removeValue(forKey: copy))
+            lastClaim: lastClaim)
     }
 }
 
@@ -89,7 +105,7 @@ struct ForgottenCopy {
     /// Its file, when that is open.
     let open: ShardFile?
     /// Number of the last claim on it.
-    let lastClaim: UInt64?
+    let lastClaim: UInt64
 }
 
 /// Copies that are to go: those of a shard that are older than a generation.
