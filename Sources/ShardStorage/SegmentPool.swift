@@ -5,8 +5,9 @@ import PosixIO
 package typealias SegmentPool = BufferPool<AlignedBuffer>
 
 extension SegmentPool {
-    /// Large enough that the file system sees few, long writes.
-    static var segmentByteCount: Int { 2 << 20 }
+    /// Large enough that the file system sees few, long writes. The margin lets the largest block, or
+    /// two blocks of 1 MiB, stay contiguous after an unaligned start, so that they are hashed in place.
+    static var segmentByteCount: Int { (2 << 20) + 2 * SegmentWriter.alignment }
 
     /// - Parameter spareCount: Segments beyond the one that each writer owns.
     package convenience init(spareCount: Int) {

@@ -35,6 +35,8 @@ final class SegmentWriter {
     private var spareCount = 0
     /// The file's first bytes, kept so that they can be written again with what is known only at the end.
     private var head: AlignedBuffer?
+    /// Sees each segment while a worker writes it.
+    var tap: (any ShardTap)?
 
     init(file: FileDescriptor?, pool: SegmentPool, workers: WorkerPool) {
         self.file = file
@@ -77,10 +79,11 @@ final class SegmentWriter {
         }
     }
 
-    /// Makes all durable that fills whole units of the alignment.
+    /// Starts writing the aligned part of the open segment and moves the rest to a new segment.
     ///
-    /// - Returns: The bytes behind them.
-    func flush() async throws -> [UInt8] {
+    /// - Returns: The moved bytes.
+    @discardableResult
+    func startNewSegment() async throws -> [UInt8] {
         let wholeByteCount = filledByteCount / Self.alignment * Self.alignment
         let rest = Array(
             UnsafeRawBufferPointer(rebasing: current.bytes[wholeByteCount..<filledByteCount]))
@@ -90,6 +93,14 @@ final class SegmentWriter {
             current.bytes.copyBytes(from: rest)
             filledByteCount = rest.count
         }
+        return rest
+    }
+
+    /// Makes all durable that fills whole units of the alignment.
+    ///
+    /// - Returns: The bytes behind them.
+    func flush() async throws -> [UInt8] {
+        let rest = try await startNewSegment()
         while !inFlight.isEmpty { pool.reuse(try await settleOldest()) }
         pool.returnSpares(spareCount)
         spareCount = 0
@@ -146,6 +157,7 @@ final class SegmentWriter {
             current.bytes.copyBytes(from: header)
         }
         try await writeCurrent()
+        try await tap?.finish(header: header)
         for write in inFlight { try await write.completion.value() }
         releaseFinishedWrites()
         let file = openFile
@@ -159,6 +171,7 @@ final class SegmentWriter {
 
     /// Waits until no worker uses the file any more.
     func abandon() async {
+        tap?.cancel()
         // The file is about to be removed; whether its last writes failed does not matter.
         for write in inFlight { try? await write.completion.value() }
         inFlight = []
@@ -194,8 +207,10 @@ final class SegmentWriter {
             try file.writeAll(bytes, at: offset)
         }
         inFlight.append(Write(segment: segment, completion: completion))
+        let filled = UnsafeRawBufferPointer(start: segment.base, count: filledByteCount)
         writtenByteCount += filledByteCount
         filledByteCount = 0
+        try await tap?.append(filled)
     }
 
     /// The run of disk space to ask for before writing up to `end`, unless it is there. A file of

@@ -11,6 +11,8 @@ package enum ShardContentError: Error, CustomStringConvertible {
     case wrongRoots(expected: CID)
     case largerThanReserved(byteCount: Int)
     case malformed(CARError)
+    case truncated(offset: UInt64)
+    case invalidFinalFrame
 
     package var description: String {
         switch self {
@@ -28,6 +30,8 @@ package enum ShardContentError: Error, CustomStringConvertible {
             "the CAR header does not list \(expected) as its only root"
         case .largerThanReserved(let byteCount):
             "the shard exceeds its reservation of \(byteCount) bytes"
+        case .truncated(let offset): "the shard ends inside the section at byte \(offset)"
+        case .invalidFinalFrame: "the stream does not end with the shard's CID"
         case .malformed(let error): "the shard is not a valid CAR: \(error)"
         }
     }

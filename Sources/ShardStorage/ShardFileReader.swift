@@ -12,18 +12,26 @@ package struct ShardFileReader: Sendable {
     /// Kept open, so that nobody removes it meanwhile.
     private let shard: ShardFile
     private let file: FileDescriptor
-    private let space = AlignedBuffer(byteCount: pieceByteCount + 2 * alignment)
+    private let capacity: Int
+    private let space: AlignedBuffer
 
-    init(shard: ShardFile, file: FileDescriptor) {
+    init(shard: ShardFile, file: FileDescriptor, capacity: Int = pieceByteCount) {
         self.shard = shard
         self.file = file
+        self.capacity = capacity
+        space = AlignedBuffer(byteCount: capacity + 2 * Self.alignment)
+    }
+
+    /// A reader of the same file for ranges of up to `capacity` bytes.
+    func resized(to capacity: Int) -> ShardFileReader {
+        ShardFileReader(shard: shard, file: file, capacity: capacity)
     }
 
     /// Bytes of the file, valid until the next call.
     ///
-    /// - Parameter range: At most `pieceByteCount` long.
+    /// - Parameter range: At most `pieceByteCount` long, unless the reader was resized.
     package func read(_ range: Range<Int>) throws -> UnsafeRawBufferPointer {
-        precondition(range.count <= Self.pieceByteCount, "more than one piece")
+        precondition(range.count <= capacity, "more than one piece")
         let skipped = range.lowerBound % Self.alignment
         let start = range.lowerBound - skipped
         let needed = skipped + range.count

@@ -15,7 +15,7 @@ package enum ShardFormat {
     /// Where the CARv1 payload begins.
     static let payloadOffset = 51
     /// Where the first section begins.
-    static let firstSectionOffset = 110
+    package static let firstSectionOffset = 110
 
     /// File bytes one more block takes: its section and its index entry.
     package static func byteCount(of cid: CID, blockByteCount: Int) -> Int {

@@ -11,11 +11,12 @@ import ShardPlanner
 ///
 /// `@unchecked Sendable`: one task at a time uses it.
 package final class ShardInspection: @unchecked Sendable {
+    /// Holds the largest section, or two blocks of 1 MiB.
+    private static let windowByteCount = SegmentPool.segmentByteCount
+
     private let file: ShardFile
     private let description: ShardDescription
     private let reader: ShardFileReader
-    private let verifier = BlockVerifier()
-    private var sections = CARReader()
     private var order: ShardOrder
     private var entries = IndexDigest()
     private var position: Int
@@ -25,8 +26,8 @@ package final class ShardInspection: @unchecked Sendable {
     package init(_ file: ShardFile, _ description: ShardDescription) throws {
         self.file = file
         self.description = description
-        reader = file.makeReader()
-        order = ShardOrder(shard: description.cid, blockCount: description.blockCount)
+        reader = file.makeReader().resized(to: min(file.byteCount, Self.windowByteCount))
+        order = ShardOrder(blockCount: description.blockCount)
         position = file.payloadRange.lowerBound
         guard file.byteCount == description.fileByteCount else {
             throw damaged("it has \(file.byteCount) bytes, expected \(description.fileByteCount)")
@@ -43,7 +44,7 @@ package final class ShardInspection: @unchecked Sendable {
             throw damaged("its data extends past the end of the file")
         }
         let found = try readingDisk { try reader.read(0..<expected.count) }
-        guard found.elementsEqual(expected) else {
+        guard found.elementsEqual(expected), payload.upperBound > expected.count else {
             throw damaged("its header does not match its content")
         }
     }
@@ -54,35 +55,40 @@ package final class ShardInspection: @unchecked Sendable {
     /// - Throws: `ShardFileError` for damage, and what keeps the file from being read.
     package func advance() throws -> Int {
         let end = file.payloadRange.upperBound
-        let count = min(end - position, ShardFileReader.pieceByteCount)
-        guard count > 0 else { return 0 }
-        let piece = try readingDisk { try reader.read(position..<position + count) }
+        guard position < end else { return 0 }
+        let start = max(position, ShardFormat.firstSectionOffset)
+        let window = try readingDisk {
+            try reader.read(start..<min(end, start + Self.windowByteCount))
+        }
+        let previous = position
         do {
-            var rest = piece
-            while let event = try sections.next(from: &rest) {
-                if case .section(let section) = event { try check(section) }
-            }
-            position += count
-            if position == end {
-                try sections.finish()
-                try order.finish()
-            }
+            position = try start + checkSections(in: window, at: start)
+            if position == end { _ = try order.finish(as: description.cid) }
         } catch {
             throw damaged("\(error)")
         }
         if position == end { try checkIndex() }
-        return count
+        return position - previous
     }
 
-    private func check(_ section: CARReader.Section) throws {
-        let isIntact = try section.block.withUnsafeBytes { try verifier.verify(section.cid, $0) }
-        guard isIntact else {
-            throw ShardContentError.wrongHash(section.cid, offset: section.offset)
+    /// Verifies the complete sections in `window` and returns their total length.
+    private func checkSections(in window: UnsafeRawBufferPointer, at start: Int) throws -> Int {
+        var sections = UnverifiedSections()
+        var rest = window
+        var offset = UInt64(start - ShardFormat.payloadOffset)
+        while let head = try ShardSectionHead.parse(rest, offset: offset) {
+            let end = head.byteCount + head.blockByteCount
+            guard end <= rest.count else { break }
+            let block = UnsafeRawBufferPointer(rebasing: rest[head.byteCount..<end])
+            sections.append(head.cid, block, offset: offset)
+            _ = try order.take(head.cid)
+            head.cid.withDigest { entries.add(head.cid.hashFunction, $0, offset: offset) }
+            rest = UnsafeRawBufferPointer(rebasing: rest[end...])
+            offset += UInt64(end)
         }
-        _ = try order.take(section.cid)
-        section.cid.withDigest {
-            entries.add(section.cid.hashFunction, $0, offset: section.offset)
-        }
+        guard sections.count > 0 else { throw ShardContentError.truncated(offset: offset) }
+        try sections.verify()
+        return window.count - rest.count
     }
 
     /// The index has a row for each section, in the order in which it is searched.

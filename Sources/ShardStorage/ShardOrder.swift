@@ -8,23 +8,20 @@ import ShardPlanner
 /// block and their order.
 struct ShardOrder {
     enum Section {
-        /// A block of the data, and the leaf of the list that was complete before it.
-        case block(leaf: ListNodeBlock?)
+        case block
         case listNode
     }
 
-    private let shard: CID
-    /// Blocks of the data.
-    private let blockCount: Int
+    /// The number of data blocks; `nil` for a stream, which omits the closing list nodes.
+    private let blockCount: Int?
     private var foundCount = 0
     private let list = ListNodeBuilder()
     /// List nodes that come next, in order.
     private var awaited: ArraySlice<ListNodeBlock> = []
     /// List nodes behind the last block, root last; empty before it.
-    private(set) var last: [ListNodeBlock] = []
+    private var last: [ListNodeBlock] = []
 
-    init(shard: CID, blockCount: Int) {
-        self.shard = shard
+    init(blockCount: Int?) {
         self.blockCount = blockCount
     }
 
@@ -36,7 +33,7 @@ struct ShardOrder {
             }
             return .listNode
         }
-        guard foundCount < blockCount else {
+        if let blockCount, foundCount >= blockCount {
             throw ShardContentError.tooManyBlocks(limit: blockCount)
         }
         let leaf = try list.append(cid)
@@ -46,15 +43,19 @@ struct ShardOrder {
             last = list.finish().blocks
             awaited += last
         }
-        return .block(leaf: leaf)
+        return .block
     }
 
-    /// Says that no more will come.
-    func finish() throws(ShardContentError) {
-        guard foundCount == blockCount, let root = last.last?.cid else {
-            throw .tooFewBlocks(found: foundCount, expected: blockCount)
+    /// Checks that the sections form `shard`.
+    ///
+    /// - Returns: The closing list nodes that a stream omitted.
+    func finish(as shard: CID) throws(ShardContentError) -> [ListNodeBlock] {
+        let omitted = blockCount == nil && foundCount > 0 ? list.finish().blocks : []
+        guard let root = (last + omitted).last?.cid else {
+            throw .tooFewBlocks(found: foundCount, expected: blockCount ?? 1)
         }
         guard awaited.isEmpty else { throw .listNodesMissing(count: awaited.count) }
         guard root == shard else { throw .differs(expected: shard, found: root) }
+        return omitted
     }
 }

@@ -3,113 +3,183 @@ import NIOCore
 import PosixIO
 import ShardPlanner
 
-/// Takes one shard as it arrives from another peer, verifies every block and writes the same file
-/// that the sender has. One task uses it.
+/// Verifies an incoming shard and writes the same file that the sender has. One task uses it.
+///
+/// Each block is copied once, into the writer's segment, and hashed there before the segment is written.
 package final class ShardReceiver {
-    private let shard: CID
-    private let writer: ShardWriter
-    private let workers: WorkerPool
-    private var reader = CARReader()
-    private var order: ShardOrder
+    /// Returns the current reservation, given the number of bytes that the file needs.
+    package typealias ReservationLookup = @Sendable (_ neededByteCount: Int) async throws -> Int
 
-    /// - Parameter blockCount: Blocks of the data, as the sender announced them.
-    package init(shard: CID, blockCount: Int, writer: ShardWriter, workers: WorkerPool) {
-        self.shard = shard
+    private enum Phase {
+        case header(CID)
+        case sectionHead
+        case block(ShardSectionHead, unfilled: UnsafeMutableRawBufferPointer)
+        case finalFrame
+    }
+
+    /// Bounds the bookkeeping for a segment of tiny blocks.
+    private static let batchLimit = 1024
+
+    private let framing: ShardFraming
+    private let writer: ShardWriter
+    private let hashers: WorkerPool
+    private let reservation: ReservationLookup?
+    private var phase: Phase
+    private var headerReader = CARReader()
+    private var order: ShardOrder
+    private var unverified = UnverifiedSections()
+    /// The received part of a section head or of the final frame.
+    private var partial: [UInt8] = []
+
+    /// - Parameter reservation: Consulted when the file outgrows `writer.reservedByteCount`.
+    package init(
+        _ framing: ShardFraming, writer: ShardWriter, hashers: WorkerPool,
+        reservation: ReservationLookup? = nil
+    ) {
+        self.framing = framing
         self.writer = writer
-        self.workers = workers
-        order = ShardOrder(shard: shard, blockCount: blockCount)
+        self.hashers = hashers
+        self.reservation = reservation
+        switch framing {
+        case .archive(let shard, let blockCount):
+            phase = .header(shard)
+            order = ShardOrder(blockCount: blockCount)
+        case .stream:
+            phase = .sectionHead
+            order = ShardOrder(blockCount: nil)
+        }
     }
 
     package func take(_ piece: ByteBuffer) async throws {
-        let sections = try sections(in: piece)
-        guard !sections.isEmpty else { return }
-        try await workers.run { try Self.verify(sections) }
-        for section in sections { try await add(section) }
+        var rest = piece
+        while rest.readableBytes > 0 {
+            switch phase {
+            case .header(let shard): try readHeader(of: shard, from: &rest)
+            case .sectionHead:
+                if let head = try readHead(from: &rest) { try await beginSection(head) }
+            case .block(let head, let unfilled): fill(unfilled, of: head, from: &rest)
+            case .finalFrame:
+                guard partial.count + rest.readableBytes <= CID.maximumByteCount else {
+                    throw ShardContentError.invalidFinalFrame
+                }
+                partial += rest.readableBytesView
+                return
+            }
+        }
     }
 
     /// Makes the file durable in staging.
     package func finish() async throws -> StagedShard {
-        do {
-            try reader.finish()
-        } catch {
-            throw ShardContentError.malformed(error)
-        }
-        try order.finish()
-        return try await writer.seal(listNodes: order.last)
+        let shard = try announcedShard()
+        try await verify()
+        let listNodes = try order.finish(as: shard)
+        try await reserve(
+            listNodes.reduce(0) {
+                $0 + ShardFormat.byteCount(of: $1.cid, blockByteCount: $1.bytes.count)
+            })
+        return try await writer.seal(root: shard, appending: listNodes)
     }
 
-    /// Waits for writes under way.
+    /// Waits for writes in progress.
     package func abandon() async { await writer.abandon() }
 
-    private func sections(in piece: ByteBuffer) throws -> [CARReader.Section] {
+    // MARK: Parsing
+
+    /// The position of the next section in the CARv1.
+    private var offset: UInt64 { UInt64(writer.payloadEnd - ShardFormat.payloadOffset) }
+
+    private func readHeader(of shard: CID, from piece: inout ByteBuffer) throws {
+        var event: CARReader.Event?
         do {
-            return try piece.withUnsafeReadableBytes { bytes in
-                try reader.feed(bytes).compactMap { event in
-                    switch event {
-                    case .header(let header):
-                        guard header.roots.count == 1 else {
-                            throw ShardContentError.wrongRoots(expected: shard)
-                        }
-                        guard header.roots[0] == shard else {
-                            throw ShardContentError.differs(
-                                expected: shard, found: header.roots[0])
-                        }
-                        return nil
-                    case .section(let section): return section
-                    }
-                }
+            _ = try piece.readWithUnsafeReadableBytes { bytes -> Int in
+                var rest = bytes
+                event = try headerReader.next(from: &rest)
+                return bytes.count - rest.count
             }
         } catch let error as CARError {
             throw ShardContentError.malformed(error)
         }
+        guard case .header(let header) = event else { return }
+        guard header.roots.count == 1 else { throw ShardContentError.wrongRoots(expected: shard) }
+        guard header.roots[0] == shard else {
+            throw ShardContentError.differs(expected: shard, found: header.roots[0])
+        }
+        phase = .sectionHead
     }
 
-    private static func verify(_ sections: [CARReader.Section]) throws {
-        let verifier = BlockVerifier()
-        for section in sections {
-            let isIntact = try section.block.withUnsafeBytes {
-                try verifier.verify(section.cid, $0)
-            }
-            guard isIntact else {
-                throw ShardContentError.wrongHash(section.cid, offset: section.offset)
-            }
+    private func readHead(from piece: inout ByteBuffer) throws -> ShardSectionHead? {
+        let known = partial.count
+        if framing == .stream, known == 0,
+            piece.readableBytesView.first == ShardFraming.finalFrameTag
+        {
+            piece.moveReaderIndex(forwardBy: 1)
+            phase = .finalFrame
+            return nil
+        }
+        piece.withUnsafeReadableBytes {
+            partial += UnsafeRawBufferPointer(
+                rebasing: $0.prefix(ShardSectionHead.maximumByteCount))
+        }
+        let head = try partial.withUnsafeBytes { try ShardSectionHead.parse($0, offset: offset) }
+        piece.moveReaderIndex(forwardBy: (head?.byteCount ?? partial.count) - known)
+        if head != nil { partial.removeAll(keepingCapacity: true) }
+        return head
+    }
+
+    private func fill(
+        _ space: UnsafeMutableRawBufferPointer, of head: ShardSectionHead,
+        from piece: inout ByteBuffer
+    ) {
+        let count = min(space.count, piece.readableBytes)
+        piece.withUnsafeReadableBytes {
+            space.copyMemory(from: UnsafeRawBufferPointer(rebasing: $0[..<count]))
+        }
+        piece.moveReaderIndex(forwardBy: count)
+        let unfilled = UnsafeMutableRawBufferPointer(rebasing: space[count...])
+        phase = unfilled.isEmpty ? .sectionHead : .block(head, unfilled: unfilled)
+    }
+
+    /// - Throws: Unless the input ended where its framing allows.
+    private func announcedShard() throws(ShardContentError) -> CID {
+        switch phase {
+        case .finalFrame:
+            do { return try CID(bytes: partial) } catch { throw .invalidFinalFrame }
+        case .sectionHead where partial.isEmpty:
+            guard let shard = framing.shard else { throw .invalidFinalFrame }
+            return shard
+        case .header: throw .truncated(offset: 0)
+        case .sectionHead: throw .truncated(offset: offset)
+        case .block(let head, _):
+            throw .truncated(offset: offset - UInt64(head.byteCount + head.blockByteCount))
         }
     }
 
-    private func add(_ section: CARReader.Section) async throws {
-        // List nodes are written as soon as the blocks tell what they are.
-        guard case .block(let leaf) = try order.take(section.cid) else { return }
-        try checkRoom(for: section.cid, byteCount: section.block.count)
-        try await write(section)
-        if let leaf { try await append(leaf: leaf) }
-        let lastByteCount = order.last.reduce(0) {
-            $0 + ShardFormat.byteCount(of: $1.cid, blockByteCount: $1.bytes.count)
+    // MARK: Writing
+
+    private func beginSection(_ head: ShardSectionHead) async throws {
+        let kind = try order.take(head.cid)
+        try await reserve(ShardFormat.byteCount(of: head.cid, blockByteCount: head.blockByteCount))
+        if !writer.segmentFits(head) || unverified.count >= Self.batchLimit { try await verify() }
+        let start = offset
+        let space = try await writer.allocateSection(head, isListNode: kind == .listNode)
+        unverified.append(head.cid, UnsafeRawBufferPointer(space), offset: start)
+        if !space.isEmpty { phase = .block(head, unfilled: space) }
+    }
+
+    private func verify() async throws {
+        let sections = unverified
+        unverified = UnverifiedSections()
+        try await hashers.run { try sections.verify() }
+    }
+
+    /// Rejects growth beyond the reservation.
+    private func reserve(_ byteCount: Int) async throws {
+        let needed = writer.fileByteCount + byteCount
+        if needed > writer.reservedByteCount, let reservation {
+            writer.reservedByteCount = try await reservation(needed)
         }
-        try checkRoom(byteCount: lastByteCount)
-    }
-
-    private func append(leaf: ListNodeBlock) async throws {
-        try checkRoom(for: leaf.cid, byteCount: leaf.bytes.count)
-        try await writer.append(listNode: leaf)
-    }
-
-    /// Refuses what would make the file longer than what is reserved for it.
-    private func checkRoom(for cid: CID, byteCount: Int) throws {
-        try checkRoom(byteCount: ShardFormat.byteCount(of: cid, blockByteCount: byteCount))
-    }
-
-    private func checkRoom(byteCount: Int) throws {
-        guard writer.fileByteCount + byteCount <= writer.reservedByteCount else {
+        guard needed <= writer.reservedByteCount else {
             throw ShardContentError.largerThanReserved(byteCount: writer.reservedByteCount)
         }
-    }
-
-    private func write(_ section: CARReader.Section) async throws {
-        let copy = UnsafeMutableRawBufferPointer.allocate(
-            byteCount: section.block.count, alignment: 16)
-        defer { copy.deallocate() }
-        copy.copyBytes(from: section.block)
-        let none = UnsafeRawBufferPointer(start: nil, count: 0)
-        try await writer.append(section.cid, none, UnsafeRawBufferPointer(copy), none)
     }
 }

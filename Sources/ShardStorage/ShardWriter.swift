@@ -42,7 +42,7 @@ package final class ShardWriter {
     private var index: ShardIndexBuilder
     package private(set) var blockCount = 0
     package private(set) var payloadByteCount = 0
-    private var depth = 1
+    private var depth: Int { blockCount > ListNode.maximumLinks ? 2 : 1 }
     /// Length up to which disk space may be asked for ahead of the writes: what is reserved.
     package var reservedByteCount = 0 {
         didSet { segments.preallocationLimit = reservedByteCount }
@@ -68,6 +68,14 @@ package final class ShardWriter {
         segments.byteCount + index.byteCount
     }
 
+    /// Whether this is a new file without blocks, so that a tap would see all of it.
+    package var canAttachTap: Bool { !isRepeating && blockCount == 0 }
+
+    package func attach(_ tap: any ShardTap) {
+        precondition(canAttachTap, "a tap needs the file from its first byte")
+        segments.tap = tap
+    }
+
     /// Appends a block, given as the runs of bytes it consists of.
     package func append(
         _ cid: CID, _ prefix: UnsafeRawBufferPointer, _ payload: UnsafeRawBufferPointer,
@@ -81,7 +89,6 @@ package final class ShardWriter {
 
     /// Appends a leaf of the shard's list node, which is complete before the shard is.
     package func append(listNode: ListNodeBlock) async throws {
-        depth = 2
         try await appendListNode(listNode)
     }
 
@@ -101,7 +108,6 @@ package final class ShardWriter {
 
     /// Counts a leaf of the shard's list node that the file has already.
     package func skip(listNode: ListNodeBlock) throws {
-        depth = 2
         try skipSection(listNode.cid, listNode.bytes.count)
     }
 
@@ -128,6 +134,31 @@ package final class ShardWriter {
 
     // MARK: Sections
 
+    /// Whether `allocateSection` can use the open segment.
+    func segmentFits(_ section: ShardSectionHead) -> Bool {
+        section.byteCount + section.blockByteCount <= segments.room
+    }
+
+    /// Appends a section head and returns contiguous space for its block, which the caller must fill
+    /// before the next call. The space stays valid until a section does not fit into the segment.
+    func allocateSection(
+        _ section: ShardSectionHead, isListNode: Bool
+    ) async throws -> UnsafeMutableRawBufferPointer {
+        if !segmentFits(section) { try await segments.startNewSegment() }
+        try index.add(section.cid, offset: segments.byteCount - ShardFormat.payloadOffset)
+        head.removeAll(keepingCapacity: true)
+        CARWriter.appendSectionHead(section.cid, blockByteCount: section.blockByteCount, to: &head)
+        let byteCount = head.count + section.blockByteCount
+        precondition(byteCount <= segments.room, "a segment holds the largest section")
+        let start = head.withUnsafeBytes { Self.copy($0, to: segments.nextByte) }
+        segments.advance(byteCount)
+        if !isListNode {
+            blockCount += 1
+            payloadByteCount += section.blockByteCount
+        }
+        return UnsafeMutableRawBufferPointer(start: start, count: section.blockByteCount)
+    }
+
     private func appendListNode(_ node: ListNodeBlock) async throws {
         let none = UnsafeRawBufferPointer(start: nil, count: 0)
         try await withStableBytes(node.bytes) {
@@ -140,6 +171,12 @@ package final class ShardWriter {
         guard let root = listNodes.last?.cid else {
             preconditionFailure("a shard has at least its root node")
         }
+        return try await seal(root: root, appending: listNodes)
+    }
+
+    /// - Parameter listNodes: The closing list nodes that the file does not contain yet.
+    func seal(root: CID, appending listNodes: [ListNodeBlock]) async throws -> StagedShard {
+        segments.tap?.endBlocks(at: segments.byteCount)
         for node in listNodes { try await appendListNode(node) }
         let payloadEnd = segments.byteCount
         try await index.write { try await self.append($0) }

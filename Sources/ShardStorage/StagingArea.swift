@@ -9,6 +9,7 @@ package struct StagingArea: Sendable {
     private let pool: SegmentPool
     private let workers: WorkerPool
     private let scratch: any ScratchSpace
+    private var suffix = ""
 
     /// - Parameter workers: Perform writes; a worker never waits for another.
     init(
@@ -19,6 +20,13 @@ package struct StagingArea: Sendable {
         self.workers = workers
         self.scratch = scratch
         try FileSystem.makeDirectory(directory)
+    }
+
+    /// The area for a coordinator's own fragments, which are staged beside their spooled shards.
+    package var ownFragments: StagingArea {
+        var area = self
+        area.suffix = ".fragment"
+        return area
     }
 
     // MARK: - One shard
@@ -87,7 +95,7 @@ package struct StagingArea: Sendable {
     }
 
     /// Removes all that a process left which is no more, but for some uploads.
-    func sweep(keeping uploads: Set<String>) throws {
+    package func sweep(keeping uploads: Set<String>) throws {
         for name in try Directory(directory).loadNames() {
             let upload = String(decoding: name, as: UTF8.self)
             if !uploads.contains(upload) { try remove(upload: upload) }
@@ -97,6 +105,6 @@ package struct StagingArea: Sendable {
     private func folder(_ upload: String) -> String { directory + "/" + upload }
 
     private func path(_ upload: String, _ number: Int) -> String {
-        folder(upload) + "/\(number)"
+        folder(upload) + "/\(number)" + suffix
     }
 }

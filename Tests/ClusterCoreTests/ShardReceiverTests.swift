@@ -240,7 +240,7 @@ struct ShardReceiverTests {
         let writer = try await taker.store.staging.makeWriter(upload: "u", number: 0)
         writer.reservedByteCount = reservedByteCount
         let receiver = ShardReceiver(
-            shard: shard, blockCount: blockCount, writer: writer, workers: taker.workers)
+            .archive(shard: shard, blockCount: blockCount), writer: writer, hashers: taker.workers)
         do {
             var rest = archive[...]
             while !rest.isEmpty {

@@ -1,0 +1,15 @@
+/// Observes a shard file while it is written. Only the writer's task calls it.
+package protocol ShardTap: AnyObject {
+    /// Receives the next bytes of the file, valid until the call returns. The first
+    /// `ShardFormat.firstSectionOffset` bytes are placeholders for the header.
+    func append(_ bytes: UnsafeRawBufferPointer) async throws
+
+    /// Announces the file offset of the closing list nodes, before any of their bytes are appended.
+    func endBlocks(at offset: Int)
+
+    /// Receives the real header after the last byte.
+    func finish(header: [UInt8]) async throws
+
+    /// The writer was abandoned.
+    func cancel()
+}
