@@ -58,32 +58,40 @@ package final class PeerClient: PeerNetwork {
         _ shard: OutgoingShard, allocationVersion: Int, minimumIndex: LogIndex, on peer: PeerRecord
     ) async throws -> Receipt {
         let cid = shard.description.cid
-        let path =
-            "/peer/uploads/\(shard.upload)/shards/\(shard.number)?shard=\(cid)"
-            + "&blocks=\(shard.description.blockCount)&version=\(allocationVersion)"
-            + "&index=\(minimumIndex)"
-        let range = shard.file.payloadRange
-        let body = HTTPClientRequest.Body.stream(
-            ShardPieces(shard: shard.file, workers: workers),
-            length: .known(Int64(range.count)))
+        let transfer = ShardTransfer(
+            upload: shard.upload, number: shard.number, shard: cid,
+            blockCount: shard.description.blockCount, allocationVersion: allocationVersion,
+            minimumIndex: minimumIndex)
+        let body = ShardPieces(shard: shard.file, workers: workers)
+        return try await send(transfer, body: body, to: peer)
+            .verified(shard: cid, upload: shard.upload, number: shard.number, from: peer.peer)
+    }
+
+    package func send<Body: AsyncSequence & Sendable>(
+        _ transfer: ShardTransfer, body: Body, to peer: PeerRecord
+    ) async throws -> SignedReceipt where Body.Element == ByteBuffer {
+        let start = ContinuousClock.now
         let bytes = try await call(
-            .PUT, path, on: peer, body: body, timeout: Self.transferPatience,
-            limit: Self.answerByteCountLimit)
-        let receipt: SignedReceipt
+            .store(transfer), on: peer, body: .stream(OutgoingBody(base: body), length: .unknown),
+            timeout: Self.transferPatience, limit: Self.answerByteCountLimit)
+        TransferMetrics.record(.send, since: start)
         do {
-            receipt = try JSONDecoder().decode(
-                SignedReceipt.self, from: Data(bytes.readableBytesView))
+            return try JSONDecoder().decode(SignedReceipt.self, from: Data(bytes.readableBytesView))
         } catch {
             throw PeerError.badReceipt(peer.peer, "cannot parse it: \(error)")
         }
-        return try receipt.verified(
-            shard: cid, upload: shard.upload, number: shard.number, from: peer.peer)
+    }
+
+    package func read(
+        _ request: ByteBuffer, limit: Int, from peer: PeerRecord
+    ) async throws -> ByteBuffer {
+        try await call(.read, on: peer, body: .bytes(request), timeout: Self.patience, limit: limit)
     }
 
     /// What a peer signs of a root, if it agrees.
     package func signature(under statement: String, of peer: PeerRecord) async throws -> [UInt8] {
         let bytes = try await call(
-            .POST, "/peer/receipts", on: peer,
+            .signReceipt, on: peer,
             body: .bytes(ByteBuffer(string: statement)), timeout: Self.patience, limit: 64)
         return Array(buffer: bytes)
     }
@@ -96,7 +104,7 @@ package final class PeerClient: PeerNetwork {
     ) async throws -> ByteBuffer? {
         do {
             return try await call(
-                .GET, "/peer/blocks/\(cid)?index=\(minimumIndex)", on: peer,
+                .block(cid, minimumIndex: minimumIndex), on: peer,
                 timeout: Self.patience, limit: limit)
         } catch PeerError.refused(_, 404, _) {
             return nil
@@ -105,10 +113,10 @@ package final class PeerClient: PeerNetwork {
 
     /// What the peer has applied and saved of the log.
     package func appliedIndex(
-        of peer: PeerRecord, within patience: Duration = patience
+        of peer: PeerRecord, within patience: Duration
     ) async throws -> LogIndex {
         let bytes = try await call(
-            .GET, "/peer/applied", on: peer, timeout: patience, limit: 64)
+            .appliedIndex, on: peer, timeout: patience, limit: 64)
         guard let number = UInt64(String(buffer: bytes)) else {
             throw PeerError.refused(
                 peer.peer, status: 200, message: "the response is not a log index")
@@ -119,7 +127,7 @@ package final class PeerClient: PeerNetwork {
     /// A member's cluster info, which it serves even without quorum.
     package func clusterInfo(of peer: PeerRecord, timeout: Duration) async throws -> ClusterInfo {
         let bytes = try await call(
-            .GET, "/peer/cluster", on: peer, timeout: timeout, limit: Self.answerByteCountLimit)
+            .clusterInfo, on: peer, timeout: timeout, limit: Self.answerByteCountLimit)
         return try JSONDecoder().decode(ClusterInfo.self, from: Data(bytes.readableBytesView))
     }
 
@@ -130,7 +138,7 @@ package final class PeerClient: PeerNetwork {
     /// checked.
     package func saveState(of peer: PeerID, at address: String, to path: String) async throws {
         try await stream(
-            .GET, "/peer/state", on: peer, at: address, timeout: Self.statePatience, mayPause: true
+            .state, on: peer, at: address, timeout: Self.statePatience, mayPause: true
         ) { body in
             let file = try FileDescriptor(path, for: .create, permissions: 0o600)
             var position = 0
@@ -156,7 +164,8 @@ package final class PeerClient: PeerNetwork {
         defer { http.shutdown { _ in } }
         do {
             let response = try await http.execute(
-                HTTPClientRequest(url: "https://\(address)/peer/cluster"), timeout: .seconds(10))
+                HTTPClientRequest(url: "https://\(address)" + PeerRequest.clusterInfo.target),
+                timeout: .seconds(10))
             let bytes = try await response.body.collect(upTo: Self.answerByteCountLimit)
             guard response.status == .ok else {
                 throw PeerError.notJoined(
@@ -210,12 +219,12 @@ package final class PeerClient: PeerNetwork {
     // MARK: Calls
 
     private func call(
-        _ method: HTTPMethod, _ path: String, on peer: PeerRecord,
+        _ message: PeerRequest, on peer: PeerRecord,
         body: HTTPClientRequest.Body? = nil, timeout: Duration, limit: Int
     ) async throws -> ByteBuffer {
         guard let address = peer.addresses.first else { throw PeerError.noAddress(peer.peer) }
         return try await stream(
-            method, path, on: peer.peer, at: address, body: body, timeout: timeout
+            message, on: peer.peer, at: address, body: body, timeout: timeout
         ) { try await $0.collect(upTo: limit) }
     }
 
@@ -223,25 +232,22 @@ package final class PeerClient: PeerNetwork {
     ///   - mayPause: The peer has much to do before it answers.
     ///   - take: Reads the answer, unless it is a refusal.
     private func stream<Result>(
-        _ method: HTTPMethod, _ path: String, on peer: PeerID, at address: String,
+        _ message: PeerRequest, on peer: PeerID, at address: String,
         body: HTTPClientRequest.Body? = nil, timeout: Duration, mayPause: Bool = false,
         take: (HTTPClientResponse.Body) async throws -> Result
     ) async throws -> Result {
         let (line, base) = try route(to: peer, at: address)
-        var request = HTTPClientRequest(url: base + path)
-        request.method = method
+        var request = HTTPClientRequest(url: base + message.target)
+        request.method = HTTPMethod(rawValue: message.method)
         request.body = body
         do {
             let response = try await (mayPause ? line.waiting : line.calling)
                 .execute(request, timeout: TimeAmount(timeout))
             silent.withLock { $0.remove(peer) }
-            guard response.status == .ok else {
-                throw PeerError.refused(
-                    peer, status: Int(response.status.code),
-                    message: String(buffer: await Self.refusal(response))
-                        .trimmingCharacters(in: .whitespacesAndNewlines))
-            }
+            guard response.status == .ok else { throw await Self.failure(response, of: peer) }
             return try await take(response.body)
+        } catch let error as OutgoingBodyError {
+            throw error.cause
         } catch let error as PeerError {
             throw error
         } catch let error as PosixIO.IOError {
@@ -250,6 +256,18 @@ package final class PeerClient: PeerNetwork {
             if Task.isCancelled { throw CancellationError() }
             if SilentPeers.isSilence(error) { silent.withLock { $0.insert(peer, at: .now) } }
             throw PeerError.unreachable(peer, cause: String(describing: error))
+        }
+    }
+
+    private static func failure(_ response: HTTPClientResponse, of peer: PeerID) async -> PeerError
+    {
+        let status = Int(response.status.code)
+        let message = String(buffer: await refusal(response))
+            .trimmingCharacters(in: .whitespacesAndNewlines)
+        let header = response.headers.first(name: PeerFailureKind.headerName)
+        switch PeerFailureKind(header: header, status: status, message: message) {
+        case .corrupt: return .corrupt(peer, message: message)
+        case .other: return .refused(peer, status: status, message: message)
         }
     }
 
@@ -296,6 +314,8 @@ package final class PeerClient: PeerNetwork {
             settings.http1_1ConnectionDebugInitializer = { channel in
                 ConnectionSilence.notice(on: channel).flatMap {
                     EarlyRefusalHandler.add(to: channel)
+                }.flatMap {
+                    ResponseCollector.add(to: channel)
                 }
             }
             // How long a client of ours pauses is its own affair.
@@ -313,36 +333,5 @@ package final class PeerClient: PeerNetwork {
         }
         old?.shutdown()
         return line
-    }
-}
-
-/// The CARv1 of a shard in pieces, each read on a worker when it is asked for.
-struct ShardPieces: AsyncSequence, Sendable {
-    typealias Element = ByteBuffer
-
-    let shard: ShardFile
-    let workers: WorkerPool
-
-    func makeAsyncIterator() -> AsyncIterator { AsyncIterator(shard: shard, workers: workers) }
-
-    struct AsyncIterator: AsyncIteratorProtocol {
-        private let reader: ShardFileReader
-        private let workers: WorkerPool
-        private var rest: Range<Int>
-
-        init(shard: ShardFile, workers: WorkerPool) {
-            reader = shard.makeReader()
-            self.workers = workers
-            rest = shard.payloadRange
-        }
-
-        mutating func next() async throws -> ByteBuffer? {
-            guard !rest.isEmpty else { return nil }
-            let piece = rest.prefix(ShardFileReader.pieceByteCount)
-            rest = piece.upperBound..<rest.upperBound
-            return try await workers.run { [reader] in
-                ByteBuffer(bytes: try reader.read(piece))
-            }
-        }
     }
 }

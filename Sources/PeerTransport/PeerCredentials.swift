@@ -39,7 +39,7 @@ package struct PeerCredentials: Sendable, CustomStringConvertible {
     }
 
     /// - Parameter makeProof: The proof to put into the certificate, given the DER of its key.
-    package init(
+    init(
         secret: ClusterSecret, peer: PeerID, addresses: [String] = [], now: Date,
         makeProof: (_ keyInfo: [UInt8]) throws -> PeerProof
     ) throws {

@@ -5,14 +5,16 @@ package enum PeerError: Error, CustomStringConvertible {
     case noAddress(PeerID)
     case unreachable(PeerID, cause: String)
     case refused(PeerID, status: Int, message: String)
+    /// The peer reports that the requested data is corrupt on its disk.
+    case corrupt(PeerID, message: String)
     case badReceipt(PeerID, String)
     /// The peer to join through.
     case notJoined(String, cause: String)
 
     /// Whether the peer itself is why, and not what it was sent.
-    var isOfPeer: Bool {
+    package var isOfPeer: Bool {
         switch self {
-        case .noAddress, .unreachable: true
+        case .noAddress, .unreachable, .corrupt: true
         case .refused(_, let status, _): status >= 500
         case .badReceipt, .notJoined: false
         }
@@ -33,6 +35,7 @@ package enum PeerError: Error, CustomStringConvertible {
         case .unreachable(let peer, let cause): "peer \(peer) is unreachable: \(cause)"
         case .refused(let peer, let status, let message):
             "peer \(peer) rejected the request (\(status)): \(message)"
+        case .corrupt(let peer, let message): "peer \(peer) has corrupt data: \(message)"
         case .notJoined(let address, let cause):
             """
             cannot get cluster information from \(address): \(cause); check that this is a peer \

@@ -2,15 +2,29 @@ import Multiformats
 import NIOCore
 import Pinset
 
-/// Requests to other peers. `PeerClient` implements it.
+/// Sends `PeerRequest`s to other peers. `PeerClient` implements it. Failures are `PeerError`s.
 package protocol PeerNetwork: Sendable {
+    /// Whether a recent request to the peer timed out, so that other peers should be tried first.
     func isSilent(_ peer: PeerID) -> Bool
+
+    /// Sends a shard and returns the unverified receipt. Errors of `body` are rethrown unchanged.
+    func send<Body: AsyncSequence & Sendable>(
+        _ transfer: ShardTransfer, body: Body, to peer: PeerRecord
+    ) async throws -> SignedReceipt where Body.Element == ByteBuffer
+
+    /// Sends a sealed shard file and verifies the receipt.
     func put(
         _ shard: OutgoingShard, allocationVersion: Int, minimumIndex: LogIndex, on peer: PeerRecord
     ) async throws -> Receipt
-    func signature(under statement: String, of peer: PeerRecord) async throws -> [UInt8]
+
+    /// Returns an unverified block, or `nil` if the peer does not have it at `minimumIndex`.
     func block(_ cid: CID, minimumIndex: LogIndex, limit: Int, from peer: PeerRecord) async throws
         -> ByteBuffer?
+
+    /// Returns the response of the peer's `PeerReadService`, of at most `limit` bytes.
+    func read(_ request: ByteBuffer, limit: Int, from peer: PeerRecord) async throws -> ByteBuffer
+
+    func signature(under statement: String, of peer: PeerRecord) async throws -> [UInt8]
     func appliedIndex(of peer: PeerRecord, within timeout: Duration) async throws -> LogIndex
     func clusterInfo(of peer: PeerRecord, timeout: Duration) async throws -> ClusterInfo
     func clusterInfo(at address: String) async throws -> ClusterInfo

@@ -6,110 +6,121 @@ import Logging
 import Multiformats
 import NIOCore
 import NIOSSL
+import PeerTransport
 import Pinset
+import PosixIO
+import ServiceLifecycle
 import ShardPlanner
+import ShardStorage
 
-/// Answers other peers on the peer port. TLS has made sure that they know the secret; who they are is
-/// proved by their certificate and must be a member.
-struct PeerResponder: HTTPResponder {
-    typealias Context = APIContext
+/// Serves `PeerRequest`s. TLS proves that a caller knows the cluster secret, and its certificate
+/// proves which peer it is.
+package struct PeerResponder: HTTPResponder {
+    package typealias Context = APIContext
+    package typealias Reads = @Sendable (ByteBuffer) async throws -> [ByteBuffer]
+    package typealias Forwarded = @Sendable (Request, RequestTarget, APIContext) async -> Response
 
-    let peer: LocalPeer
-    let intake: ShardIntake
-    let reader: BlockReader
-    /// For who wants to join.
-    let info: @Sendable () -> ClusterInfo
-    /// Answers requests of clients that other peers have passed on.
-    let forwarded: @Sendable (Request, RequestTarget, APIContext) async -> Response
-    let log: Logger
+    /// Small enough to stay in the processor's cache between encryption and the socket write.
+    private static let pieceByteCount = 256 << 10
+    private static let readRequestByteCountLimit = 1 << 20
+    /// Enough for half a million shards.
+    private static let receiptByteCountLimit = 64 << 20
+
+    private let peer: LocalPeer
+    private let intake: ShardIntake
+    private let reader: BlockReader
+    private let reads: Reads
+    private let info: @Sendable () -> ClusterInfo
+    private let forwarded: Forwarded
+    private let log: Logger
     private let proven = ProvenPeers()
 
-    init(
-        peer: LocalPeer, intake: ShardIntake, reader: BlockReader,
-        info: @escaping @Sendable () -> ClusterInfo,
-        forwarded: @escaping @Sendable (Request, RequestTarget, APIContext) async -> Response,
-        log: Logger
+    package init(
+        peer: LocalPeer, intake: ShardIntake, reader: BlockReader, reads: @escaping Reads,
+        info: @escaping @Sendable () -> ClusterInfo, forwarded: @escaping Forwarded, log: Logger
     ) {
         self.peer = peer
         self.intake = intake
         self.reader = reader
+        self.reads = reads
         self.info = info
         self.forwarded = forwarded
         self.log = log
     }
 
-    func respond(to request: Request, context: APIContext) async throws -> Response {
+    package func respond(to request: Request, context: APIContext) async throws -> Response {
         do {
             let caller = try await caller(on: context.channel)
-            let target = try RequestTarget(request.head.path ?? "")
-            if request.method == .get, target.path == Self.infoPath {
-                var info = self.info()
-                info.stateFormat = UInt64(try await peer.driver.read { $0.clusterVersion })
-                return try .json(info)
-            }
-            let readsBlock = request.method == .get && target.path.starts(with: Self.blocksPath)
-            let phase = peer.phase
-            guard phase == .ready || (phase == .awaitingQuorum && readsBlock) else {
-                throw Problem(
-                    .unavailable, "this peer is still starting, or was removed; try again")
-            }
-            if request.method == .get, target.path == Self.statePath {
-                return try await state().paced(on: context.channel.eventLoop)
-            }
-            try await checkMembership(of: caller)
-            return try await answer(request, target, context)
+            let message = try PeerRequest(
+                method: request.method.rawValue, target: request.head.path ?? "")
+            try checkAvailability(of: message)
+            if message.requiresMembership { try await checkMembership(of: caller) }
+            return try await handle(message, request, context)
         } catch {
-            let problem = Problem(error)
-            // Who looks for a block asks around.
-            let level: Logger.Level = problem.status == .notFound ? .debug : .info
-            log.log(
-                level: level, "rejected a peer request", metadata: ["error": "\(problem.message)"])
-            return Response(
-                status: problem.status,
-                body: ResponseBody(byteBuffer: ByteBuffer(string: problem.message + "\n")))
+            return rejection(for: error)
         }
     }
 
-    private func answer(
-        _ request: Request, _ target: RequestTarget, _ context: APIContext
+    private func handle(
+        _ message: PeerRequest, _ request: Request, _ context: APIContext
     ) async throws -> Response {
-        let words = target.path.map { String(decoding: $0, as: UTF8.self) }
-        switch (request.method, words.count) {
-        case (.put, 5) where words[1] == "uploads" && words[3] == "shards":
-            let order = try order(words, target)
-            let receipt = try await intake.take(order, body: request.body)
+        switch message {
+        case .clusterInfo:
+            var info = self.info()
+            info.stateFormat = UInt64(try await peer.driver.read { $0.clusterVersion })
+            return try .json(info)
+        case .state: return try await state().paced(on: context.channel.eventLoop)
+        case .appliedIndex: return Self.ok(ByteBuffer(string: "\(peer.driver.position.applied)"))
+        case .signReceipt: return Self.ok(try await signature(request))
+        case .block(let cid, let index): return Self.ok(try await block(cid, minimumIndex: index))
+        case .read: return try await read(request)
+        case .store(let transfer):
+            let start = ContinuousClock.now
+            let body = GatedBody(body: request.body, channel: context.channel)
+            let receipt = try await store(transfer, body)
+            TransferMetrics.record(.receive, since: start)
             return try .json(receipt)
-        case (.get, 2) where words[1] == "applied":
-            let index = peer.driver.position.applied
-            return Response(
-                status: .ok, body: ResponseBody(byteBuffer: ByteBuffer(string: "\(index)")))
-        case (_, 3...) where words[1] == "api" && words[2] == "uploads":
-            return await forwarded(request, target.dropping(2), context)
-        case (.post, 2) where words[1] == "receipts":
-            return try await signature(request)
-        case (.get, 3) where words[1] == "blocks":
-            let block = try await block(CID(words[2]), target)
-            return Response(status: .ok, body: ResponseBody(byteBuffer: block))
-        default:
-            throw Problem(.pathUnknown, "unknown path in the peer protocol")
+        case .forwarded(_, let text):
+            let target = try RequestTarget(text)
+            guard target.path.first == Array("uploads".utf8) else { throw PeerRequestError.unknown }
+            return await forwarded(request, target, context)
         }
     }
 
-    private static let infoPath = [Array("peer".utf8), Array("cluster".utf8)]
-    private static let blocksPath = [Array("peer".utf8), Array("blocks".utf8)]
-    private static let statePath = [Array("peer".utf8), Array("state".utf8)]
-    private static let pieceByteCount = 1 << 20
+    // MARK: Handlers
 
-    /// The whole state as of now. Also for who is no member yet: it cannot become one without.
+    private func store(_ transfer: ShardTransfer, _ body: GatedBody) async throws -> SignedReceipt {
+        guard transfer.framing == .stream else {
+            return try await intake.take(transfer, body: body)
+        }
+        // A stream lasts as long as the client takes to fill the shard. Shutdown does not wait for it.
+        return try await cancelWhenGracefulShutdown { try await intake.take(transfer, body: body) }
+    }
+
+    private func read(_ request: Request) async throws -> Response {
+        let message = try await request.body.collect(upTo: Self.readRequestByteCountLimit)
+        let buffers = try await reads(message)
+        let byteCount = buffers.reduce(0) { $0 + $1.readableBytes }
+        let body = ResponseBody(contentLength: byteCount) { writer in
+            for var rest in buffers {
+                while let piece = rest.readSlice(length: Self.pieceByteCount) {
+                    try await writer.write(piece)
+                }
+                if rest.readableBytes > 0 { try await writer.write(rest) }
+            }
+            try await writer.finish(nil)
+        }
+        return Response(status: .ok, body: body)
+    }
+
     private func state() async throws -> Response {
         let file = try await peer.history.openSnapshot()
         let byteCount = try file.loadByteCount()
-        let body = ResponseBody(contentLength: byteCount) {
-            [workers = peer.storage.workers] writer in
+        let workers = peer.storage.workers
+        let body = ResponseBody(contentLength: byteCount) { writer in
             for start in stride(from: 0, to: byteCount, by: Self.pieceByteCount) {
                 let piece = try await workers.run {
-                    try file.readAll(
-                        count: min(Self.pieceByteCount, byteCount - start), at: start)
+                    try file.readAll(count: min(Self.pieceByteCount, byteCount - start), at: start)
                 }
                 try await writer.write(ByteBuffer(bytes: piece))
             }
@@ -118,50 +129,58 @@ struct PeerResponder: HTTPResponder {
         return Response(status: .ok, body: body)
     }
 
-    /// Most bytes of a receipt: for half a million shards.
-    private static let receiptByteCountLimit = 64 << 20
-
-    private func signature(_ request: Request) async throws -> Response {
+    private func signature(_ request: Request) async throws -> ByteBuffer {
         let bytes = try await request.body.collect(upTo: Self.receiptByteCountLimit)
         let receipt = try RootReceipt(parsing: String(buffer: bytes))
         try await intake.catchUp(to: LogIndex(rawValue: receipt.logIndex))
-        let signature = try await peer.receipts.sign(receipt)
-        return Response(
-            status: .ok, body: ResponseBody(byteBuffer: ByteBuffer(bytes: signature)))
+        return ByteBuffer(bytes: try await peer.receipts.sign(receipt))
     }
 
-    /// A block of this peer, also of a root that was committed a moment ago.
-    private func block(_ cid: CID, _ target: RequestTarget) async throws -> ByteBuffer {
+    /// Catches up before it reports a block as absent: its root may just have been committed.
+    private func block(_ cid: CID, minimumIndex: LogIndex) async throws -> ByteBuffer {
         do {
             return try await reader.localBlock(cid)
         } catch BlockReadError.notFound {
-            let index = try QueryString.parse(target.query).first { $0.name == "index" }?.value
-            let wanted = LogIndex(rawValue: index.flatMap { UInt64($0) } ?? 0)
-            guard peer.isReady || wanted <= peer.driver.position.applied else {
+            guard peer.isReady || minimumIndex <= peer.driver.position.applied else {
                 throw Problem(.unavailable, "this peer cannot catch up without quorum")
             }
-            try await intake.catchUp(to: wanted)
+            try await intake.catchUp(to: minimumIndex)
             try await peer.reconciler.makeReadable()
             return try await reader.localBlock(cid)
         }
     }
 
-    private func order(
-        _ words: [String], _ target: RequestTarget
-    ) throws -> ShardIntake.Request {
-        let query = try QueryString.parse(target.query)
-        func value(_ name: String) -> String { query.first { $0.name == name }?.value ?? "" }
-        guard let upload = UploadID(words[2]), let number = Int(words[4]),
-            let blockCount = Int(value("blocks")), blockCount > 0,
-            let version = Int(value("version")), let index = UInt64(value("index"))
-        else {
-            throw Problem(
-                .badParameter, "a shard transfer requires upload, number, blocks, version and index"
-            )
+    // MARK: Responses
+
+    private static func ok(_ bytes: ByteBuffer) -> Response {
+        Response(status: .ok, body: ResponseBody(byteBuffer: bytes))
+    }
+
+    private func rejection(for error: any Error) -> Response {
+        let problem = Problem(error)
+        // A search for a block gets 404 from most peers.
+        let level: Logger.Level = problem.status == .notFound ? .debug : .info
+        log.log(level: level, "rejected a peer request", metadata: ["error": "\(problem.message)"])
+        return Response(
+            status: problem.status, headers: [.peerFailure: Self.kind(of: error).rawValue],
+            body: ResponseBody(byteBuffer: ByteBuffer(string: problem.message + "\n")))
+    }
+
+    private static func kind(of error: any Error) -> PeerFailureKind {
+        switch error {
+        case BlockReadError.corrupt, is ShardFileError: .corrupt
+        case let error as PosixIO.IOError where error.isDamage || error.isNotFound: .corrupt
+        default: .other
         }
-        return ShardIntake.Request(
-            upload: upload, number: number, shard: try CID(value("shard")), blockCount: blockCount,
-            allocationVersion: version, minimumIndex: LogIndex(rawValue: index))
+    }
+
+    // MARK: Admission
+
+    private func checkAvailability(of message: PeerRequest) throws {
+        let phase = peer.phase
+        if phase == .ready || message == .clusterInfo { return }
+        if phase == .awaitingQuorum, message.isServedWithoutQuorum { return }
+        throw Problem(.unavailable, "this peer is still starting, or was removed; try again")
     }
 
     private func caller(on channel: any Channel) async throws -> PeerID {
@@ -181,4 +200,12 @@ struct PeerResponder: HTTPResponder {
             throw Problem(.forbidden, "peer \(caller) is not a member of this cluster")
         }
     }
+}
+
+extension HTTPField.Name {
+    fileprivate static let peerFailure = Self(PeerFailureKind.headerName)!
+}
+
+extension PeerRequestError: CodedError {
+    package var errorCode: ErrorCode { self == .unknown ? .pathUnknown : .badParameter }
 }

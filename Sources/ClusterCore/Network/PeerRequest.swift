@@ -1,0 +1,153 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+/// The peer protocol. The client and the responder share this encoding of its requests.
+package enum PeerRequest: Equatable, Sendable {
+    /// Responds with `ClusterInfo` as JSON.
+    case clusterInfo
+    /// Responds with a snapshot of the replicated state.
+    case state
+    /// Responds with the applied log index in decimal.
+    case appliedIndex
+    /// The body is the statement of a root receipt. Responds with its signature.
+    case signReceipt
+    /// Responds with the block, or with 404 once the peer has applied `minimumIndex`.
+    case block(CID, minimumIndex: LogIndex)
+    /// The body is a message for `PeerReadService`. Requires cluster version 2.
+    case read
+    /// The body is the shard. Responds with a `SignedReceipt` as JSON.
+    case store(ShardTransfer)
+    /// A client's request for an upload that the peer coordinates.
+    case forwarded(method: String, target: String)
+
+    package static let forwardingPrefix = "/peer/api"
+
+    package var method: String {
+        switch self {
+        case .clusterInfo, .state, .appliedIndex, .block: "GET"
+        case .signReceipt, .read: "POST"
+        case .store: "PUT"
+        case .forwarded(let method, _): method
+        }
+    }
+
+    /// The path and query.
+    package var target: String {
+        switch self {
+        case .clusterInfo: "/peer/cluster"
+        case .state: "/peer/state"
+        case .appliedIndex: "/peer/applied"
+        case .signReceipt: "/peer/receipts"
+        case .block(let cid, let index): "/peer/blocks/\(cid)?index=\(index)"
+        case .read: "/peer/reads"
+        case .store(let transfer): Self.target(of: transfer)
+        case .forwarded(_, let target): Self.forwardingPrefix + target
+        }
+    }
+
+    /// A peer that is still joining needs the cluster info and the state.
+    package var requiresMembership: Bool { self != .clusterInfo && self != .state }
+
+    /// Whether a restarted peer serves the request while it waits for quorum.
+    package var isServedWithoutQuorum: Bool {
+        switch self {
+        case .clusterInfo, .block, .read: true
+        case .state, .appliedIndex, .signReceipt, .store, .forwarded: false
+        }
+    }
+
+    /// Unknown query parameters are ignored, so that later versions can add some.
+    package init(method: String, target: String) throws(PeerRequestError) {
+        if target.hasPrefix(Self.forwardingPrefix + "/") {
+            let rest = String(target.dropFirst(Self.forwardingPrefix.count))
+            self = .forwarded(method: method, target: rest)
+            return
+        }
+        let path = target.prefix { $0 != "?" }
+        let query = Query(items: target[path.endIndex...].dropFirst().split(separator: "&"))
+        let words = path.split(separator: "/").map { String($0) }
+        guard words.count >= 2, words[0] == "peer" else { throw .unknown }
+        switch (method, words[1], words.count) {
+        case ("GET", "cluster", 2): self = .clusterInfo
+        case ("GET", "state", 2): self = .state
+        case ("GET", "applied", 2): self = .appliedIndex
+        case ("POST", "receipts", 2): self = .signReceipt
+        case ("POST", "reads", 2): self = .read
+        case ("GET", "blocks", 3):
+            let index = LogIndex(rawValue: try query.number("index", default: 0))
+            self = .block(try Self.cid(words[2], name: "block"), minimumIndex: index)
+        case ("PUT", "uploads", 5): self = .store(try Self.transfer(words, query))
+        default: throw .unknown
+        }
+    }
+
+    private static func target(of transfer: ShardTransfer) -> String {
+        let resource =
+            switch transfer.framing {
+            case .archive(let shard, let blockCount):
+                "shards/\(transfer.number)?shard=\(shard)&blocks=\(blockCount)&"
+            case .stream: "streams/\(transfer.number)?"
+            }
+        let attempt = transfer.attempt > 0 ? "&attempt=\(transfer.attempt)" : ""
+        return "/peer/uploads/\(transfer.upload)/\(resource)"
+            + "version=\(transfer.allocationVersion)&index=\(transfer.minimumIndex)\(attempt)"
+    }
+
+    private static func transfer(
+        _ words: [String], _ query: Query
+    ) throws(PeerRequestError) -> ShardTransfer {
+        let framing: ShardFraming
+        switch words[3] {
+        case "streams": framing = .stream
+        case "shards":
+            let blockCount = Int(clamping: try query.number("blocks"))
+            guard blockCount > 0 else { throw .invalid("blocks") }
+            let shard = try cid(query["shard"] ?? "", name: "shard")
+            framing = .archive(shard: shard, blockCount: blockCount)
+        default: throw .unknown
+        }
+        guard let upload = UploadID(words[2]) else { throw .invalid("upload") }
+        guard let number = Int(words[4]), number >= 0 else { throw .invalid("number") }
+        return ShardTransfer(
+            upload: upload, number: number, framing: framing,
+            allocationVersion: Int(clamping: try query.number("version")),
+            attempt: try query.number("attempt", default: 0),
+            minimumIndex: LogIndex(rawValue: try query.number("index")))
+    }
+
+    private static func cid(_ text: String, name: String) throws(PeerRequestError) -> CID {
+        do { return try CID(text) } catch { throw .invalid(name) }
+    }
+
+    /// The protocol's values are alphanumeric, so they need no percent-decoding.
+    private struct Query {
+        let items: [Substring]
+
+        subscript(name: String) -> String? {
+            items.first { $0.hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
+        }
+
+        func number(
+            _ name: String, default fallback: UInt64? = nil
+        ) throws(PeerRequestError) -> UInt64 {
+            if self[name] == nil, let fallback { return fallback }
+            guard let text = self[name], let value = UInt64(text) else { throw .invalid(name) }
+            return value
+        }
+    }
+}
+
+/// Why a request is not part of the peer protocol.
+package enum PeerRequestError: Error, Equatable, CustomStringConvertible {
+    case unknown
+    case invalid(String)
+
+    package var description: String {
+        switch self {
+        case .unknown: "unknown path in the peer protocol"
+        case .invalid(let name): "the peer request has a missing or invalid '\(name)' parameter"
+        }
+    }
+}

@@ -1,0 +1,129 @@
+import Multiformats
+import NIOCore
+import ShardStorage
+import Synchronization
+
+/// Sends an open shard or fragment to one peer.
+///
+/// A stream never fails its producer. After an error it discards its input, and `finish` throws.
+final class ShardStream: Sendable {
+    /// Performs the request, with the queue as its body.
+    typealias Request = @Sendable (PieceQueue) async throws -> SignedReceipt
+
+    /// Why a stream was given up without an error of the peer.
+    enum Interruption: String, Error, CustomStringConvertible {
+        case slow = "the peer receives too slowly"
+        case idle = "the upload is idle"
+        case overBudget = "too many streams are open"
+
+        var description: String { rawValue }
+    }
+
+    /// Small enough to stay in the processor's cache during encryption, and a power of two like the
+    /// capacity of a `ByteBuffer`.
+    static let pieceByteCount = 256 << 10
+    /// Intervals without progress before an idle stream ends, well within the connection's timeouts.
+    private static let idleIntervalLimit = 5
+
+    private let queue: PieceQueue
+    private let budget: StreamBudget
+    private let interval: Duration
+    private let request: Request
+    /// Unstructured, because it spans many calls of the writer. `finish` awaits it; `cancel` ends it.
+    private let task = Mutex<Task<SignedReceipt, any Error>?>(nil)
+
+    /// - Parameter interval: The time in which the peer must receive half of `queueByteCount`.
+    init(
+        queueByteCount: Int, budget: StreamBudget, interval: Duration = .seconds(3),
+        request: @escaping Request
+    ) {
+        queue = PieceQueue(capacity: queueByteCount)
+        self.budget = budget
+        self.interval = interval
+        self.request = request
+    }
+
+    deinit { cancel() }
+
+    var isOpen: Bool { !queue.status.isClosed }
+
+    /// Waits while the queue is full.
+    func write(_ piece: ByteBuffer) async {
+        queue.push(piece)
+        // A small shard waits for its CID, which may show that the peer already has it.
+        if queue.status.queuedByteCount >= Self.pieceByteCount { start() }
+        do { try await queue.waitForSpace() } catch { cancel() }
+    }
+
+    /// Sends the final frame and waits for the receipt.
+    func finish(as shard: CID) async throws -> SignedReceipt {
+        queue.push(ByteBuffer(bytes: ShardFraming.finalFrame(shard: shard)), isLast: true)
+        let running = start()
+        return try await withTaskCancellationHandler {
+            try await running.value
+        } onCancel: {
+            cancel()
+        }
+    }
+
+    func cancel() {
+        queue.close()
+        task.withLock { $0 }?.cancel()
+    }
+
+    @discardableResult
+    private func start() -> Task<SignedReceipt, any Error> {
+        task.withLock { task in
+            if let task { return task }
+            let started = Task<SignedReceipt, any Error> { [queue, budget, interval, request] in
+                defer { queue.close() }
+                let status = queue.status
+                if status.isClosed { throw CancellationError() }
+                if status.isFinished { return try await request(queue) }
+                guard budget.acquire(queue.capacity) else { throw Interruption.overBudget }
+                defer { budget.release(queue.capacity) }
+                return try await ShardStream.supervise(request, body: queue, every: interval)
+            }
+            task = started
+            return started
+        }
+    }
+
+    private static func supervise(
+        _ request: @escaping Request, body: PieceQueue, every interval: Duration
+    ) async throws -> SignedReceipt {
+        try await withThrowingTaskGroup(of: SignedReceipt?.self) { group in
+            group.addTask { try await request(body) }
+            group.addTask {
+                try await checkProgress(of: body, every: interval)
+                return nil
+            }
+            defer {
+                group.cancelAll()
+                body.close()
+            }
+            while let result = try await group.next() {
+                if let result { return result }
+            }
+            throw CancellationError()
+        }
+    }
+
+    /// Returns after the final frame; from then on the connection's timeouts apply.
+    private static func checkProgress(of queue: PieceQueue, every interval: Duration) async throws {
+        var previous = queue.status
+        var idleCount = 0
+        while true {
+            try await Task.sleep(for: interval)
+            let current = queue.status
+            if current.isFinished { return }
+            let sent = current.takenByteCount - previous.takenByteCount
+            if sent < queue.capacity / 2, previous.queuedByteCount > queue.capacity / 2 {
+                throw Interruption.slow
+            }
+            idleCount = sent > 0 ? 0 : idleCount + 1
+            if idleCount >= idleIntervalLimit { throw Interruption.idle }
+            previous = current
+        }
+    }
+}
