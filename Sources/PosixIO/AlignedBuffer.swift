@@ -17,16 +17,28 @@ package final class AlignedBuffer: @unchecked Sendable {
     /// - Parameter byteCount: At least 1.
     package init(byteCount: Int) {
         precondition(byteCount > 0, "an empty buffer has no address")
+        // Linux aligns a mapping to huge pages only if its length is a multiple of their size.
+        let usedByteCount = Self.round(byteCount, upTo: Int(getpagesize()))
+        let mappedByteCount =
+            byteCount > Self.hugePageByteCount
+            ? Self.round(byteCount, upTo: Self.hugePageByteCount) : usedByteCount
         let memory = mmap(
-            nil, byteCount, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
+            nil, mappedByteCount, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
         guard let memory, memory != MAP_FAILED else {
             fatalError("cannot allocate a buffer of \(byteCount) bytes")
+        }
+        if mappedByteCount > usedByteCount {
+            munmap(memory + usedByteCount, mappedByteCount - usedByteCount)
         }
         // Fewer, larger pages are cheaper to make, to look up and to pin for direct I/O. Where the
         // system has none to give, ordinary ones serve as well.
         if byteCount >= Self.hugePageByteCount { madvise(memory, byteCount, MADV_HUGEPAGE) }
         base = memory
         self.byteCount = byteCount
+    }
+
+    private static func round(_ count: Int, upTo unit: Int) -> Int {
+        (count + unit - 1) / unit * unit
     }
 
     deinit { munmap(base, byteCount) }

@@ -6,6 +6,11 @@ package struct IdentityFile {
     package var directory: String
     package var name: String
 
+    package init(directory: String, name: String) {
+        self.directory = directory
+        self.name = name
+    }
+
     package var path: String { directory + "/" + name }
 
     /// No identity file is longer; more is damage.
