@@ -418,8 +418,14 @@ class Cluster:
         if any(pins != lists[0] for pins in lists):
             return 'the peers list different pins, %s of them' % ', '.join(str(len(pins)) for pins in lists)
         holdings = collections.defaultdict(set)
+        coded = set()
+        for table in self.running[0].api.get_lines('/shards'):
+            for shard in filter(lambda shard: shard.get('erasure'), table['shards']):
+                coded.add(shard['cid'])
+                for holder in shard['peers']:
+                    holdings[holder['id']].add(holder.get('file', shard['cid']))
         for pin in map(json.loads, lists[0]):
-            if pin['type'] == 'shard-pin':
+            if pin['type'] == 'shard-pin' and pin['cid'] not in coded:
                 for peer in pin['allocations']:
                     holdings[peer].add(pin['cid'])
         used = {}
@@ -436,7 +442,7 @@ class Cluster:
             if left or set(files) != held:
                 return '%s has %s, shards that no pin gives it: %s, and lacks %s' % (
                     peer.id, left or 'nothing unfinished', sorted(set(files) - held), sorted(held - set(files)))
-            used[peer.id] = sum(files.values())
+            used[peer.id] = sum(files.values()) + peer.index_bytes
         return self._disagreement_of_storages(used)
 
     def _disagreement_of_storages(self, used):

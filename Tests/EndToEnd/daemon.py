@@ -13,6 +13,9 @@ import archives
 from wire import API, WireError
 
 LISTENING = re.compile(r'address"?[=:]"?\[IPv4\][^/]*/([0-9.]+):(\d+)')
+# Section length, raw CID, page number; parts have 4,096 pages.
+INDEX_START = re.compile(
+    rb'..?\x01\x55\x12\x20.{32}\x00{6}(\x00\x00ingidx|[\x10\x20\x30\x40\x50\x60\x70]\x00)', re.DOTALL)
 # Long enough for an overloaded machine and a debug build.
 START_SECONDS = STOP_SECONDS = SETTLE_SECONDS = 90
 # Nobody sends them: they come of what the process itself did.
@@ -74,6 +77,16 @@ def descriptors_of(pid):
             name = os.readlink(path)
             names.append('%s %s' % (name, ends.get(name, '')))
     return sorted(names)
+
+
+def is_index(path):
+    """Whether the first block of a shard file is page 0 of an index, or the first page of a later part."""
+    try:
+        with open(path, 'rb') as file:
+            head = file.read(170)[110:]
+    except OSError:
+        return False
+    return bool(INDEX_START.match(head))
 
 
 class Daemon:
@@ -193,7 +206,21 @@ class Daemon:
 
     @property
     def shard_paths(self):
-        return sorted((self.directory / 'shards').iterdir())
+        """Replicas and fragments of data shards."""
+        return sorted(path for path in (self.directory / 'shards').iterdir() if not is_index(path))
+
+    @property
+    def index_paths(self):
+        return sorted(path for path in (self.directory / 'shards').iterdir() if is_index(path))
+
+    @property
+    def index_bytes(self):
+        """Index files use capacity, but no listing of shards shows them."""
+        total = 0
+        for path in self.index_paths:
+            with contextlib.suppress(FileNotFoundError):
+                total += path.stat().st_size
+        return total
 
     @property
     def id(self):
@@ -247,9 +274,9 @@ class Daemon:
         if set(files) != set(shards):
             return 'on disk and not pinned: %s; pinned and not on disk: %s' % (
                 sorted(set(files) - set(shards)), sorted(set(shards) - set(files)))
-        if storage['used_bytes'] != sum(size for _, size in files.values()):
+        if storage['used_bytes'] != sum(size for _, size in files.values()) + self.index_bytes:
             return '%d bytes used by the state, %d by the files' % (
-                storage['used_bytes'], sum(size for _, size in files.values()))
+                storage['used_bytes'], sum(size for _, size in files.values()) + self.index_bytes)
         return self._disagreement_of_records(roots, files)
 
     def _disagreement_of_records(self, roots, files):
