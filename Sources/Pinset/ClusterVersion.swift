@@ -14,7 +14,13 @@ extension Command {
         switch self {
         case .activateVersion(let version, _): max(2, version)
         case .updatePin, .releaseReplacedLayouts, .resetTime: 2
-        case .commitUpload(_, let commit) where commit.intent != nil: 2
+        case .commitUpload(_, let commit)
+        where commit.intent != nil || commit.liveByteCount != nil || commit.fileCount != nil: 2
+        case .openUpload(_, let options)
+        where options.purpose != .content || options.base != nil || options.policy.erasure != nil: 2
+        case .sealFragments, .reuseShards, .releaseShards, .switchLayouts, .attachIndex,
+            .discardIndex, .beginRepair, .finishRepair, .retireForms:
+            2
         default: ClusterVersion.first
         }
     }
@@ -31,6 +37,7 @@ extension PinsetState {
             throw .badArgument("the membership changed before version \(version) was activated")
         }
         clusterVersion = version
+        effects.changes.settings = true
         return .done
     }
 

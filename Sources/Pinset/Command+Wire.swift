@@ -27,17 +27,26 @@ extension Command {
         case renewUpload = 23
         case expireUpload = 24
         case forgetEndedUploads = 25
+        case sealFragments = 26
+        case reuseShards = 27
         case unpin = 32
         case expirePins = 33
         case removeRoot = 34
         case restoreRoot = 35
         case updatePin = 36
         case releaseReplacedLayouts = 37
+        case releaseShards = 38
+        case switchLayouts = 39
+        case attachIndex = 40
+        case discardIndex = 41
         case confirmDropped = 48
         case markDamaged = 49
         case markWhole = 50
         case dropDamaged = 51
         case dropSurplus = 52
+        case beginRepair = 53
+        case finishRepair = 54
+        case retireForms = 55
         case setMode = 64
         case addToken = 65
         case removeToken = 66
@@ -75,9 +84,10 @@ extension Command {
             .confirmDropped, .markDamaged, .markWhole, .dropDamaged, .dropSurplus:
             self = try Self.peerCommand(number, &fields)
         case .openUpload, .commitUpload, .abortUpload, .renewUpload, .expireUpload,
-            .forgetEndedUploads:
+            .forgetEndedUploads, .attachIndex, .beginRepair, .finishRepair:
             self = try Self.uploadCommand(number, &fields)
-        case .reserveShard, .extendReservation, .reallocateShard, .sealShard:
+        case .reserveShard, .extendReservation, .reallocateShard, .sealShard, .sealFragments,
+            .reuseShards:
             self = try Self.shardCommand(number, &fields)
         case .unpin: self = .unpin(try fields.take("root"))
         case .expirePins: self = .expirePins(at: try fields.take("at"))
@@ -89,6 +99,14 @@ extension Command {
             self = .updatePin(
                 try fields.take("root"), try fields.take("change"), by: try fields.take("caller"))
         case .releaseReplacedLayouts: self = .releaseReplacedLayouts(try fields.take("root"))
+        case .releaseShards: self = .releaseShards
+        case .switchLayouts:
+            self = .switchLayouts(
+                try fields.take("switches"), retiring: try fields.take("retiring"))
+        case .discardIndex:
+            self = .discardIndex(layout: try fields.take("layout"), index: try fields.take("index"))
+        case .retireForms:
+            self = .retireForms(try fields.take("shard"), keeping: try fields.takeOptional("keep"))
         case .activateVersion:
             self = .activateVersion(
                 try fields.takeCount("version"), members: try fields.take("members"))
@@ -175,6 +193,19 @@ extension Command {
         case .releaseReplacedLayouts(let root):
             number = .releaseReplacedLayouts
             fields.put("root", root)
+        case .releaseShards: number = .releaseShards
+        case .switchLayouts(let switches, let retiring):
+            number = .switchLayouts
+            fields.put("switches", switches)
+            fields.put("retiring", retiring)
+        case .discardIndex(let layout, let index):
+            number = .discardIndex
+            fields.put("layout", layout)
+            fields.put("index", index)
+        case .retireForms(let shard, let scheme):
+            number = .retireForms
+            fields.put("shard", shard)
+            fields.put("keep", optional: scheme)
         case .activateVersion(let version, let members):
             number = .activateVersion
             fields.put("version", version)
@@ -222,6 +253,30 @@ extension Command {
             fields.put("shard", shard)
             fields.put("receipts", receipts)
             return (.sealShard, fields)
+        case .sealFragments(let id, let number, let coded):
+            fields.put("upload", id)
+            fields.put("number", number)
+            fields.put("coded", coded)
+            return (.sealFragments, fields)
+        case .reuseShards(let id, let number, let shards):
+            fields.put("upload", id)
+            fields.put("number", number)
+            fields.put("shards", shards)
+            return (.reuseShards, fields)
+        case .attachIndex(let id, let layout, let shardCount, let descriptor):
+            fields.put("upload", id)
+            fields.put("layout", layout)
+            fields.put("shards", shardCount)
+            fields.put("descriptor", bytes: descriptor)
+            return (.attachIndex, fields)
+        case .beginRepair(let id, let request):
+            fields.put("upload", id)
+            fields.put("request", request)
+            return (.beginRepair, fields)
+        case .finishRepair(let id, let receipts):
+            fields.put("upload", id)
+            fields.put("receipts", receipts)
+            return (.finishRepair, fields)
         case .commitUpload(let id, let commit):
             fields.put("upload", id)
             commit.put(into: &fields)
@@ -282,6 +337,12 @@ extension Command {
         case .openUpload: return .openUpload(id, try fields.take("options"))
         case .commitUpload: return .commitUpload(id, try UploadCommit(from: &fields))
         case .abortUpload: return .abortUpload(id, reason: try fields.take("reason"))
+        case .attachIndex:
+            return .attachIndex(
+                id, layout: try fields.take("layout"), shardCount: try fields.takeCount("shards"),
+                descriptor: try fields.takeBytes("descriptor"))
+        case .beginRepair: return .beginRepair(id, try fields.take("request"))
+        case .finishRepair: return .finishRepair(id, receipts: try fields.take("receipts"))
         case .renewUpload: return .renewUpload(id)
         case .expireUpload: return .expireUpload(id, renewals: try fields.takeCount("renewals"))
         default: preconditionFailure("no command for an upload")
@@ -303,6 +364,10 @@ extension Command {
         case .reallocateShard:
             return .reallocateShard(
                 id, number: shardNumber, excluding: try fields.take("excluding"))
+        case .sealFragments:
+            return .sealFragments(id, number: shardNumber, try fields.take("coded"))
+        case .reuseShards:
+            return .reuseShards(id, from: shardNumber, shards: try fields.take("shards"))
         case .sealShard:
             let shard: ShardDescription = try fields.take("shard")
             return .sealShard(
@@ -352,6 +417,8 @@ extension UploadCommit {
         fields.put("shards", shardCount)
         fields.put("content", contentByteCount)
         fields.put("intent", optional: intent)
+        fields.put("live", optional: liveByteCount)
+        fields.put("files", optional: fileCount)
     }
 
     fileprivate init(from fields: inout FieldReader) throws(WireError) {
@@ -360,5 +427,7 @@ extension UploadCommit {
         shardCount = try fields.takeCount("shards")
         contentByteCount = try fields.takeCount("content")
         intent = try fields.takeOptional("intent")
+        liveByteCount = try fields.takeOptional("live")
+        fileCount = try fields.takeOptional("files")
     }
 }

@@ -28,6 +28,10 @@ package enum Command: Equatable, Sendable {
     case reallocateShard(UploadID, number: Int, excluding: [PeerID])
     /// The shard is on the disks that the receipts name.
     case sealShard(UploadID, number: Int, ShardDescription, receipts: [Receipt])
+    /// The shard's fragments are on the disks that the receipts name.
+    case sealFragments(UploadID, number: Int, CodedShard)
+    /// Makes shards of the upload's base its shards `from`, `from + 1` and so on.
+    case reuseShards(UploadID, from: Int, shards: [CID])
     /// Makes the root visible, all at once.
     case commitUpload(UploadID, UploadCommit)
     /// Gives up an upload and all it reserved or sealed.
@@ -52,6 +56,23 @@ package enum Command: Equatable, Sendable {
     case updatePin(CID, PinChange, by: PinCaller)
     /// Releases the earlier shard layouts of a root that its current layout has made redundant.
     case releaseReplacedLayouts(CID)
+    /// Releases the next slice of the shard references of deleted layouts.
+    case releaseShards
+    /// Replaces layouts with their compacted successors, which no longer use the `retiring` shards.
+    case switchLayouts([LayoutSwitch], retiring: [CID])
+    /// Completes an index upload and makes it the index of a layout or of an open upload.
+    case attachIndex(UploadID, layout: UploadID, shardCount: Int, descriptor: [UInt8])
+    /// Deletes the index of a layout, unless it has been replaced.
+    case discardIndex(layout: UploadID, index: UploadID)
+
+    // Repair
+
+    /// Opens an upload and reserves its shard 0 for new files of an existing shard.
+    case beginRepair(UploadID, RepairRequest)
+    /// Records the new replica or fragment and completes the upload.
+    case finishRepair(UploadID, receipts: [Receipt])
+    /// Completes a conversion: drops every form of a shard but one, where `nil` means replicas.
+    case retireForms(CID, keeping: ErasureScheme?)
 
     // Copies
 

@@ -8,10 +8,7 @@ extension Outcome: WireValue {
         switch self {
         case .done: .array([0.wire])
         case .reserved(let shard):
-            .array([
-                1.wire, shard.peers.wire, shard.byteCount.wire, shard.allocationVersion.wire,
-                .bytes(shard.inputDigest), shard.counts.wire,
-            ])
+            .array(shard.wireItems)
         case .sealed(let shard):
             .array([2.wire, shard.holders.wire, shard.alreadyHeld.wire, shard.surplus.wire])
         case .committed(let upload): .array([3.wire, upload.root.wire, upload.replaced.wire])
@@ -37,10 +34,11 @@ extension Outcome: WireValue {
             let byteCount: Int = try arguments.take()
             let version: Int = try arguments.take()
             let digest: WireBytes = try arguments.take()
-            self = .reserved(
-                ReservedShard(
-                    peers: peers, byteCount: byteCount, allocationVersion: version,
-                    inputDigest: digest.bytes, counts: try arguments.take()))
+            var shard = ReservedShard(
+                peers: peers, byteCount: byteCount, allocationVersion: version,
+                inputDigest: digest.bytes, counts: try arguments.take())
+            if items.count > 6 { shard.fragmentNumbers = try arguments.take() }
+            self = .reserved(shard)
         case 2:
             let holders: [PeerID] = try arguments.take()
             let alreadyHeld: Bool = try arguments.take()
@@ -62,6 +60,16 @@ extension Outcome: WireValue {
         default: throw .unknownTag(what: "outcome", tag: kind)
         }
         try arguments.finish()
+    }
+}
+
+extension ReservedShard {
+    fileprivate var wireItems: [CBOR] {
+        let items: [CBOR] = [
+            1.wire, peers.wire, byteCount.wire, allocationVersion.wire, .bytes(inputDigest),
+            counts.wire,
+        ]
+        return fragmentNumbers.isEmpty ? items : items + [fragmentNumbers.wire]
     }
 }
 

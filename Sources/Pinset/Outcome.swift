@@ -27,6 +27,8 @@ package struct ReservedShard: Equatable, Sendable {
     package var allocationVersion: Int
     package var inputDigest: [UInt8]
     package var counts: VerdictCounts
+    /// The fragment that each of `peers` stores; empty for replicas.
+    package var fragmentNumbers: [Int] = []
 
     package init(_ reservation: Reservation) {
         peers = reservation.peers
@@ -34,6 +36,7 @@ package struct ReservedShard: Equatable, Sendable {
         allocationVersion = reservation.allocationVersion
         inputDigest = reservation.decision.inputDigest
         counts = reservation.decision.counts
+        fragmentNumbers = reservation.fragmentNumbers
     }
 
     init(
@@ -82,4 +85,6 @@ package enum Effect: Equatable, Sendable {
     case uploadEnded(UploadID)
     /// Members, their status, tags or capacity.
     case membership
+    /// Every key that the command changed.
+    case changed(ChangeSet)
 }

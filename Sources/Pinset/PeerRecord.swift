@@ -92,6 +92,8 @@ package struct PeerRecord: Equatable, Sendable {
         Double(usedByteCount + reservedByteCount) / Double(max(1, capacityByteCount))
     }
 
+    var machine: Machine { Machine(peer: peer, host: host) }
+
     var isUp: Bool { status == .up }
 
     /// Its copies count towards what a shard wants.

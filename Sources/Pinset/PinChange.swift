@@ -46,6 +46,9 @@ package struct PinChange: Equatable, Sendable {
     package var name: String?
     package var replicationMin: Int?
     package var replicationMax: Int?
+    /// Without it, specifying a replication factor converts a coded pin to replicas.
+    package var erasure: ErasureScheme?
+    package var minimumFragments: Int?
     /// An empty list allows all peers.
     package var allocations: [PeerID]?
     package var expiry: Expiry?
@@ -75,6 +78,16 @@ package struct PinChange: Equatable, Sendable {
     private func policy(
         replacing current: AllocationPolicy, peerCount: Int
     ) throws(Refusal) -> AllocationPolicy {
+        let keepsForm = replicationMin == nil && replicationMax == nil
+        if let scheme = erasure ?? (keepsForm ? current.erasure : nil) {
+            guard keepsForm else {
+                throw .badArgument("specify either an erasure code or replication factors")
+            }
+            return try policy(coding: current, with: scheme)
+        }
+        guard minimumFragments == nil else {
+            throw .badArgument("a minimum number of fragments requires an erasure code")
+        }
         let everywhere = AllocationPolicy.everywhere
         let oldMin = current.isEverywhere ? max(1, peerCount) : current.replicationMin
         let oldMax = current.isEverywhere ? max(1, peerCount) : current.replicationMax
@@ -91,6 +104,23 @@ package struct PinChange: Equatable, Sendable {
                 userAllocations: allocations ?? current.userAllocations)
         } catch {
             throw .badArgument("replication factors \(factors.0) to \(factors.1) are invalid")
+        }
+    }
+
+    private func policy(
+        coding current: AllocationPolicy, with scheme: ErasureScheme
+    ) throws(Refusal) -> AllocationPolicy {
+        var redundancy: Redundancy = erasure == nil ? current.redundancy : .erasure(scheme)
+        if let minimumFragments {
+            redundancy = .erasure(scheme, minimumFragments: minimumFragments)
+        }
+        do {
+            return try AllocationPolicy(
+                redundancy, userAllocations: allocations ?? current.userAllocations)
+        } catch {
+            throw .badArgument(
+                "the minimum for erasure code \(scheme) must be \(scheme.dataCount + 1) to "
+                    + "\(scheme.fragmentCount) fragments")
         }
     }
 

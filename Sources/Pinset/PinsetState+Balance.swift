@@ -86,7 +86,9 @@ extension PinsetState {
     /// The largest copy whose move leaves the first peer no emptier than the other one.
     private func move(from: PeerID, to: PeerID, _ balance: inout Balance) -> CopyMove? {
         let copies = balance.copies(on: from) {
-            (shardsOnPeer[from] ?? []).prefix(Self.choiceCount).compactMap { cid in
+            let groups = placements.groups(on: from)
+            let share = max(1, Self.choiceCount / max(1, groups.count))
+            return groups.flatMap { Array($0.members.prefix(share)) }.compactMap { cid in
                 shards[cid].map { ($0.description.fileByteCount, cid) }
             }
         }
@@ -97,7 +99,7 @@ extension PinsetState {
             let holders = goodHolders(of: shard)
             // A shard that lacks copies, or has too many, is for repair.
             guard holders.count == shard.replicationMax, holders.contains(from),
-                shard.copy(on: to) == nil,
+                shard.copy(on: to) == nil, keepsSpread(moving: shard, from: from, to: to),
                 leastNeeded(ofCopiesOn: holders + [to], shard, fill: { balance.fill($0) }) == from
             else { continue }
             return CopyMove(shard: cid, fileByteCount: byteCount, from: from, to: to)

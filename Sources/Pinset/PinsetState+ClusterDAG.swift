@@ -26,9 +26,7 @@ extension PinsetState {
 
     private func links(ofLeaf number: Int, in dag: CID) -> [CID] {
         let rest = entries(ofClusterDAG: dag).dropFirst(number * ListNode.maximumLinks)
-        return rest.prefix(ListNode.maximumLinks).compactMap { entry -> CID? in
-            if case .sealed(let cid) = entry { cid } else { nil }
-        }
+        return rest.prefix(ListNode.maximumLinks).compactMap(\.shard)
     }
 
     private func entries(ofClusterDAG dag: CID) -> [Manifest.Entry] {

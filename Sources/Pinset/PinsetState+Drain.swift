@@ -32,35 +32,52 @@ extension PinsetState {
 
     /// The names of pinned or restorable roots; empty for an unnamed root.
     package func names(ofRoots cids: some Sequence<CID>) -> [CID: String] {
-        let removed = Dictionary(
-            allRemovedRoots.map { ($0.record.root, $0.record.options.name) }
-        ) { $1 }
-        return Dictionary(cids.map { ($0, root($0)?.options.name ?? removed[$0] ?? "") }) { $1 }
+        cids.reduce(into: [:]) { names, cid in
+            let removed = removals(of: cid).last.flatMap { removedRoots[$0]?.record }
+            names[cid] = (root(cid) ?? removed)?.options.name ?? ""
+        }
     }
 
     private func drainStalls(of peer: PeerID) -> [DrainStall] {
-        let down = downPeers
-        let counted = peersThatCount(without: down)
-        var stalled: [DrainStall.Cause: [CID]] = [:]
-        for cid in shardsOnPeer[peer] ?? [] {
-            guard let shard = shards[cid],
-                goodHolders(of: shard).isEmpty || isShort(shard, among: counted, leaving: peer),
-                // A shard that only a finishing upload uses has no allowed peers yet.
-                peersAllowed(for: shard)?.isEmpty != true,
-                peersForAnotherCopy(of: shard, lost: down).isEmpty
-            else { continue }
-            let fitsElsewhere = peers.values.contains {
-                $0.isReliable && !shard.hasGoodCopy(on: $0.peer)
-                    && $0.freeByteCount >= shard.description.fileByteCount
+        var stalls: [DrainStall.Cause: (count: Int, roots: Set<CID>)] = [:]
+        func add(_ cause: DrainStall.Cause?, count: Int, _ affected: () -> [CID]) {
+            guard let cause else { return }
+            stalls[cause, default: (0, [])].count += count
+            stalls[cause]?.roots.formUnion(affected())
+        }
+        for group in placements.groups(where: { $0.kind == .data && $0.holders.contains(peer) }) {
+            let causes = extremes(of: group).map { stall(of: $0, leaving: peer) }
+            if Set(causes).count == 1 {
+                add(causes[0], count: group.members.count) { Array(roots(in: [group])) }
+                continue
             }
-            stalled[fitsElsewhere ? .allocations : .noTarget, default: []].append(cid)
+            // Only some of these shards fit elsewhere.
+            for shard in members(of: [group], after: nil, limit: .max) {
+                add(stall(of: files(of: shard), leaving: peer), count: 1) {
+                    roots(ofShard: shard.description.cid)
+                }
+            }
         }
         return DrainStall.Cause.allCases.compactMap { cause in
-            stalled[cause].map { cids in
+            stalls[cause].map {
                 DrainStall(
-                    peer: peer, cause: cause, shardCount: cids.count,
-                    roots: names(ofRoots: Set(cids.flatMap { roots(ofShard: $0) })))
+                    peer: peer, cause: cause, shardCount: $0.count, roots: names(ofRoots: $0.roots))
             }
         }
+    }
+
+    /// Why one of a shard's files cannot leave a peer.
+    private func stall(of files: [ShardRecord], leaving peer: PeerID) -> DrainStall.Cause? {
+        let down = downPeers
+        let counted = peersThatCount(without: down)
+        for file in files where file.copy(on: peer) != nil {
+            guard goodHolders(of: file).isEmpty || isShort(file, among: counted, leaving: peer),
+                // A shard that only a finishing upload uses has no allowed peers yet.
+                peersAllowed(for: file)?.isEmpty != true,
+                peersForAnotherCopy(of: file, lost: down).isEmpty
+            else { continue }
+            return peersWithSpace(for: file).isEmpty ? .noTarget : .allocations
+        }
+        return nil
     }
 }

@@ -40,6 +40,18 @@ package struct ShardCensus: Equatable, Sendable {
         }
     }
 
+    /// Counts shards by their strength on the online peers and on all peers.
+    mutating func add(_ count: Int, online: Int, stored: Int, healthy: ClosedRange<Int>) {
+        total += count
+        switch online {
+        case 0 where stored > 0: offline += count
+        case 0: lost += count
+        case ..<healthy.lowerBound: underReplicated += count
+        case healthy: break
+        default: overReplicated += count
+        }
+    }
+
     package var unreadable: Int { lost + offline }
 
     package var health: Health {
@@ -69,18 +81,35 @@ extension PinsetState {
 
     /// Classifies a root's shards by that root's replication factors.
     package func census(of root: RootRecord, offline: Set<PeerID>) -> ShardCensus {
-        ShardCensus(
-            allShards(ofRoot: root.root) ?? [], replicas: replicaRange(of: root), offline: offline)
+        census(samples(of: root), healthy: replicaRange(of: root), offline: offline)
+    }
+
+    /// - Parameter replicas: The acceptable strengths.
+    package func census(
+        ofShard shard: ShardRecord, replicas: ClosedRange<Int>, offline: Set<PeerID>
+    ) -> ShardCensus {
+        census([ShardSample(shard)], healthy: replicas, offline: offline)
+    }
+
+    private func census(
+        _ samples: [ShardSample], healthy: ClosedRange<Int>, offline: Set<PeerID>
+    ) -> ShardCensus {
+        samples.reduce(into: ShardCensus()) { census, sample in
+            census.add(
+                sample.count, online: strength(of: sample.shard, offline: offline),
+                stored: strength(of: sample.shard), healthy: healthy)
+        }
     }
 
     /// A root's replication factors, with "everywhere" resolved to the peers that may hold it.
     package func replicaRange(of root: RootRecord) -> ClosedRange<Int> {
         let policy = root.options.policy
-        guard policy.isEverywhere else { return policy.replicationMin...policy.replicationMax }
         let allowed = policy.userAllocations
-        let count = peers.values.count {
-            !$0.isDraining && (allowed.isEmpty || allowed.contains($0.peer))
-        }
-        return max(1, count)...Int.max
+        return healthyStrengths(of: policy.redundancy, on: allowed.isEmpty ? nil : Set(allowed))
+    }
+
+    func healthyStrengths(of redundancy: Redundancy, on allowed: Set<PeerID>?) -> ClosedRange<Int> {
+        redundancy.healthyStrengths(
+            peerCount: peers.values.count { !$0.isDraining && allowed?.contains($0.peer) != false })
     }
 }

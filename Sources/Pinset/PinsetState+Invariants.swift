@@ -9,7 +9,10 @@ extension PinsetState {
     /// no command raises used and reserved bytes above a capacity cannot be seen from one state,
     /// because a capacity may shrink; tests compare states before and after a command.
     package func checkInvariants() -> [String] {
-        memberFindings() + shardFindings() + uploadFindings() + rootFindings() + dropFindings()
+        [
+            memberFindings(), shardFindings(), uploadFindings(), rootFindings(), dropFindings(),
+            fragmentFindings(), placementFindings(),
+        ].flatMap { $0 }
     }
 
     private func memberFindings() -> [String] {
@@ -65,11 +68,13 @@ extension PinsetState {
         }
         for (cid, shard) in shards {
             let expected = uses[cid] ?? []
-            if expected.isEmpty { findings.append("shard \(cid) is unreferenced") }
+            if expected.isEmpty, shard.fragmentOf == nil {
+                findings.append("shard \(cid) is unreferenced")
+            }
             if Set(shard.uses) != expected || shard.uses.count != expected.count {
                 findings.append("shard \(cid) has the wrong list of uses")
             }
-            if Replication(shard) != strictestReplication(of: Array(expected)) {
+            if shard.redundancy != strictestRedundancy(of: shard) {
                 findings.append("shard \(cid) does not have its strictest policy")
             }
             let holders = shard.copies.map(\.peer)
@@ -82,15 +87,38 @@ extension PinsetState {
                     findings.append("a corrupt replica of \(cid) has no later generation")
                 }
             }
-            for holder in holders where shardsOnPeer[holder]?.contains(cid) != true {
-                findings.append("shard \(cid) is missing from the index of peer \(holder)")
-            }
-        }
-        let listed = shardsOnPeer.values.reduce(0) { $0 + $1.count }
-        if listed != shards.reduce(0, { $0 + $1.value.copies.count }) {
-            findings.append("a peer lists a shard that has no replica on it")
         }
         return findings.sorted()
+    }
+
+    private func fragmentFindings() -> [String] {
+        var findings: [String] = []
+        for (cid, shard) in shards {
+            if let position = shard.fragmentOf {
+                let listed = shards[position.shard]?.coding(position.scheme)?.fragments[
+                    position.number]
+                if listed != cid || !shard.uses.isEmpty {
+                    findings.append("fragment \(cid) does not belong to exactly one shard")
+                }
+            }
+            for coding in shard.codings {
+                let files = fragments(of: coding)
+                if files.count != coding.scheme.fragmentCount {
+                    findings.append("shard \(cid) lacks the record of a fragment")
+                }
+                let holders = files.flatMap(\.copies).map(\.peer)
+                if Set(holders).count != holders.count {
+                    findings.append("a peer holds two fragments of shard \(cid)")
+                }
+            }
+        }
+        return findings.sorted()
+    }
+
+    private func placementFindings() -> [String] {
+        var expected = PlacementIndex()
+        for (_, shard) in shards { _ = expected.insert(shard, at: placement(of: shard)) }
+        return placements.hasSameContent(as: expected) ? [] : ["the placement index is outdated"]
     }
 
     private func uploadFindings() -> [String] {
@@ -122,6 +150,13 @@ extension PinsetState {
             }
         }
         for (id, manifest) in manifests where uploads[id]?.isOpen != true {
+            switch manifest.owner {
+            case .layout(let layout)
+            where indexes[layout]?.upload == id && manifests[layout] != nil: continue
+            case .base where detached.contains(id) && isReferenced(id): continue
+            case .releasing where detached.contains(id): continue
+            default: break
+            }
             guard let root = manifest.root, rootOfLayout[id] == root else {
                 findings.append("finished upload \(id) still has shards")
                 continue
@@ -136,7 +171,9 @@ extension PinsetState {
 
     private func rootFindings() -> [String] {
         var findings: [String] = []
-        if roots.keys.sorted() != sortedRoots { findings.append("sorted roots differ from roots") }
+        if roots.keys.sorted() != Array(rootIndex.all) {
+            findings.append("sorted roots differ from roots")
+        }
         for root in roots.values {
             guard let manifest = manifests[root.upload], manifest.root == root.root else {
                 findings.append("root \(root.root) has no shards")

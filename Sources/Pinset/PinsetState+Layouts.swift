@@ -4,10 +4,23 @@ import ShardPlanner
 /// Keeps the shard layouts of a pin for as long as they hold blocks or replicas that it needs.
 extension PinsetState {
     /// The sealed shards of an open upload or of a layout, in order.
-    package func shards(ofUpload upload: UploadID) -> [ShardRecord] {
-        (manifests[upload]?.entries ?? []).compactMap { entry in
-            if case .sealed(let cid) = entry { shards[cid] } else { nil }
-        }
+    ///
+    /// - Parameters:
+    ///   - number: The first shard number.
+    ///   - limit: How many shard numbers to include.
+    package func shards(
+        ofUpload upload: UploadID, from number: Int = 0, limit: Int = .max
+    ) -> [ShardRecord] {
+        let entries = (manifests[upload]?.entries ?? []).dropFirst(number).prefix(limit)
+        return entries.compactMap { entry in entry.shard.flatMap { shards[$0] } }
+    }
+
+    package func shard(ofUpload upload: UploadID, number: Int) -> ShardRecord? {
+        number < 0 ? nil : shards(ofUpload: upload, from: number, limit: 1).first
+    }
+
+    package func shardCIDs(ofUpload upload: UploadID) -> [CID] {
+        manifests[upload]?.entries.compactMap(\.shard) ?? []
     }
 
     /// The shards of a root, followed by those retained for unreachable CAR blocks; `nil` if the
@@ -20,7 +33,8 @@ extension PinsetState {
 
     /// Roots for which `releaseReplacedLayouts` would release a layout, ascending.
     package var rootsWithReplacedLayouts: [CID] {
-        roots.values.filter { pin in pin.retained.contains { isReplaced($0, in: pin) } }
+        rootIndex.withReplaceableLayouts.compactMap { roots[$0] }
+            .filter { pin in pin.retained.contains { isReplaced($0, in: pin) } }
             .map(\.root).sorted()
     }
 
@@ -33,43 +47,38 @@ extension PinsetState {
     mutating func store(_ record: RootRecord) {
         var pin = record
         pin.retained.removeAll { isReplaced($0, in: record) }
-        let previous = roots.updateValue(pin, forKey: pin.root)
-        dirty.roots.append(pin.root)
-        if let previous { removeFromIndexes(previous) }
-        addRoot(pin.root, clusterDAG: pin.clusterDAG)
-        for upload in pin.uploads {
-            manifests[upload]?.root = pin.root
-            setPolicy(pin.options.policy, of: upload)
-        }
+        let previous = roots[pin.root]
+        setPin(pin)
         let candidates = Set(record.uploads + (previous?.uploads ?? []))
         for upload in candidates.subtracting(pin.uploads).sorted() { _ = releaseManifest(upload) }
+        regroup()
     }
 
-    /// The lowest number of intact replicas on live peers among the shards of a layout.
-    func leastReplicaCount(of layout: ShardLayout) -> Int {
-        shards(ofUpload: layout.upload).map { shard in
-            shard.copies.count { $0.isGood && peers[$0.peer]?.isUp == true }
-        }.min() ?? .max
+    /// The lowest strength on live peers among the shards of a layout.
+    func leastStrength(of layout: ShardLayout) -> Int {
+        let down = downPeers
+        return samples(ofUpload: layout.upload).map { strength(of: $0.shard, offline: down) }.min()
+            ?? .max
     }
 
     /// Whether releasing a retained layout costs no block, and no replica that the pin asks for.
     private func isReplaced(_ layout: ShardLayout, in pin: RootRecord) -> Bool {
         guard layout.hasOnlyReachableBlocks else { return false }
-        let held = shards(ofUpload: layout.upload).map { $0.copies.count(where: \.isGood) }.max()
-        let needed = min(held ?? 0, Replication(pin.options.policy).maximum)
-        return leastReplicaCount(of: pin.layout) >= max(1, needed)
+        let held = samples(ofUpload: layout.upload).map { strength(of: $0.shard) }.max()
+        let needed = min(held ?? 0, pin.options.policy.redundancy.targetStrength)
+        return leastStrength(of: pin.layout) >= max(1, needed)
     }
 
-    private mutating func setPolicy(_ policy: AllocationPolicy, of upload: UploadID) {
-        guard manifests[upload]?.policy != policy else { return }
-        manifests[upload]?.policy = policy
-        for shard in shards(ofUpload: upload) {
-            let strictest = strictestReplication(of: shard.uses)
-            guard strictest != Replication(shard) else { continue }
-            let cid = shard.description.cid
-            shards[cid]?.replicationMin = strictest.recordedMinimum
-            shards[cid]?.replicationMax = strictest.recordedMaximum
-            dirty.shards.append(cid)
+    /// Applies the policy and quota of a pinned or restorable root to its shards and indexes.
+    mutating func attachLayouts(of root: RootRecord, isPinned: Bool) {
+        effects.changes.add(root)
+        let policy = root.options.policy
+        for layout in root.layouts {
+            assign(layout.upload, to: root.manifestOwner(of: layout, isPinned: isPinned), policy)
+            if let index = indexes[layout.upload] {
+                assign(index.upload, to: .layout(layout.upload), policy.forIndex)
+            }
         }
+        regroup()
     }
 }

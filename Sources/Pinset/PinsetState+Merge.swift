@@ -18,7 +18,7 @@ extension PinsetState {
         if names.count > 1 { merged.hasOtherNames = true }
         // Other tokens must not choose the version that the owner's name resolves to.
         if caller.isAdmin || caller.token == pin.owner { merged.addedIndex = added.addedIndex }
-        let replacesLayout = pin.isControlled(by: caller) || leastReplicaCount(of: pin.layout) == 0
+        let replacesLayout = pin.isControlled(by: caller) || leastStrength(of: pin.layout) == 0
         merged.addLayout(of: added, asCurrent: replacesLayout)
         return merged
     }
@@ -28,13 +28,23 @@ extension PinsetState {
         to pin: RootRecord, adding options: UploadOptions, by caller: PinCaller, intent: AddIntent?
     ) -> PinChange {
         let isInControl = pin.isControlled(by: caller)
-        var factors = Replication(options.policy)
-        let current = Replication(pin.options.policy)
+        var factors = options.policy.redundancy
+        let current = pin.options.policy.redundancy
         let canLower = isInControl && intent != nil
         if !canLower { factors = factors.stricter(than: current) }
         var change = PinChange()
-        if intent?.setsReplicationMin ?? true { change.replicationMin = factors.recordedMinimum }
-        if intent?.setsReplicationMax ?? true { change.replicationMax = factors.recordedMaximum }
+        let (setsMin, setsMax) = (
+            intent?.setsReplicationMin ?? true, intent?.setsReplicationMax ?? true
+        )
+        switch factors {
+        case .replicas(let minimum, let maximum):
+            if setsMin { change.replicationMin = minimum }
+            if setsMax { change.replicationMax = maximum }
+        case .erasure(let scheme, let minimum):
+            guard setsMin || setsMax else { break }
+            change.erasure = scheme
+            change.minimumFragments = minimum
+        }
         let end = UploadOptions.later(pin.options.expireAt, options.expireAt)
         change.expiry = end.map { .at($0) } ?? .never
         guard isInControl else { return change }
@@ -57,7 +67,7 @@ extension PinsetState {
             return ["metadata"]
         }
         let (kept, new) = (merged.options, added.options)
-        let replication = Replication(new.policy)
+        let replication = new.policy.redundancy
         let losses: KeyValuePairs = [
             "owner": merged.owner != added.owner,
             "name": kept.name != new.name,
@@ -65,7 +75,7 @@ extension PinsetState {
                 $0.key != PinMetadata.ownerKey && new.metadata[$0.key] != $0.value
             },
             "origins": kept.origins != new.origins,
-            "replicas": replication.stricter(than: Replication(kept.policy)) != replication,
+            "replicas": replication.stricter(than: kept.policy.redundancy) != replication,
             "allocations": kept.policy.userAllocations != new.policy.userAllocations,
             "blocks from an earlier CAR": !pin.layout.hasSameBlocks(as: added.layout),
         ]
@@ -92,14 +102,15 @@ extension PinsetState {
         guard caller.isAdmin || UploadOptions.later(old.expireAt, new.expireAt) == new.expireAt
         else { throw .lifetimeNeedsAdmin(pin.root) }
         if pin.isControlled(by: caller) { return }
-        let replication = Replication(new.policy)
+        let replication = new.policy.redundancy
         guard new.name == old.name, new.metadata == old.metadata, new.origins == old.origins,
             new.policy.userAllocations == old.policy.userAllocations,
-            replication.stricter(than: Replication(old.policy)) == replication
+            replication.stricter(than: old.policy.redundancy) == replication
         else { throw .notSoleOwner(pin.root) }
     }
 
     private func checkIsSatisfiable(_ policy: AllocationPolicy) throws(Refusal) {
+        try checkHosts(for: policy)
         let allowed = policy.userAllocations
         let count = allowed.isEmpty ? peers.count : allowed.count { peers[$0] != nil }
         guard policy.replicationMin <= count else {
@@ -117,10 +128,15 @@ extension RootRecord {
     /// Adds the layout of another upload and retains all others that have different shards.
     fileprivate mutating func addLayout(of added: RootRecord, asCurrent: Bool) {
         var new = added.layout
-        var layouts = [layout] + retained
+        var layouts = self.layouts
         if !new.hasOnlyReachableBlocks, added.owner != owner { new.chargedToken = added.owner }
         for index in layouts.indices where layouts[index].hasSameBlocks(as: new) {
-            if layouts[index].hasOnlyReachableBlocks { new.hasOnlyReachableBlocks = true }
+            // A layout that reuses shards does not prove that they hold no extra CAR blocks.
+            let old = layouts[index]
+            new.hasOnlyReachableBlocks =
+                old.isExact || new.isExact
+                || old.hasOnlyReachableBlocks && new.hasOnlyReachableBlocks
+            if old.liveByteCount == nil { new.liveByteCount = nil }
             layouts[index].hasOnlyReachableBlocks = new.hasOnlyReachableBlocks
             new.chargedToken = layouts[index].chargedToken
         }
@@ -128,6 +144,7 @@ extension RootRecord {
         if asCurrent {
             options.shardLimitByteCount = added.options.shardLimitByteCount
             contentByteCount = added.contentByteCount
+            fileCount = added.fileCount ?? fileCount
         }
         layouts.insert(new, at: asCurrent || new.clusterDAG == clusterDAG ? 0 : layouts.count)
         layout = layouts.removeFirst()

@@ -17,7 +17,7 @@ extension PinsetState {
             peers[join.peer] = PeerRecord(join)
             sortedPeers.insert(join.peer, at: sortedPeers.partitionPoint { $0 < join.peer })
             dirty.peers.insert(join.peer)
-            effects.membership = true
+            effects.changes.membership = true
             return .done
         }
         if known.storageID != join.storageID {
@@ -34,7 +34,7 @@ extension PinsetState {
             $0.storageID = join.storageID
             $0.capacityByteCount = join.capacityByteCount
         }
-        effects.membership = true
+        effects.changes.membership = true
         return .done
     }
 
@@ -44,21 +44,21 @@ extension PinsetState {
             throw .badArgument("a capacity of \(byteCount) bytes makes no sense")
         }
         updatePeer(peer) { $0.capacityByteCount = byteCount }
-        effects.membership = true
+        effects.changes.membership = true
         return .done
     }
 
     mutating func setStatus(_ peer: PeerID, _ status: PeerStatus) throws(Refusal) -> Outcome {
         try checkMember(peer)
         updatePeer(peer) { $0.status = status }
-        effects.membership = true
+        effects.changes.membership = true
         return .done
     }
 
     mutating func setDraining(_ peer: PeerID, _ isDraining: Bool) throws(Refusal) -> Outcome {
         try checkMember(peer)
         updatePeer(peer) { $0.isDraining = isDraining }
-        effects.membership = true
+        effects.changes.membership = true
         return .done
     }
 
@@ -80,7 +80,7 @@ extension PinsetState {
         peers[peer] = nil
         sortedPeers.removeAll { $0 == peer }
         dirty.peers.insert(peer)
-        effects.membership = true
+        effects.changes.membership = true
         return .done
     }
 
@@ -90,13 +90,12 @@ extension PinsetState {
 
     /// All copies of a peer are gone, dropped ones included.
     private mutating func loseCopies(of peer: PeerID) {
-        for cid in shardsOnPeer[peer] ?? [] {
-            shards[cid]?.copies.removeAll { $0.peer == peer }
-            dirty.shards.append(cid)
+        regroup()
+        for cid in placements.groups(on: peer).flatMap({ Array($0.members) }) {
+            updateShard(cid) { $0.copies.removeAll { $0.peer == peer } }
         }
-        shardsOnPeer[peer] = nil
         for cid in (drops[peer] ?? [:]).keys {
-            dirty.drops.append(DropKey(peer: peer, shard: cid))
+            noteDropChange(of: cid, on: peer)
         }
         drops[peer] = nil
         effects.peers.insert(peer)

@@ -17,8 +17,9 @@ extension PinsetState {
         precondition(limit >= 1, "a page has room for a pin")
         var page = PinPage(pins: [], next: nil)
         var last: PinCursor?
-        for cid in listedRoots(named: name, owner: owner, from: after?.root) {
-            guard let root = roots[cid] else { continue }
+        guard !types.subtracting([.pin]).isEmpty else { return page }
+        for root in listedRoots(named: name, owner: owner, from: after?.root) {
+            let cid = root.root
             var position = after.map { $0.root == cid ? $0.position + 1 : 0 } ?? 0
             while position < root.shardCount + 2 {
                 if !types.contains(.shard), position >= 2 { break }
@@ -36,16 +37,22 @@ extension PinsetState {
         return page
     }
 
-    private func listedRoots(named name: String?, owner: String?, from first: CID?) -> ArraySlice<
-        CID
-    > {
-        guard name == nil, owner == nil else {
-            let selected = versions(named: name, owner: owner).map(\.root)
+    private func listedRoots(
+        named name: String?, owner: String?, from first: CID?
+    ) -> some Sequence<RootRecord> {
+        func successor(of cid: CID?, _ root: RootRecord?) -> RootRecord? {
+            if name == nil, owner == nil { return roots(after: cid, limit: 1).first }
             // If the cursor's root is gone, repeat entries rather than skip some.
-            return selected[(selected.firstIndex { $0 == first } ?? 0)...]
+            return versions(named: name, owner: owner, after: root, limit: 1).first
         }
-        let start = first.map { first in sortedRoots.partitionPoint { $0 < first } } ?? 0
-        return sortedRoots[start...]
+        var start: RootRecord? = first.flatMap { roots[$0] }
+        if let root = start, !matches(root, name: name, owner: owner) { start = nil }
+        var next = start ?? successor(of: first, nil)
+        return AnyIterator<RootRecord> {
+            guard let current = next else { return nil }
+            next = successor(of: current.root, current)
+            return current
+        }
     }
 
     /// The pins of one CID: a root's meta pin, a cluster DAG's pins, or a shard's in each root
@@ -113,12 +120,12 @@ extension PinsetState {
             pin.replicationFactorMax = AllocationPolicy.everywhere
         default:
             let number = position - 2
-            guard let shard = shardRecord(root.upload, number) else { break }
+            guard let shard = self.shard(ofUpload: root.upload, number: number) else { break }
             pin.cid = shard.description.cid
             pin.name += "-shard-\(number)"
             pin.maxDepth = shard.description.depth
-            pin.allocations = shard.copies.map(\.peer)
-            pin.reference = shardRecord(root.upload, number - 1)?.description.cid
+            pin.allocations = Set(files(of: shard).flatMap(\.copies).map(\.peer)).sorted()
+            pin.reference = self.shard(ofUpload: root.upload, number: number - 1)?.description.cid
             pin.shardByteCount = shard.description.payloadByteCount
         }
         return pin
@@ -130,12 +137,5 @@ extension PinsetState {
             return nil
         }
         return root
-    }
-
-    private func shardRecord(_ upload: UploadID, _ number: Int) -> ShardRecord? {
-        guard let entries = manifests[upload]?.entries, entries.indices.contains(number),
-            case .sealed(let cid) = entries[number]
-        else { return nil }
-        return shards[cid]
     }
 }

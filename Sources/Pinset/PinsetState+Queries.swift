@@ -61,18 +61,11 @@ extension PinsetState {
     package func progress(of id: UploadID) -> UploadProgress? {
         guard openUploads.contains(id), let manifest = manifests[id] else { return nil }
         var progress = UploadProgress(
-            shardCount: manifest.entries.count, sealedCount: 0, sealedPayloadByteCount: 0,
-            reservedByteCount: 0)
-        for entry in manifest.entries {
-            switch entry {
-            case .reserved(let reservation):
-                for _ in reservation.peers {
-                    progress.reservedByteCount.addClamping(reservation.byteCount)
-                }
-            case .sealed(let cid):
-                progress.sealedCount += 1
-                progress.sealedPayloadByteCount.addClamping(
-                    shards[cid]?.description.payloadByteCount ?? 0)
+            shardCount: manifest.entries.count, sealedCount: manifest.sealedCount,
+            sealedPayloadByteCount: Int(clamping: manifest.payloadByteCount), reservedByteCount: 0)
+        for reservation in manifest.reservations {
+            for _ in reservation.peers {
+                progress.reservedByteCount.addClamping(reservation.byteCount)
             }
         }
         return progress
@@ -83,16 +76,7 @@ extension PinsetState {
     package func payloadByteCount(
         ofPinsWith key: String, _ value: String, besides upload: UploadID
     ) -> Int {
-        let open = openUploads.lazy.filter {
-            $0 != upload && uploads[$0]?.options.metadata[key] == value
-        }
-        let counts = open.compactMap { progress(of: $0)?.sealedPayloadByteCount }
-        return roots.values.reduce(into: counts.reduce(into: 0) { $0.addClamping($1) }) {
-            for layout in $1.permanentLayouts
-            where (layout.chargedToken ?? $1.options.metadata[key]) == value {
-                $0.addClamping(layout.payloadByteCount)
-            }
-        }
+        chargedByteCount(ofToken: value, besides: upload)
     }
 
     /// The reservation of an open upload's shard; `nil` when there is none, or it is sealed.
@@ -115,24 +99,29 @@ extension PinsetState {
     package func shard(_ cid: CID) -> ShardRecord? { shards[cid] }
 
     /// Sealed shards, of visible roots and of open uploads.
-    package var shardCount: Int { shards.count }
+    package var shardCount: Int { placements.count(of: .data) }
+    package var fragmentCount: Int { placements.count(of: .fragment) }
     /// Visible roots.
     package var rootCount: Int { roots.count }
     /// Uploads that have not ended.
-    package var openUploadCount: Int { openUploads.count }
+    package var openUploadCount: Int { openUploads.count { uploads[$0]?.isInternal == false } }
 
     /// All sealed shards in order of their CIDs, after a given one, at most `limit`.
     package func shards(after: CID? = nil, limit: Int) -> [ShardRecord] {
-        let keys = after.map { start in shards.keys.filter { $0 > start } } ?? shards.keys
-        return keys.sorted().prefix(limit).compactMap { shards[$0] }
+        members(of: placements.groups { $0.kind == .data }, after: after, limit: limit)
     }
 
     /// Visible roots in order of their CIDs.
-    package var allRoots: [RootRecord] { sortedRoots.compactMap { roots[$0] } }
+    package var allRoots: [RootRecord] { roots(after: nil, limit: .max) }
+
+    /// A page of `allRoots`.
+    package func roots(after cid: CID?, limit: Int) -> [RootRecord] {
+        rootIndex.all.elements(after: cid).prefix(limit).compactMap { roots[$0] }
+    }
 
     /// Roots that can be brought back, those first that go first.
     package var allRemovedRoots: [RemovedRoot] {
-        removedRoots.values.sorted { ($0.end, $0.record.upload) < ($1.end, $1.record.upload) }
+        rootIndex.removalEnds.compactMap { removedRoots[$0.key] }
     }
 
     /// Whether an upload was ever opened, as far as that is remembered; that of a root always is.
@@ -142,8 +131,8 @@ extension PinsetState {
 
     /// Whether `expirePins` at this time would remove a root.
     package func hasPins(expiringBy time: LogTime) -> Bool {
-        roots.values.contains { root in root.options.expireAt.map { $0 <= time } ?? false }
-            || removedRoots.values.contains { $0.end <= time }
+        let deadlines = [rootIndex.expiries.first?.time, rootIndex.removalEnds.first?.time]
+        return deadlines.compactMap { $0 }.contains { $0 <= time }
     }
 
     /// With which time `forgetEndedUploads` would forget what nobody need know any more: uploads that
@@ -170,51 +159,31 @@ extension PinsetState {
         root(cid).map { shards(ofUpload: $0.upload) }
     }
 
-    /// What peers can sign for of a root: the good copies that they have.
-    ///
-    /// - Returns: `nil` when the root is not pinned.
-    package func receipt(of cid: CID, by peers: [PeerID], at index: LogIndex) -> RootReceipt? {
-        guard let root = root(cid), let shards = shards(ofRoot: cid) else { return nil }
-        return RootReceipt(
-            root: root.root, clusterDAG: root.clusterDAG, contentByteCount: root.contentByteCount,
-            logIndex: index.rawValue, peers: peers,
-            shards: shards.map { shard in
-                RootReceipt.Shard(
-                    cid: shard.description.cid, blockCount: shard.description.blockCount,
-                    payloadByteCount: shard.description.payloadByteCount,
-                    fileByteCount: shard.description.fileByteCount,
-                    holders: peers.indices.filter { shard.hasGoodCopy(on: peers[$0]) })
-            })
-    }
-
     /// Roots that a shard belongs to, ascending; among them those that can be brought back.
     package func roots(ofShard cid: CID) -> [CID] {
-        Set((shards[cid]?.uses ?? []).compactMap { manifests[$0.upload]?.root }).sorted()
+        Set(uses(of: cid).compactMap { manifests[$0.upload]?.root }).sorted()
     }
 
-    /// Roots that need a shard of which no other peer has a good copy, ascending.
+    /// Roots with a shard on `peer` that the other peers cannot restore, ascending.
     package func roots(lostWithout peer: PeerID) -> [CID] {
-        let last = (shardsOnPeer[peer] ?? []).filter { cid in
-            shards[cid]?.copies.contains { $0.peer != peer && $0.isGood } == false
-        }
-        return Set(last.flatMap { roots(ofShard: $0) }).sorted()
+        roots(on: peer, unreadableWithout: [peer])
     }
 
-    /// Roots that nobody could read whole if this peer were away: they need a shard of which no other peer
-    /// that is up has a good copy. Ascending.
+    /// Roots with a shard on `peer` that the other online peers cannot serve, ascending.
     package func roots(unreadableWithout peer: PeerID, offline: Set<PeerID> = []) -> [CID] {
-        let last = (shardsOnPeer[peer] ?? []).filter { cid in
-            shards[cid]?.copies.contains {
-                $0.peer != peer && $0.isGood && peers[$0.peer]?.isUp == true
-                    && !offline.contains($0.peer)
-            } == false
-        }
-        return Set(last.flatMap { roots(ofShard: $0) }).sorted()
+        roots(on: peer, unreadableWithout: downPeers.union(offline).union([peer]))
     }
 
-    /// Whether a root has this shard that is visible or can be brought back.
+    private func roots(on peer: PeerID, unreadableWithout offline: Set<PeerID>) -> [CID] {
+        let groups = placements.groups { $0.kind == .data && $0.holders.contains(peer) }
+        return roots(in: groups.filter { strength(of: sample(of: $0), offline: offline) == 0 })
+            .sorted()
+    }
+
+    /// Whether a shard, fragment or index file belongs to a pinned or restorable root, or to the
+    /// base of an open upload.
     package func isNeededByRoot(_ shard: CID) -> Bool {
-        shards[shard]?.uses.contains { manifests[$0.upload]?.root != nil } ?? false
+        uses(of: shard).contains { manifests[$0.upload]?.owner.isCommitted == true }
     }
 
     /// Whether an upload's shards are the content of a root that is visible or can be brought back.
@@ -224,26 +193,31 @@ extension PinsetState {
     package func isPromisedToOthers(_ peer: PeerID) -> Bool {
         openUploads.contains { id in
             uploads[id]?.options.coordinator != peer
-                && manifests[id]?.entries.contains { entry in
-                    if case .reserved(let reservation) = entry {
-                        reservation.peers.contains(peer)
-                    } else {
-                        false
-                    }
-                } ?? false
+                && manifests[id]?.reservations.contains { $0.peers.contains(peer) } ?? false
         }
     }
 
     /// What a peer's disk should hold, by this state.
     package func holdings(of peer: PeerID) -> Holdings {
-        let copies = (shardsOnPeer[peer] ?? []).sorted().compactMap { cid in
+        Holdings(copies: copies(on: peer, after: nil, limit: .max), drops: pendingDrops(of: peer))
+    }
+
+    /// A page of the files that a peer should hold, by CID.
+    package func copies(on peer: PeerID, after: CID?, limit: Int) -> [Holdings.Copy] {
+        let cids = PlacementIndex.merge(placements.groups(on: peer), after: after, limit: limit)
+        return cids.compactMap { cid in
             shards[cid]?.copy(on: peer).map {
                 Holdings.Copy(
                     shard: cid, generation: $0.generation, fileByteCount: $0.fileByteCount,
                     isGood: $0.isGood)
             }
         }
-        return Holdings(copies: copies, drops: pendingDrops(of: peer))
+    }
+
+    /// The entry of `pendingDrops` for one shard.
+    package func pendingDrop(of cid: CID, on peer: PeerID) -> Holdings.Drop? {
+        guard let record = drops[peer]?[cid], !record.pending.isEmpty else { return nil }
+        return Holdings.Drop(shard: cid, generation: record.generation)
     }
 
     /// The shard files that a peer still has to delete, by shard CID.
@@ -321,15 +295,18 @@ package struct ShardPlacementPlan: Sendable {
     package mutating func place(
         _ upload: UploadID, number: Int, fileByteCount: Int, policy: AllocationPolicy
     ) throws(AllocationError) -> [PeerID] {
+        let form = policy.redundancy.forShard(fileByteCount: fileByteCount)
+        let byteCount =
+            form.scheme?.layout(shardByteCount: fileByteCount).fileByteCount ?? fileByteCount
         let chosen = try allocate(
             AllocationRequest(
-                upload: upload, shardNumber: number, shardByteCount: fileByteCount,
+                upload: upload, shardNumber: number, shardByteCount: byteCount,
                 policy: policy, atMilliseconds: time.millisecondsSinceEpoch),
             among: capacities
-        ).chosen
+        ).chosen.prefix(form.targetFileCount)
         for index in capacities.indices where chosen.contains(capacities[index].peer) {
-            capacities[index].reservedByteCount += fileByteCount
+            capacities[index].reservedByteCount += byteCount
         }
-        return chosen
+        return Array(chosen)
     }
 }

@@ -6,14 +6,11 @@ extension PinsetState {
     /// then becomes surplus.
     package func relocation(by peer: PeerID, skipping skipped: Set<CID> = []) -> CopyMove? {
         guard clusterVersion >= 2 else { return nil }
-        let restricted = manifests.filter { $1.root != nil && !$1.policy.userAllocations.isEmpty }
-        for (_, manifest) in restricted.sorted(by: { $0.key < $1.key }) {
-            for case .sealed(let cid) in manifest.entries where !skipped.contains(cid) {
-                guard let shard = shards[cid], copier(of: shard) == peer else { continue }
-                if let move = relocation(of: shard) { return move }
-            }
+        let misplaced = irregularFiles(on: peer, skipping: skipped, limit: 1) { file in
+            copier(of: file) == peer && isNeededByRoot(file.description.cid)
+                && relocation(of: file) != nil
         }
-        return nil
+        return misplaced.first.flatMap { relocation(of: $0) }
     }
 
     private func relocation(of shard: ShardRecord) -> CopyMove? {

@@ -19,49 +19,57 @@ extension PinsetState {
     ///     them.
     ///   - overdue: Shards that others were to copy, and have not.
     ///   - skipped: Shards to leave out.
-    ///   - limit: Most shards in the answer, in order of their CIDs. The overdue ones come last, and each peer begins
+    ///   - limit: Most shards in the answer, the most endangered first. The overdue ones come last, and each peer begins
     ///     with another one of them, since others may be at work on them too.
     package func shardsToCopy(
         from peer: PeerID, lost: Set<PeerID>, overdue: Set<CID> = [],
         skipping skipped: Set<CID> = [], limit: Int
     ) -> [ShardRecord] {
         let counted = peersThatCount(without: lost)
-        var (own, late): ([CID], [CID]) = ([], [])
-        for cid in shardsOnPeer[peer] ?? [] where !skipped.contains(cid) {
-            guard let shard = shards[cid], isShort(shard, among: counted), isNeeded(cid)
-            else { continue }
-            if copier(of: shard) == peer {
-                own.append(cid)
-            } else if overdue.contains(cid), shard.hasGoodCopy(on: peer) {
-                late.append(cid)
-            }
+        func canCopy(_ file: ShardRecord) -> Bool {
+            file.hasGoodCopy(on: peer) && isShort(file, among: counted)
+                && isNeeded(file.description.cid)
+                && !peersForAnotherCopy(of: file, lost: lost).isEmpty
         }
-        late.sort()
+        let own = irregularFiles(on: peer, lost: lost, skipping: skipped, limit: limit) {
+            copier(of: $0) == peer && canCopy($0)
+        }
+        let late = overdue.subtracting(skipped).sorted().compactMap { shards[$0] }
+            .filter { copier(of: $0) != peer && canCopy($0) }
         let start = late.count * Int(peer.publicKey[0]) / 256
         // Whoever should see to them begins with the first.
-        let order = late[..<start].reversed() + late[start...].reversed()
-        return Array(
-            (own.sorted() + order).lazy.compactMap { shards[$0] }
-                .filter { !peersForAnotherCopy(of: $0, lost: lost).isEmpty }.prefix(limit))
+        let order: [ShardRecord] = Array(late[..<start].reversed()) + late[start...].reversed()
+        return Array((own + order).prefix(limit))
     }
 
     /// Shards that want more copies than they have, or have damaged ones only, and for which `peer`
     /// could do something, but others come first.
     ///
-    /// - Returns: How many of them do, at least one.
+    /// - Returns: How many of them do, at least one. Limited to the most urgent shards of a backlog.
     package func shardsLeftToOthers(by peer: PeerID, lost: Set<PeerID>) -> [CID: Int] {
         let counted = peersThatCount(without: lost)
-        var left: [CID: Int] = [:]
-        for cid in shardsOnPeer[peer] ?? [] {
-            guard let shard = shards[cid], isShort(shard, among: counted), isNeeded(cid)
-            else { continue }
-            let hasGood = hasGoodCopy(shard, without: lost)
-            let able = shard.copies.filter {
+        func rank(_ file: ShardRecord) -> Int {
+            guard isShort(file, among: counted), isNeeded(file.description.cid) else { return 0 }
+            let hasGood = file.hasGoodCopy(outside: lost)
+            guard
+                hasGood
+                    ? !peersForAnotherCopy(of: file, lost: lost).isEmpty
+                    : needsMending(file, lost: lost)
+            else { return 0 }
+            let able = file.copies.filter {
                 peers[$0.peer]?.isUp == true && (!hasGood || $0.isGood)
             }
-            if let place = able.firstIndex(where: { $0.peer == peer }), place > 0 {
-                left[cid] = place
-            }
+            return able.firstIndex { $0.peer == peer } ?? 0
+        }
+        var left: [CID: Int] = [:]
+        for file in irregularFiles(
+            on: peer, lost: lost, limit: Self.repairWindow, where: { rank($0) > 0 })
+        {
+            left[file.description.cid] = rank(file)
+        }
+        for task in fragmentRepairs(lost: lost) { left[task.cid] = task.peersAhead(of: peer) }
+        for task in pendingConversions(lost: lost) {
+            left[task.cid] = left[task.cid] ?? task.peersAhead(of: peer)
         }
         return left
     }
@@ -78,12 +86,21 @@ extension PinsetState {
         by peer: PeerID, lost: Set<PeerID> = [], overdue: Set<CID> = [],
         skipping skipped: Set<CID>, limit: Int
     ) -> [ShardRecord] {
-        let found = (shardsOnPeer[peer] ?? []).subtracting(skipped).filter { cid in
-            guard let shard = shards[cid], !hasGoodCopy(shard, without: lost) else { return false }
-            let first = shard.copies.first { peers[$0.peer]?.isUp == true }?.peer
-            return (first == peer || overdue.contains(cid)) && isNeeded(cid)
+        let own = irregularFiles(on: peer, lost: lost, skipping: skipped, limit: limit) { file in
+            file.copies.first { peers[$0.peer]?.isUp == true }?.peer == peer
+                && needsMending(file, lost: lost)
         }
-        return found.sorted().prefix(limit).compactMap { shards[$0] }
+        let late = overdue.subtracting(skipped).filter { cid in
+            shards[cid].map { $0.copy(on: peer) != nil && needsMending($0, lost: lost) } ?? false
+        }
+        return late.union(own.map(\.description.cid)).sorted().prefix(limit).compactMap {
+            shards[$0]
+        }
+    }
+
+    private func needsMending(_ file: ShardRecord, lost: Set<PeerID>) -> Bool {
+        file.fragmentOf == nil && strength(of: file, offline: lost) == 0
+            && isNeeded(file.description.cid)
     }
 
     /// Damaged copies that are of no more use: their shard has all the copies it wants, or there is no room for
@@ -92,60 +109,79 @@ extension PinsetState {
         toDropBy peer: PeerID, lost: Set<PeerID>, limit: Int
     ) -> [PeerCopy] {
         let counted = peersThatCount(without: lost)
-        let found = (shardsOnPeer[peer] ?? []).filter { cid in
-            shards[cid].map { shard in
-                shard.copies.contains { !$0.isGood } && copier(of: shard) == peer
-            } ?? false
+        func useless(_ file: ShardRecord) -> [PeerCopy] {
+            let damaged = file.copies.filter { !$0.isGood }
+            guard !damaged.isEmpty, copier(of: file) == peer else { return [] }
+            let isShort = isShort(file, among: counted)
+            let isStuck = isShort && peersForAnotherCopy(of: file, lost: lost).isEmpty
+            return damaged.filter { !isShort || isStuck && peers[$0.peer]?.isReliable == true }.map
+            {
+                PeerCopy(shard: file.description.cid, peer: $0.peer, generation: $0.generation)
+            }
         }
-        return Array(
-            found.sorted().lazy.compactMap { shards[$0] }.flatMap { shard in
-                let isShort = isShort(shard, among: counted)
-                let isStuck = isShort && peersForAnotherCopy(of: shard, lost: lost).isEmpty
-                return shard.copies.filter { copy in
-                    !copy.isGood && (!isShort || isStuck && peers[copy.peer]?.isReliable == true)
-                }.map {
-                    PeerCopy(
-                        shard: shard.description.cid, peer: $0.peer, generation: $0.generation)
-                }
-            }.prefix(limit))
+        let found = irregularFiles(on: peer, lost: lost, limit: limit) { !useless($0).isEmpty }
+        return Array(found.flatMap(useless).prefix(limit))
     }
 
     /// How the copies are doing that a peer sees to: shards that it is to copy, whether there is room or not, and
     /// damaged copies of its own.
     package func copyFigures(of peer: PeerID) -> (short: Int, damaged: Int) {
-        let counted = peersThatCount(without: Set(peers.values.filter { !$0.isUp }.map(\.peer)))
-        return (shardsOnPeer[peer] ?? []).reduce(into: (short: 0, damaged: 0)) { counts, cid in
-            guard let shard = shards[cid] else { return }
-            if shard.copy(on: peer)?.isGood == false { counts.damaged += 1 }
-            if copier(of: shard) == peer, isShort(shard, among: counted) { counts.short += 1 }
+        let groups = groupsNeedingAttention(lost: []).filter { $0.placement.kind == .data }
+        let damaged = groups.filter {
+            $0.placement.files.contains { $0.peer == peer && !$0.isGood }
         }
+        return (
+            shortCount(in: groups, countedBy: peer, lost: downPeers),
+            damaged.reduce(0) { $0 + $1.members.count }
+        )
+    }
+
+    /// The shards that await a replica, a fragment or a conversion. One holder counts each.
+    package func repairBacklog(of peer: PeerID, lost: Set<PeerID>) -> Int {
+        groupsNeedingAttention(lost: lost).reduce(0) { count, group in
+            let shard = sample(of: group)
+            let converts = shard.isConverting && firstHolder(of: shard) == peer
+            return count
+                + (converts
+                    ? group.members.count : shortCount(in: [group], countedBy: peer, lost: lost))
+        }
+    }
+
+    private func shortCount(
+        in groups: [PlacementGroup], countedBy peer: PeerID, lost: Set<PeerID>
+    ) -> Int {
+        let counted = peersThatCount(without: lost)
+        return groups.filter { group in
+            let shard = sample(of: group)
+            return firstHolder(of: shard) == peer
+                && files(of: shard).contains { isShort($0, among: counted) }
+        }.reduce(0) { $0 + $1.members.count }
+    }
+
+    private func firstHolder(of shard: ShardRecord) -> PeerID? {
+        copier(of: shard) ?? files(of: shard).compactMap { copier(of: $0) }.min()
     }
 
     /// Copies that their shards can do without, one of each, which `peer` is to say once it has read its own copy
     /// whole.
     package func surplusCopies(toDropBy peer: PeerID, limit: Int) -> [PeerCopy] {
-        let found = (shardsOnPeer[peer] ?? []).filter { cid in
-            guard let shard = shards[cid], hasSurplus(shard), isNeededByRoot(cid),
-                let spare = leastNeeded(ofCopiesOn: goodHolders(of: shard), shard)
-            else { return false }
-            return spare != peer && goodHolders(of: shard).first { $0 != spare } == peer
+        func spare(_ file: ShardRecord) -> PeerCopy? {
+            let (cid, holders) = (file.description.cid, goodHolders(of: file))
+            guard hasSurplus(file), isNeededByRoot(cid),
+                let holder = leastNeeded(ofCopiesOn: holders, file),
+                holders.first(where: { $0 != holder }) == peer, let copy = file.copy(on: holder)
+            else { return nil }
+            return PeerCopy(shard: cid, peer: holder, generation: copy.generation)
         }
-        return Array(
-            found.sorted().lazy.compactMap { shards[$0] }.compactMap { shard in
-                guard let spare = leastNeeded(ofCopiesOn: goodHolders(of: shard), shard),
-                    let copy = shard.copy(on: spare)
-                else { return nil }
-                return PeerCopy(
-                    shard: shard.description.cid, peer: spare, generation: copy.generation)
-            }.prefix(limit))
+        return irregularFiles(on: peer, limit: limit) { spare($0) != nil }.compactMap(spare)
     }
 
     /// Whether a shard has more copies that count than it wants.
     package func hasSurplus(_ shard: ShardRecord) -> Bool {
         if hasMisplacedSurplus(shard) { return true }
         // Most have no copy more than they want, which is seen at once.
-        return shard.replicationMax >= 0 && shard.copies.count > shard.replicationMax
-            && goodHolders(of: shard).count > shard.replicationMax
+        let target = shard.redundancy.targetStrength
+        return shard.copies.count > target && goodHolders(of: shard).count > target
     }
 
     /// Peers whose copies count, by ID.
@@ -172,10 +208,6 @@ extension PinsetState {
         return holders.max { rank($0) < rank($1) }
     }
 
-    private func hasGoodCopy(_ shard: ShardRecord, without lost: Set<PeerID>) -> Bool {
-        shard.copies.contains { $0.isGood && !lost.contains($0.peer) }
-    }
-
     /// Whether a file that a peer has, and that the state does not list there, may have to count: its shard has fewer
     /// copies than it wants, or none that is good. Nobody has read the others, so this may be the last one.
     ///
@@ -183,7 +215,7 @@ extension PinsetState {
     package func lacksCopy(of cid: CID, on peer: PeerID, lost: Set<PeerID>? = nil) -> Bool {
         guard let shard = shards[cid], !shard.hasGoodCopy(on: peer) else { return false }
         if lacksGoodCopy(cid, lost: lost) { return true }
-        let lost = lost ?? Set(peers.values.filter { !$0.isUp }.map(\.peer))
+        let lost = lost ?? downPeers
         return isNeeded(cid) && isShort(shard, among: peersThatCount(without: lost))
     }
 
@@ -194,7 +226,8 @@ extension PinsetState {
         guard let own = peers[peer], own.isReliable else { return [] }
         let found = kept.filter { cid in
             guard let shard = shards[cid], lacksCopy(of: cid, on: peer, lost: lost),
-                isNeeded(cid), own.freeByteCount >= shard.description.fileByteCount
+                isNeeded(cid), own.freeByteCount >= shard.description.fileByteCount,
+                !siblingHosts(of: shard).contains(own.machine)
             else { return false }
             return lacksGoodCopy(cid, lost: lost)
                 || peersForAnotherCopy(of: shard, lost: lost).contains(peer)
@@ -207,7 +240,7 @@ extension PinsetState {
     /// - Parameter lost: Peers whose copies do not count; those that are not up where this is `nil`.
     package func lacksGoodCopy(_ cid: CID, lost: Set<PeerID>? = nil) -> Bool {
         guard let shard = shards[cid] else { return false }
-        return lost.map { !hasGoodCopy(shard, without: $0) } ?? (copier(of: shard) == nil)
+        return strength(of: shard, offline: lost ?? downPeers) == 0
     }
 
     func copier(of shard: ShardRecord) -> PeerID? {
@@ -225,26 +258,41 @@ extension PinsetState {
     /// Peers that may take another copy of a shard: with room, among those that its roots allow, and
     /// where there are some, in zones that have none of its good copies.
     package func peersForAnotherCopy(of shard: ShardRecord, lost: Set<PeerID>) -> [PeerID] {
-        let holders = Set(shard.copies.filter(\.isGood).map(\.peer))
         let allowed = peersAllowed(for: shard)
+        let able = peersWithSpace(for: shard).filter { allowed?.contains($0.peer) != false }
+        if shard.fragmentOf != nil {
+            let used = siblingZones(of: shard, lost: lost)
+            let least = able.map { used[$0.zone, default: 0] }.min()
+            return able.filter { used[$0.zone, default: 0] == least }.map(\.peer)
+        }
+        let holders = Set(shard.copies.filter(\.isGood).map(\.peer))
         let zones = Set(
             holders.subtracting(lost).compactMap { peers[$0] }.filter { !$0.isDraining }.compactMap(
                 \.zone))
-        let able = sortedPeers.compactMap { peers[$0] }.filter {
-            $0.isReliable && !holders.contains($0.peer) && allowed?.contains($0.peer) != false
-                && $0.freeByteCount >= shard.description.fileByteCount
-        }
         let elsewhere = able.filter { record in record.zone.map { !zones.contains($0) } ?? true }
         return (elsewhere.isEmpty ? able : elsewhere).map(\.peer)
+    }
+
+    /// The peers that could store another copy of a file, regardless of allocations and zones.
+    func peersWithSpace(for file: ShardRecord) -> [PeerRecord] {
+        let taken = siblingHosts(of: file)
+        return members.filter {
+            $0.isReliable && !file.hasGoodCopy(on: $0.peer) && !taken.contains($0.machine)
+                && $0.freeByteCount >= file.description.fileByteCount
+        }
     }
 
     /// Whether every shard on a peer has all the copies it wants on others that are up, or as many as those can hold
     /// and the least it wants.
     package func isSpare(_ peer: PeerID) -> Bool {
-        let down = Set(peers.values.filter { !$0.isUp }.map(\.peer))
+        let down = downPeers
         let counted = peersThatCount(without: down.union([peer]))
-        return !(shardsOnPeer[peer] ?? []).contains { cid in
-            shards[cid].map { isShort($0, among: counted, leaving: peer) } ?? false
+        // Indexes are derived, so they never keep a peer in the cluster.
+        let groups = placements.groups { $0.kind == .data && $0.holders.contains(peer) }
+        return !groups.contains { group in
+            files(of: sample(of: group)).contains {
+                $0.copy(on: peer) != nil && isShort($0, among: counted, leaving: peer)
+            }
         }
     }
 
@@ -262,7 +310,18 @@ extension PinsetState {
     ) -> Bool {
         let good = shard.copies.count { $0.isGood && counted.contains($0.peer) }
         let allowed = peersAllowed(for: shard)
-        guard shard.replicationMax >= 0 else {
+        if let scheme = shard.redundancy.scheme {
+            // Replicas only bridge the time until the shard is encoded.
+            let uncounted = Set(sortedPeers).subtracting(counted)
+            let isDurable = shard.redundancy.isDurable(
+                strength: strength(of: shard, offline: uncounted))
+            let canEncode =
+                hostCount(of: allowed.map(counted.intersection) ?? counted) >= scheme.fragmentCount
+            if shard.copies.isEmpty || isDurable || canEncode && good == shard.copies.count {
+                return false
+            }
+        }
+        guard !shard.redundancy.isEverywhere else {
             return good < (allowed.map(counted.intersection) ?? counted).count
         }
         // Most have all of them, which is seen at once.
@@ -277,7 +336,8 @@ extension PinsetState {
     /// Where those that have a shard want its copies; `nil` where one of them allows all peers.
     func peersAllowed(for shard: ShardRecord) -> Set<PeerID>? {
         var allowed: Set<PeerID> = []
-        for use in shard.uses where wantsCopies(use.upload) {
+        for use in shard.fragmentOf.map({ uses(of: $0.shard) }) ?? shard.uses
+        where wantsCopies(use.upload) {
             guard let manifest = manifests[use.upload] else { continue }
             if manifest.policy.userAllocations.isEmpty { return nil }
             allowed.formUnion(manifest.policy.userAllocations)
@@ -285,15 +345,11 @@ extension PinsetState {
         return allowed
     }
 
-    private func isNeeded(_ cid: CID) -> Bool {
-        shards[cid]?.uses.contains { wantsCopies($0.upload) } ?? false
+    func isNeeded(_ cid: CID) -> Bool {
+        uses(of: cid).contains { wantsCopies($0.upload) }
     }
 
-    /// Whether the shards of an upload are to have as many copies as it asked for. One without a limit has one shard and
-    /// ends with it; so does a copy in the making.
     private func wantsCopies(_ upload: UploadID) -> Bool {
-        hasContent(of: upload)
-            || openUploads.contains(upload)
-                && uploads[upload]?.options.shardLimitByteCount != nil
+        manifests[upload]?.owner.wantsRepair == true
     }
 }

@@ -12,15 +12,27 @@ extension PinsetState {
         guard byteCount >= 1 else {
             throw .badArgument("a reservation of \(byteCount) bytes makes no sense")
         }
-        let reservation = try place(
+        if case .repair = upload.options.purpose { throw .wrongPurpose(of: id) }
+        return reserve(
+            try place(id, number: number, byteCount: byteCount, policy: upload.options.policy))
+    }
+
+    func place(
+        _ id: UploadID, number: Int, byteCount: Int, policy: AllocationPolicy
+    ) throws(Refusal) -> Reservation {
+        try place(
             AllocationRequest(
-                upload: id, shardNumber: number, shardByteCount: byteCount,
-                policy: upload.options.policy,
+                upload: id, shardNumber: number, shardByteCount: byteCount, policy: policy,
                 atMilliseconds: logTime.millisecondsSinceEpoch),
-            allocationVersion: 1)
-        for peer in reservation.peers { updatePeer(peer) { $0.reservedByteCount += byteCount } }
-        manifests[id]?.entries.append(.reserved(reservation))
-        dirty.entries.append(ShardUse(upload: id, number: number))
+            replacing: nil)
+    }
+
+    /// Appends a new reservation to its upload.
+    mutating func reserve(_ reservation: Reservation) -> Outcome {
+        for peer in reservation.peers {
+            updatePeer(peer) { $0.reservedByteCount += reservation.byteCount }
+        }
+        setReservation(reservation.decision.upload, reservation.decision.shardNumber, reservation)
         return .reserved(ReservedShard(reservation))
     }
 
@@ -53,7 +65,7 @@ extension PinsetState {
                 upload: id, shardNumber: number, shardByteCount: former.byteCount,
                 policy: upload.options.policy, keeping: keeping, excluding: excluding,
                 atMilliseconds: logTime.millisecondsSinceEpoch),
-            allocationVersion: former.allocationVersion + 1)
+            replacing: former)
         for peer in former.peers where !keeping.contains(peer) {
             updatePeer(peer) { $0.reservedByteCount -= former.byteCount }
         }
@@ -76,17 +88,6 @@ extension PinsetState {
         return reservation
     }
 
-    /// Gives back the reservations of an upload's shards from number `start` on.
-    mutating func releaseReservations(_ id: UploadID, from start: Int) {
-        guard let entries = manifests[id]?.entries else { return }
-        for number in entries.indices.dropFirst(start) {
-            guard case .reserved(let reservation) = entries[number] else { continue }
-            giveBack(reservation)
-            dirty.entries.append(ShardUse(upload: id, number: number))
-        }
-        manifests[id]?.entries.removeSubrange(min(start, entries.count)...)
-    }
-
     mutating func giveBack(_ reservation: Reservation) {
         for peer in reservation.peers {
             updatePeer(peer) { $0.reservedByteCount -= reservation.byteCount }
@@ -97,7 +98,7 @@ extension PinsetState {
     package var capacities: [PeerCapacity] { sortedPeers.compactMap { peers[$0]?.capacity } }
 
     private func place(
-        _ request: AllocationRequest, allocationVersion: Int
+        _ request: AllocationRequest, replacing former: Reservation?
     ) throws(Refusal) -> Reservation {
         let decision: AllocationDecision
         do {
@@ -111,15 +112,22 @@ extension PinsetState {
             policy: request.policy, keeping: request.keeping, excluding: request.excluding,
             chosen: decision.chosen, counts: decision.counts, inputDigest: decision.inputDigest,
             rulesVersion: decision.rulesVersion)
-        return Reservation(
+        var reservation = Reservation(
             byteCount: request.shardByteCount, peers: decision.chosen,
-            allocationVersion: allocationVersion, decision: kept)
+            allocationVersion: (former?.allocationVersion ?? 0) + 1, decision: kept)
+        if let scheme = request.policy.erasure {
+            // Kept peers come first and keep their fragments.
+            let taken = decision.chosen.compactMap { former?.fragmentNumber(of: $0) }
+            let free = (0..<scheme.fragmentCount).filter { !taken.contains($0) }
+            reservation.fragmentNumbers = Array((taken + free).prefix(decision.chosen.count))
+        }
+        return reservation
     }
 
     private mutating func setReservation(
         _ id: UploadID, _ number: Int, _ reservation: Reservation
     ) {
-        manifests[id]?.entries[number] = .reserved(reservation)
+        manifests[id]?.set(.reserved(reservation), at: number)
         dirty.entries.append(ShardUse(upload: id, number: number))
     }
 }

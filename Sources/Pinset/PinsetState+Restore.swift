@@ -42,6 +42,12 @@ extension PinsetState {
                 guard tokens.updateValue(token, forKey: token.id) == nil else {
                     throw .badValue(what: "token row: two with one ID")
                 }
+            case .detached:
+                let id = try RowKey.decodeUpload(row.key)
+                manifests[id] = try Manifest(rowValue: value)
+                detached.insert(id)
+            case .index:
+                indexes[try RowKey.decodeUpload(row.key)] = try IndexRecord(rowValue: value)
             case .request:
                 let index = try RowKey.decodeRequest(row.key)
                 requestEntries.append(try RequestMemory.Entry(index, rowValue: value))
@@ -50,6 +56,8 @@ extension PinsetState {
         guard let header else { throw .badValue(what: "state without a header row") }
         try restoreHeader(header, requestEntries)
         try restoreManifests(entries)
+        entries = [:]
+        try restoreFragments()
         try restoreDerived()
         dirty = DirtyRows()
     }
@@ -95,15 +103,18 @@ extension PinsetState {
     ) throws(WireError) {
         for upload in uploads.values where upload.isOpen {
             openUploads.insert(upload.id)
-            manifests[upload.id] = Manifest(policy: upload.options.policy)
+            try restore(Manifest(opening: upload.options), of: upload.id)
         }
-        for root in Array(roots.values) + removedRoots.values.map(\.record) {
-            for upload in root.uploads {
-                guard manifests[upload] == nil else {
-                    throw .badValue(what: "root row: an upload with two roots")
-                }
-                manifests[upload] = Manifest(policy: root.options.policy, root: root.root)
+        for root in roots.values { try restoreLayouts(of: root, isPinned: true) }
+        for removed in removedRoots.values {
+            try restoreLayouts(of: removed.record, isPinned: false)
+        }
+        for (layout, index) in indexes {
+            guard let policy = manifests[layout]?.policy.forIndex else {
+                throw .badValue(what: "index row without a layout")
             }
+            try restore(
+                Manifest(policy: policy, owner: .layout(layout), isIndex: true), of: index.upload)
         }
         for (id, numbered) in entries {
             guard manifests[id] != nil else {
@@ -113,7 +124,33 @@ extension PinsetState {
                 guard let entry = numbered[number] else {
                     throw .missingField(what: "upload \(id)", field: "shard \(number)")
                 }
-                manifests[id]?.entries.append(entry)
+                manifests[id]?.set(entry, at: number)
+            }
+        }
+    }
+
+    private mutating func restoreLayouts(of root: RootRecord, isPinned: Bool) throws(WireError) {
+        for layout in root.layouts {
+            let owner = root.manifestOwner(of: layout, isPinned: isPinned)
+            try restore(Manifest(policy: root.options.policy, owner: owner), of: layout.upload)
+        }
+    }
+
+    private mutating func restore(_ manifest: Manifest, of id: UploadID) throws(WireError) {
+        guard manifests.updateValue(manifest, forKey: id) == nil else {
+            throw .badValue(what: "root row: an upload with two roots")
+        }
+    }
+
+    private mutating func restoreFragments() throws(WireError) {
+        let coded = shards.flatMap { entry in entry.value.codings.map { (entry.key, $0) } }
+        for (shard, coding) in coded {
+            for (number, cid) in coding.fragments.enumerated() {
+                guard let file = shards[cid], file.fragmentOf == nil, file.codings.isEmpty else {
+                    throw .missingField(what: "state", field: "fragment \(cid)")
+                }
+                shards[cid]?.fragmentOf = FragmentPosition(
+                    shard: shard, scheme: coding.scheme, number: number)
             }
         }
     }
@@ -121,27 +158,28 @@ extension PinsetState {
     /// - Throws: When a row refers to one that is not there.
     private mutating func restoreDerived() throws(WireError) {
         sortedPeers = peers.keys.sorted()
-        for root in roots.values { addRoot(root.root, clusterDAG: root.clusterDAG) }
+        for root in roots.values { addToIndexes(root) }
+        for removed in removedRoots.values { rootIndex.insert(removed) }
         endedUploads = uploads.values.filter { !$0.isOpen }.sorted {
-            ($0.endedIndex ?? .beforeFirst) < ($1.endedIndex ?? .beforeFirst)
+            ($0.endedIndex ?? .beforeFirst, $0.id) < ($1.endedIndex ?? .beforeFirst, $1.id)
         }.map(\.id)
         for id in manifests.keys.sorted() {
             for (number, entry) in (manifests[id]?.entries ?? []).enumerated() {
                 guard case .sealed(let cid) = entry else { continue }
-                guard shards[cid] != nil else {
+                guard let payload = shards[cid]?.description.payloadByteCount else {
                     throw .missingField(what: "state", field: "shard \(cid)")
                 }
                 shards[cid]?.uses.append(ShardUse(upload: id, number: number))
+                manifests[id]?.payloadByteCount += Int128(payload)
             }
         }
-        for (cid, shard) in shards {
-            guard shard.description.cid == cid else { throw .badValue(what: "shard row") }
-            for copy in shard.copies { shardsOnPeer[copy.peer, default: []].insert(cid) }
+        for cid in shards.keys {
+            guard shards[cid]?.description.cid == cid else { throw .badValue(what: "shard row") }
+            assignGroup(to: cid)
         }
-        let reservedOn = manifests.values.flatMap(\.entries).flatMap { entry -> [PeerID] in
-            if case .reserved(let reservation) = entry { reservation.peers } else { [] }
-        }
-        let named = Set(shardsOnPeer.keys).union(drops.keys).union(reservedOn)
+        let reservedOn = manifests.values.flatMap(\.reservations).flatMap(\.peers)
+        let holders = placements.groups { _ in true }.flatMap(\.placement.holders)
+        let named = Set(holders).union(drops.keys).union(reservedOn)
         if let stranger = named.sorted().first(where: { peers[$0] == nil }) {
             throw .missingField(what: "state", field: "peer \(stranger)")
         }

@@ -11,10 +11,8 @@ extension PinsetState {
     }
 
     mutating func expirePins(at time: LogTime) -> Outcome {
-        let expired = sortedRoots.filter { root in
-            (roots[root]?.options.expireAt).map { $0 <= time } ?? false
-        }
-        let removed = removedRoots.filter { $1.end <= time }.keys.sorted()
+        let expired = rootIndex.expiries.prefix { $0.time <= time }.map(\.key).sorted()
+        let removed = rootIndex.removalEnds.prefix { $0.time <= time }.map(\.key).sorted()
         let (first, second) = (remove(expired), drop(removed))
         return .unpinned(
             UnpinnedRoots(
@@ -25,47 +23,66 @@ extension PinsetState {
 
     mutating func removeRoot(_ cid: CID, until end: LogTime) throws(Refusal) -> Outcome {
         guard let root = take(cid) else { throw .notPinned(cid) }
-        removedRoots[root.upload] = RemovedRoot(record: root, end: end)
-        dirty.removedRoots.append(root.upload)
+        insertRemoved(RemovedRoot(record: root, end: end))
         return .done
     }
 
     mutating func restoreRoot(_ cid: CID) throws(Refusal) -> Outcome {
         let removals = removals(of: cid)
-        if let pinned = roots[cid]?.options.expireAt {
+        if var pin = roots[cid], let pinned = pin.options.expireAt {
             // It was added again meanwhile, maybe for less time than it was pinned for.
             let end = removals.reduce(pinned) { end, upload in
                 UploadOptions.later(end, removedRoots[upload]?.record.options.expireAt)
             }
-            roots[cid]?.options.expireAt = end
-            dirty.roots.append(cid)
+            pin.options.expireAt = end
+            setPin(pin)
         }
         guard roots[cid] == nil else { return .done }
         guard let upload = removals.last,
-            var root = removedRoots.removeValue(forKey: upload)?.record
+            var root = takeRemoved(upload)?.record
         else { throw .notPinned(cid) }
-        dirty.removedRoots.append(upload)
         // An end that has passed would take it away again at once.
         if let end = root.options.expireAt, end <= logTime { root.options.expireAt = nil }
-        roots[cid] = root
-        dirty.roots.append(cid)
-        addRoot(cid, clusterDAG: root.clusterDAG)
+        setPin(root)
         return .done
     }
 
     /// Uploads of a root that can be brought back; the one that stays longest is the last.
-    private func removals(of root: CID) -> [UploadID] {
-        removedRoots.filter { $1.record.root == root }
-            .sorted { ($0.value.end, $0.key) < ($1.value.end, $1.key) }.map(\.key)
+    func removals(of root: CID) -> [UploadID] {
+        rootIndex.removals[root]?.map(\.key) ?? []
+    }
+
+    /// Saves a new or changed pin.
+    mutating func setPin(_ pin: RootRecord) {
+        _ = take(pin.root)
+        roots[pin.root] = pin
+        dirty.roots.append(pin.root)
+        addToIndexes(pin)
+        attachLayouts(of: pin, isPinned: true)
     }
 
     /// Makes a root invisible.
     private mutating func take(_ cid: CID) -> RootRecord? {
         guard let root = roots.removeValue(forKey: cid) else { return nil }
         dirty.roots.append(cid)
-        sortedRoots.remove(at: sortedRoots.partitionPoint { $0 < cid })
+        effects.changes.add(root)
         removeFromIndexes(root)
         return root
+    }
+
+    mutating func insertRemoved(_ removed: RemovedRoot) {
+        removedRoots[removed.record.upload] = removed
+        dirty.removedRoots.append(removed.record.upload)
+        rootIndex.insert(removed)
+        attachLayouts(of: removed.record, isPinned: false)
+    }
+
+    mutating func takeRemoved(_ upload: UploadID) -> RemovedRoot? {
+        guard let removed = removedRoots.removeValue(forKey: upload) else { return nil }
+        dirty.removedRoots.append(upload)
+        effects.changes.add(removed.record)
+        rootIndex.remove(removed)
+        return removed
     }
 
     private mutating func remove(_ ended: [CID]) -> UnpinnedRoots {
@@ -73,8 +90,7 @@ extension PinsetState {
     }
 
     private mutating func drop(_ removed: [UploadID]) -> UnpinnedRoots {
-        dirty.removedRoots += removed
-        return release(removed.compactMap { removedRoots.removeValue(forKey: $0)?.record })
+        release(removed.compactMap { takeRemoved($0)?.record })
     }
 
     private mutating func release(_ records: [RootRecord]) -> UnpinnedRoots {
@@ -88,23 +104,23 @@ extension PinsetState {
         return removed
     }
 
-    mutating func addRoot(_ root: CID, clusterDAG: CID) {
-        let index = sortedRoots.partitionPoint { $0 < root }
-        if index == sortedRoots.count || sortedRoots[index] != root {
-            sortedRoots.insert(root, at: index)
-        }
-        let others = rootsOfClusterDAG[clusterDAG] ?? []
-        rootsOfClusterDAG[clusterDAG] = (others + [root]).sorted()
-        indexLeaves(ofClusterDAG: clusterDAG)
-        if let name = roots[root]?.options.name, !name.isEmpty {
-            rootsByName[name, default: []].insert(root)
-        }
+    mutating func addToIndexes(_ root: RootRecord) {
+        rootIndex.insert(root, shardCount: distinctShardCount(of: root))
+        let others = rootsOfClusterDAG[root.clusterDAG] ?? []
+        rootsOfClusterDAG[root.clusterDAG] = (others + [root.root]).sorted()
+        indexLeaves(ofClusterDAG: root.clusterDAG)
+        for upload in root.uploads { updateIndexNeed(of: upload, root: root.root) }
     }
 
-    mutating func removeFromIndexes(_ root: RootRecord) {
-        let name = root.options.name
-        rootsByName[name]?.remove(root.root)
-        if rootsByName[name]?.isEmpty == true { rootsByName[name] = nil }
+    private func distinctShardCount(of root: RootRecord) -> Int {
+        let layouts = root.permanentLayouts
+        if layouts.count == 1 { return manifests[root.upload]?.entries.count ?? 0 }
+        return Set(layouts.flatMap { shardCIDs(ofUpload: $0.upload) }).count
+    }
+
+    private mutating func removeFromIndexes(_ root: RootRecord) {
+        rootIndex.remove(root, shardCount: distinctShardCount(of: root))
+        for upload in root.uploads { unindexedLayouts.remove(upload) }
         let others = (rootsOfClusterDAG[root.clusterDAG] ?? []).filter { $0 != root.root }
         rootsOfClusterDAG[root.clusterDAG] = others.isEmpty ? nil : others
         if others.isEmpty { clusterDAGLeaves[root.clusterDAG] = nil }

@@ -23,6 +23,8 @@ extension PinsetState {
             .removedRoot, dirty.removedRoots, RowKey.upload, { removedRoots[$0]?.rowValue },
             to: &changes)
         append(.token, dirty.tokens, { $0 }, { token(digest: $0)?.rowValue }, to: &changes)
+        append(.detached, dirty.detached, RowKey.upload, { manifests[$0]?.rowValue }, to: &changes)
+        append(.index, dirty.indexes, RowKey.upload, { indexes[$0]?.rowValue }, to: &changes)
         return changes
     }
 
@@ -38,7 +40,7 @@ extension PinsetState {
             try emit(.uploadShard, uses, RowKey.entry, { entry($0)?.rowValue }, body)
         }
         try emit(.shard, shards.keys.sorted(), RowKey.cid, { shards[$0]?.rowValue }, body)
-        try emit(.root, sortedRoots, RowKey.cid, { roots[$0]?.rowValue }, body)
+        try emit(.root, Array(rootIndex.all), RowKey.cid, { roots[$0]?.rowValue }, body)
         for peer in drops.keys.sorted() {
             let keys = (drops[peer] ?? [:]).keys.sorted().map { DropKey(peer: peer, shard: $0) }
             try emit(
@@ -56,6 +58,8 @@ extension PinsetState {
         // The ID is how the digest begins.
         let digests = tokens.keys.sorted().compactMap { tokens[$0]?.digest }
         try emit(.token, digests, { $0 }, { token(digest: $0)?.rowValue }, body)
+        try emit(.detached, detached.sorted(), RowKey.upload, { manifests[$0]?.rowValue }, body)
+        try emit(.index, indexes.keys.sorted(), RowKey.upload, { indexes[$0]?.rowValue }, body)
     }
 
     /// SHA-256 over all rows in order: equal states, equal digests, in every process.

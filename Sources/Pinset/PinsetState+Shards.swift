@@ -7,54 +7,73 @@ extension PinsetState {
         _ id: UploadID, number: Int, _ description: ShardDescription, receipts: [Receipt]
     ) throws(Refusal) -> Outcome {
         let reservation = try openReservation(id, number)
-        try check(description, against: reservation, in: id)
+        if case .repair = uploads[id]?.options.purpose { throw .wrongPurpose(of: id) }
+        try check(description, reservedByteCount: reservation.byteCount, in: id)
         try check(receipts, of: description, against: reservation)
-        guard let policy = manifests[id]?.policy else { throw .unknownUpload(id) }
-
+        guard let asked = manifests[id]?.policy.redundancy else { throw .unknownUpload(id) }
         let former = shards[description.cid]
-        let wanted = Replication(policy).stricter(than: former.map(Replication.init))
-        let held = former?.copies ?? []
+        guard former?.fragmentOf == nil else { throw .shardDiffers(description.cid) }
+
+        let wanted = asked.stricter(than: former?.redundancy ?? asked)
+        let (kept, total) = replicasToKeep(receipts, of: former, upTo: wanted.targetStrength)
+        let required = asked.asReplicas.requiredFileCount(allocated: reservation.peers.count)
+        guard total >= required else { throw .tooFewReceipts(found: total, required: required) }
+
+        giveBack(reservation)
+        insertShard(description, redundancy: asked, decision: reservation.decision)
+        addUse(ShardUse(upload: id, number: number), of: description.cid)
+        let surplus = accept(
+            receipts, of: description.cid, keeping: kept, decision: reservation.decision)
+        return sealed(description.cid, alreadyHeld: former != nil, surplus: surplus)
+    }
+
+    /// Creates the record of a shard unless it exists.
+    mutating func insertShard(
+        _ description: ShardDescription, redundancy: Redundancy, decision: KeptDecision
+    ) {
+        guard shards[description.cid] == nil else { return }
+        noteChange(of: description.cid)
+        shards[description.cid] = ShardRecord(
+            description: description, copies: [], redundancy: redundancy, decision: decision)
+    }
+
+    /// The receipts of new holders that a shard needs, and its reliable replicas including those.
+    func replicasToKeep(
+        _ receipts: [Receipt], of shard: ShardRecord?, upTo limit: Int
+    ) -> (kept: [Receipt], total: Int) {
+        let held = shard?.copies ?? []
         let proven = Set(receipts.map(\.peer))
         let good = held.count {
             proven.contains($0.peer) || $0.isGood && peers[$0.peer]?.isReliable == true
         }
-        let fresh = receipts.filter { former?.copy(on: $0.peer) == nil }
-        let missing = max(0, wanted.maximum - good)
-        let ordered = distinctZonesFirst(fresh, besides: held.map(\.peer))
-        let kept = ordered.prefix(missing)
-        let required = policy.isEverywhere ? reservation.peers.count : policy.replicationMin
-        guard good + kept.count >= required else {
-            throw .tooFewReceipts(found: good + kept.count, required: required)
-        }
+        let kept = newReplicas(receipts, besides: held).prefix(max(0, limit - good))
+        return (Array(kept), good + kept.count)
+    }
 
-        giveBack(reservation)
-        var shard =
-            former
-            ?? ShardRecord(
-                description: description, copies: [], replicationMin: 0, replicationMax: 0,
-                decision: reservation.decision)
-        if !kept.isEmpty { shard.decision = reservation.decision }
-        shard.replicationMin = wanted.recordedMinimum
-        shard.replicationMax = wanted.recordedMaximum
-        shard.uses.append(ShardUse(upload: id, number: number))
-        shards[description.cid] = shard
-        for receipt in kept { addCopy(receipt, of: description.cid) }
-        for receipt in receipts where !fresh.contains(receipt) {
-            renewCopy(receipt, of: description.cid)
+    /// Records the `kept` replicas and those of existing holders, and drops the other new files.
+    ///
+    /// - Returns: The peers whose files were dropped.
+    mutating func accept(
+        _ receipts: [Receipt], of cid: CID, keeping kept: [Receipt], decision: KeptDecision
+    ) -> [PeerID] {
+        let fresh = newReplicas(receipts, besides: shards[cid]?.copies ?? [])
+        noteChange(of: cid)
+        for receipt in receipts where !fresh.contains(receipt) { renewCopy(receipt, of: cid) }
+        for receipt in fresh where kept.contains(receipt) {
+            addCopy(receipt, of: cid)
+            shards[cid]?.decision = decision
         }
-        let surplus = ordered.dropFirst(missing)
-        for receipt in surplus {
-            drop(
-                [makeDrop(of: description.cid, fileByteCount: receipt.fileByteCount)],
-                on: receipt.peer)
-        }
-        manifests[id]?.entries[number] = .sealed(description.cid)
-        dirty.shards.append(description.cid)
-        dirty.entries.append(ShardUse(upload: id, number: number))
+        let surplus = fresh.filter { !kept.contains($0) }
+        for receipt in surplus { dropFile(of: cid, receipt.fileByteCount, on: receipt.peer) }
+        return surplus.map(\.peer)
+    }
+
+    func sealed(_ cid: CID, alreadyHeld: Bool, surplus: [PeerID]) -> Outcome {
+        let copies = shards[cid].map { files(of: $0).flatMap(\.copies) } ?? []
         return .sealed(
             SealedShard(
-                holders: (shards[description.cid]?.copies ?? []).map(\.peer),
-                alreadyHeld: former != nil, surplus: surplus.map(\.peer).sorted()))
+                holders: Set(copies.map(\.peer)).sorted(), alreadyHeld: alreadyHeld,
+                surplus: surplus.sorted()))
     }
 
     mutating func confirmDropped(
@@ -69,7 +88,7 @@ extension PinsetState {
         updatePeer(peer) { $0.droppingByteCount -= byteCount }
         let isForgotten = canForget(record, before: oldestOpenIndex)
         drops[peer]?[shard] = isForgotten ? nil : record
-        dirty.drops.append(DropKey(peer: peer, shard: shard))
+        noteDropChange(of: shard, on: peer)
         return .done
     }
 
@@ -103,7 +122,7 @@ extension PinsetState {
     }
 
     private mutating func changed(_ shard: CID, on peer: PeerID) -> Outcome {
-        dirty.shards.append(shard)
+        noteChange(of: shard)
         effects.peers.insert(peer)
         return .done
     }
@@ -117,7 +136,8 @@ extension PinsetState {
         guard shard.copies.contains(where: \.isGood) else {
             throw .badArgument("no other copy of shard \(cid) is good; this one may still help")
         }
-        return end(shard.copies[index], of: cid)
+        removeCopy(shard.copies[index], of: cid)
+        return .done
     }
 
     /// The owner sees to it that the copies which stay are whole.
@@ -130,84 +150,38 @@ extension PinsetState {
         guard hasSurplus(shard) else {
             throw .badArgument("shard \(cid) needs all the copies that it has")
         }
-        return end(shard.copies[index], of: cid)
-    }
-
-    private mutating func end(_ copy: ShardCopy, of cid: CID) -> Outcome {
-        shards[cid]?.copies.removeAll { $0.peer == copy.peer }
-        let file = makeDrop(of: cid, fileByteCount: copy.fileByteCount)
-        _ = removeCopies([file], from: copy.peer)
-        return changed(cid, on: copy.peer)
-    }
-
-    // MARK: - Ends
-
-    /// Takes the shards of a manifest from it: reservations are given back, shards that nobody
-    /// else uses are dropped.
-    mutating func releaseManifest(_ id: UploadID) -> (shardCount: Int, byteCount: Int) {
-        guard let manifest = manifests.removeValue(forKey: id) else { return (0, 0) }
-        var shardCount = 0
-        // A root has many shards and few peers: what is counted for each is counted once.
-        var dropped: [PeerID: [DroppedFile]] = [:]
-        dirty.entries += manifest.entries.indices.lazy.map { ShardUse(upload: id, number: $0) }
-        for (number, entry) in manifest.entries.enumerated() {
-            switch entry {
-            case .reserved(let reservation): giveBack(reservation)
-            case .sealed(let cid):
-                let use = ShardUse(upload: id, number: number)
-                guard let copies = release(cid, use) else { continue }
-                shardCount += 1
-                for copy in copies {
-                    let file = makeDrop(of: cid, fileByteCount: copy.fileByteCount)
-                    dropped[copy.peer, default: []].append(file)
-                }
-            }
-        }
-        var byteCount = 0
-        // In any order: peers do not depend on each other, and effects are sorted.
-        for (peer, files) in dropped { byteCount += removeCopies(files, from: peer) }
-        return (shardCount, byteCount)
-    }
-
-    /// - Returns: The copies that nobody needs now, or `nil` while somebody else uses the shard.
-    private mutating func release(_ cid: CID, _ use: ShardUse) -> [ShardCopy]? {
-        guard var shard = shards.removeValue(forKey: cid) else { return nil }
-        dirty.shards.append(cid)
-        if let index = shard.uses.firstIndex(of: use) {
-            shard.uses.swapAt(index, shard.uses.count - 1)
-            shard.uses.removeLast()
-        }
-        guard shard.uses.isEmpty else {
-            let strictest = strictestReplication(of: shard.uses)
-            shard.replicationMin = strictest.recordedMinimum
-            shard.replicationMax = strictest.recordedMaximum
-            shards[cid] = shard
-            return nil
-        }
-        return shard.copies
-    }
-
-    /// - Returns: The bytes of the copies.
-    private mutating func removeCopies(_ files: [DroppedFile], from peer: PeerID) -> Int {
-        let byteCount = files.reduce(0) { $0 + $1.pending.fileByteCount }
-        updatePeer(peer) {
-            $0.copiesByteCount -= byteCount
-            $0.copyCount -= files.count
-        }
-        var held = shardsOnPeer.removeValue(forKey: peer) ?? []
-        for file in files { held.remove(file.shard) }
-        shardsOnPeer[peer] = held
-        drop(files, on: peer)
-        return byteCount
-    }
-
-    func strictestReplication(of uses: [ShardUse]) -> Replication {
-        uses.compactMap { manifests[$0.upload]?.policy }.reduce(Replication.none) {
-            Replication($1).stricter(than: $0)
-        }
+        removeCopy(shard.copies[index], of: cid)
+        return .done
     }
 
     // MARK: - Copies
+
+    mutating func removeCopy(_ copy: ShardCopy, of cid: CID) {
+        updateShard(cid) { $0.copies.removeAll { $0.peer == copy.peer } }
+        updatePeer(copy.peer) {
+            $0.copiesByteCount -= copy.fileByteCount
+            $0.copyCount -= 1
+        }
+        dropFile(of: cid, copy.fileByteCount, on: copy.peer)
+    }
+
+    /// Deletes the record of a shard or fragment and drops its files.
+    ///
+    /// - Returns: The size of the files.
+    @discardableResult
+    mutating func deleteShard(_ shard: ShardRecord) -> Int {
+        var byteCount = 0
+        for file in files(of: shard) {
+            let cid = file.description.cid
+            noteChange(of: cid)
+            shards[cid] = nil
+            for copy in file.copies {
+                removeCopy(copy, of: cid)
+                byteCount += copy.fileByteCount
+            }
+        }
+        return byteCount
+    }
 
     private mutating func addCopy(_ receipt: Receipt, of cid: CID) {
         // The receipt's generation is the one on disk: its drop may have been forgotten since.
@@ -216,7 +190,6 @@ extension PinsetState {
             fileByteCount: receipt.fileByteCount)
         let index = shards[cid]?.copies.partitionPoint { $0.peer < receipt.peer } ?? 0
         shards[cid]?.copies.insert(copy, at: index)
-        shardsOnPeer[receipt.peer, default: []].insert(cid)
         effects.peers.insert(receipt.peer)
         updatePeer(receipt.peer) {
             $0.copiesByteCount += receipt.fileByteCount
@@ -235,33 +208,19 @@ extension PinsetState {
         effects.peers.insert(receipt.peer)
     }
 
-    /// A file that a peer is to delete.
-    private struct DroppedFile {
-        var shard: CID
-        var pending: DropRecord.Pending
-    }
-
-    /// Numbers the next drop.
-    private mutating func makeDrop(of cid: CID, fileByteCount: Int) -> DroppedFile {
+    /// Tells a peer to delete a file. Its space is not free until the peer confirms.
+    private mutating func dropFile(of cid: CID, _ byteCount: Int, on peer: PeerID) {
         lastGeneration += 1
-        return DroppedFile(
-            shard: cid,
-            pending: DropRecord.Pending(generation: lastGeneration, fileByteCount: fileByteCount))
+        let pending = DropRecord.Pending(generation: lastGeneration, fileByteCount: byteCount)
+        drops[peer, default: [:]][cid, default: DropRecord()].add(pending, at: appliedIndex)
+        noteDropChange(of: cid, on: peer)
+        updatePeer(peer) { $0.droppingByteCount += byteCount }
+        effects.peers.insert(peer)
     }
 
-    /// The peer is to delete files; until it confirms, their space is not free.
-    private mutating func drop(_ files: [DroppedFile], on peer: PeerID) {
-        var records = drops.removeValue(forKey: peer) ?? [:]
-        records.reserveCapacity(records.count + files.count)
-        for file in files {
-            records[file.shard, default: DropRecord()].add(file.pending, at: appliedIndex)
-        }
-        dirty.drops += files.lazy.map { DropKey(peer: peer, shard: $0.shard) }
-        drops[peer] = records
-        updatePeer(peer) {
-            $0.droppingByteCount += files.reduce(0) { $0 + $1.pending.fileByteCount }
-        }
-        effects.peers.insert(peer)
+    mutating func noteDropChange(of cid: CID, on peer: PeerID) {
+        dirty.drops.append(DropKey(peer: peer, shard: cid))
+        effects.changes.shards.insert(cid)
     }
 
     // MARK: - Memory of drops
@@ -296,8 +255,8 @@ extension PinsetState {
 
     // MARK: - Checks
 
-    private func check(
-        _ shard: ShardDescription, against reservation: Reservation, in id: UploadID
+    func check(
+        _ shard: ShardDescription, reservedByteCount: Int, in id: UploadID
     ) throws(Refusal) {
         guard shard.blockCount >= 1, shard.payloadByteCount >= 0,
             shard.payloadByteCount < shard.fileByteCount,
@@ -307,9 +266,9 @@ extension PinsetState {
                 "a shard has at least one block, a file longer than its blocks, and one or two "
                     + "levels of lists")
         }
-        guard shard.fileByteCount <= reservation.byteCount else {
+        guard shard.fileByteCount <= reservedByteCount else {
             throw .shardLargerThanReserved(
-                fileByteCount: shard.fileByteCount, reservedByteCount: reservation.byteCount)
+                fileByteCount: shard.fileByteCount, reservedByteCount: reservedByteCount)
         }
         guard let known = shards[shard.cid] else { return }
         let given = shard
@@ -322,7 +281,7 @@ extension PinsetState {
         }
     }
 
-    private func check(
+    func check(
         _ receipts: [Receipt], of shard: ShardDescription, against reservation: Reservation
     ) throws(Refusal) {
         var seen: Set<PeerID> = []
@@ -353,13 +312,14 @@ extension PinsetState {
         }
     }
 
-    /// Receipts in the order they are worth keeping: one per zone that has no copy yet, then the
+    /// Receipts of new holders in the order they are worth keeping: one per zone that has no copy yet, then the
     /// others.
-    private func distinctZonesFirst(_ receipts: [Receipt], besides holders: [PeerID]) -> [Receipt] {
+    private func newReplicas(_ receipts: [Receipt], besides held: [ShardCopy]) -> [Receipt] {
+        let holders = held.map(\.peer)
         var zones = Set(holders.map { peers[$0]?.zone })
         var first: [Receipt] = []
         var rest: [Receipt] = []
-        for receipt in receipts {
+        for receipt in receipts where !holders.contains(receipt.peer) {
             if zones.insert(peers[receipt.peer]?.zone).inserted {
                 first.append(receipt)
             } else {

@@ -5,8 +5,9 @@ extension PinsetState {
         guard time < logTime else { return .done }
         logTime = time
         for root in allRoots where root.pinnedAt > time {
-            roots[root.root]?.pinnedAt = time
-            dirty.roots.append(root.root)
+            var pin = root
+            pin.pinnedAt = time
+            setPin(pin)
         }
         for member in members {
             guard case .down(let since) = member.status, since > time else { continue }
@@ -16,6 +17,7 @@ extension PinsetState {
             upload.openedAt = min(upload.openedAt, time)
             switch upload.phase {
             case .open: break
+            case .completed: upload.phase = .completed(at: time)
             case .committed(let root, _): upload.phase = .committed(root: root, at: time)
             case .aborted(let reason, _): upload.phase = .aborted(reason: reason, at: time)
             }

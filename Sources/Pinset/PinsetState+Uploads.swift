@@ -13,15 +13,22 @@ extension PinsetState {
         if let limit = options.shardLimitByteCount, limit < 1 {
             throw .badArgument("a shard limit of \(limit) bytes makes no sense")
         }
+        if case .repair = options.purpose { throw .wrongPurpose(of: id) }
+        if let base = options.base, !hasContent(of: base) { throw .baseUnavailable(base) }
+        try checkHosts(for: options.policy)
         if let expected = options.expectedByteCount, expected >= 1 {
             try checkRoomForUpload(expected, options.policy)
         }
+        insertUpload(id, options)
+        return .done
+    }
+
+    mutating func insertUpload(_ id: UploadID, _ options: UploadOptions) {
         uploads[id] = UploadRecord(
             id: id, options: options, openedAt: logTime, openedIndex: appliedIndex)
-        manifests[id] = Manifest(policy: options.policy)
+        manifests[id] = Manifest(opening: options)
         openUploads.insert(id)
         dirty.uploads.append(id)
-        return .done
     }
 
     mutating func commitUpload(_ id: UploadID, _ commit: UploadCommit) throws(Refusal) -> Outcome {
@@ -35,7 +42,7 @@ extension PinsetState {
             pin.options.expireAt = UploadOptions.later(
                 previous.options.expireAt, pin.options.expireAt)
         }
-        releaseReservations(id, from: commit.shardCount)
+        truncate(id, to: commit.shardCount)
         end(id, .committed(root: commit.root, at: logTime))
         store(pin)
         return .committed(CommittedUpload(root: commit.root, replaced: previous != nil))
@@ -43,22 +50,28 @@ extension PinsetState {
 
     /// Validates a commit and returns the pin that it creates if the root is new.
     func rootRecord(_ id: UploadID, _ commit: UploadCommit) throws(Refusal) -> RootRecord {
-        let upload = try openRecord(id)
-        guard commit.shardCount >= 0, commit.contentByteCount >= 0 else {
+        let upload = try openRecord(id, for: .content)
+        guard commit.shardCount >= 0, commit.contentByteCount >= 0, commit.liveByteCount ?? 0 >= 0,
+            commit.fileCount ?? 0 >= 0
+        else {
             throw .badArgument("the counts of a commit are not negative")
         }
         // Without a shard there is no block: only a root that carries its content can do without.
         guard commit.shardCount >= 1 || commit.root.isIdentity else {
             throw .badArgument("root \(commit.root) needs at least one shard")
         }
-        let content = try completeContent(id, commit)
+        let content = try completeContent(id, shardCount: commit.shardCount)
+        try checkClusterDAG(of: id, commit.clusterDAG)
+        let liveByteCount = commit.liveByteCount ?? content.payloadByteCount
         return RootRecord(
             root: commit.root, options: upload.options.pinned(at: logTime),
             clusterDAG: commit.clusterDAG, upload: id,
             shardCount: commit.shardCount, blockCount: content.blockCount,
             payloadByteCount: content.payloadByteCount,
             contentByteCount: commit.contentByteCount, pinnedAt: logTime,
-            hasOnlyReachableBlocks: commit.intent?.hasOnlyReachableBlocks ?? false)
+            hasOnlyReachableBlocks: commit.intent?.hasOnlyReachableBlocks ?? false,
+            liveByteCount: upload.options.base == nil ? nil : liveByteCount,
+            fileCount: commit.fileCount)
     }
 
     @discardableResult
@@ -102,18 +115,27 @@ extension PinsetState {
         guard let upload = uploads[id] else { throw .unknownUpload(id) }
         switch upload.phase {
         case .open: return upload
-        case .committed: throw .uploadEnded(id, committed: true)
+        case .committed, .completed: throw .uploadEnded(id, committed: true)
         case .aborted: throw .uploadEnded(id, committed: false)
         }
     }
 
-    private mutating func end(_ id: UploadID, _ phase: UploadRecord.Phase) {
+    func openRecord(_ id: UploadID, for purpose: UploadPurpose) throws(Refusal) -> UploadRecord {
+        let upload = try openRecord(id)
+        guard upload.options.purpose == purpose else { throw .wrongPurpose(of: id) }
+        return upload
+    }
+
+    mutating func end(_ id: UploadID, _ phase: UploadRecord.Phase) {
         uploads[id]?.phase = phase
         uploads[id]?.endedIndex = appliedIndex
         openUploads.remove(id)
         endedUploads.append(id)
         dirty.uploads.append(id)
-        effects.endedUploads.insert(id)
+        effects.changes.endedUploads.insert(id)
+        if let base = uploads[id]?.options.base, manifests[base]?.owner == .base {
+            _ = releaseManifest(base)
+        }
     }
 
     private func checkRoomForUpload(
@@ -126,40 +148,35 @@ extension PinsetState {
         }
     }
 
-    /// Checks that the shards are all there and are what the cluster DAG lists.
-    private func completeContent(
-        _ id: UploadID, _ commit: UploadCommit
+    /// Checks that exactly the first `shardCount` shards are sealed, and that all are durable.
+    func completeContent(
+        _ id: UploadID, shardCount: Int
     ) throws(Refusal) -> (blockCount: Int, payloadByteCount: Int) {
         guard let manifest = manifests[id] else { throw .unknownUpload(id) }
-        let required = manifest.policy.isEverywhere ? 1 : manifest.policy.replicationMin
-        var cids: [CID] = []
+        let redundancy = manifest.policy.redundancy
         var total = (blockCount: 0, payloadByteCount: 0)
-        for number in 0..<commit.shardCount {
+        for number in 0..<shardCount {
             guard number < manifest.entries.count,
                 case .sealed(let cid) = manifest.entries[number], let shard = shards[cid]
-            else { throw .uploadIncomplete(unsealedNumber: number, shardCount: commit.shardCount) }
-            let goodCount = shard.copies.count(where: \.isGood)
-            guard goodCount >= required else {
-                throw .tooFewCopies(number: number, found: goodCount, required: required)
+            else { throw .uploadIncomplete(unsealedNumber: number, shardCount: shardCount) }
+            let found = strength(of: shard)
+            guard redundancy.isDurable(strength: found) else {
+                throw .tooFewCopies(
+                    number: number, found: found, required: redundancy.requiredStrength)
             }
-            cids.append(cid)
             total.blockCount.addClamping(shard.description.blockCount)
             total.payloadByteCount.addClamping(shard.description.payloadByteCount)
         }
-        let sealedCount = manifest.entries.count {
-            if case .sealed = $0 { true } else { false }
+        guard manifest.sealedCount == shardCount else {
+            throw .tooManyShards(sealed: manifest.sealedCount, shardCount: shardCount)
         }
-        guard sealedCount == commit.shardCount else {
-            throw .tooManyShards(sealed: sealedCount, shardCount: commit.shardCount)
-        }
-        try checkClusterDAG(cids, commit.clusterDAG)
         return total
     }
 
-    private func checkClusterDAG(_ shards: [CID], _ given: CID) throws(Refusal) {
+    func checkClusterDAG(of id: UploadID, _ given: CID) throws(Refusal) {
         let computed: CID
         do {
-            computed = try ListNode.root(of: shards)
+            computed = try ListNode.root(of: shardCIDs(ofUpload: id))
         } catch {
             throw .badArgument("\(error)")
         }
@@ -178,6 +195,10 @@ extension Int {
 }
 
 extension Refusal {
+    static func wrongPurpose(of upload: UploadID) -> Refusal {
+        .badArgument("the command does not apply to the purpose of upload \(upload)")
+    }
+
     init(_ error: AllocationError) {
         switch error {
         case .tooFewPeersWithRoom(let shortfall): self = .noSpace(shortfall)

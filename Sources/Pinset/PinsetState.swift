@@ -30,6 +30,8 @@ package struct PinsetState: Sendable {
     /// Roots that can be brought back, by their uploads: one CID may have been removed several times.
     var removedRoots: [UploadID: RemovedRoot] = [:]
     var drops: [PeerID: [CID: DropRecord]] = [:]
+    /// By the upload of the indexed layout.
+    var indexes: [UploadID: IndexRecord] = [:]
     /// By their IDs.
     var tokens: [String: TokenRecord] = [:]
     /// Number of the last drop.
@@ -40,21 +42,26 @@ package struct PinsetState: Sendable {
 
     /// Ascending.
     var sortedPeers: [PeerID] = []
-    /// Ascending.
-    var sortedRoots: [CID] = []
+    var rootIndex = RootIndex()
     /// Roots of each cluster DAG, ascending.
     var rootsOfClusterDAG: [CID: [CID]] = [:]
     /// Leaf nodes, in order, of the cluster DAGs that have two levels.
     var clusterDAGLeaves: [CID: [CID]] = [:]
-    /// Omits unnamed roots.
-    var rootsByName: [String: Set<CID>] = [:]
-    var shardsOnPeer: [PeerID: Set<CID>] = [:]
+    var placements = PlacementIndex()
+    /// Layouts of pinned roots that need an index and have none.
+    var unindexedLayouts = SortedSet<UploadID>()
+    /// Manifests that are held as a base or are being released.
+    var detached: Set<UploadID> = []
     var openUploads: Set<UploadID> = []
     /// Ended uploads in the order they ended.
     var endedUploads: [UploadID] = []
 
     var dirty = DirtyRows()
     var effects = PendingEffects()
+    /// Shards that the current command has taken out of `placements`.
+    var ungrouped: Set<CID> = []
+    /// The shard references that the current command may still release.
+    var releaseBudget = Int.max
 
     /// An empty state.
     ///
@@ -88,7 +95,9 @@ package struct PinsetState: Sendable {
         logTime = max(logTime, proposedTime)
         dirty.header = true
         if let settled = settledAnswer(to: requestID) { return (settled, []) }
+        releaseBudget = clusterVersion >= 2 ? Self.sliceLimit : .max
         let outcome = perform(command)
+        regroup()
         remember(outcome, of: requestID)
         return (outcome, effects.drain())
     }
@@ -124,6 +133,10 @@ package struct PinsetState: Sendable {
                 return try reallocateShard(id, number: number, excluding: excluding)
             case .sealShard(let id, let number, let shard, let receipts):
                 return try sealShard(id, number: number, shard, receipts: receipts)
+            case .sealFragments(let id, let number, let coded):
+                return try sealFragments(id, number: number, coded)
+            case .reuseShards(let id, let number, let cids):
+                return try reuseShards(id, from: number, cids)
             case .commitUpload(let id, let commit): return try commitUpload(id, commit)
             case .abortUpload(let id, let reason): return try abortUpload(id, reason: reason)
             case .renewUpload(let id): return try renewUpload(id)
@@ -137,6 +150,20 @@ package struct PinsetState: Sendable {
             case .updatePin(let root, let change, let caller):
                 return try updatePin(root, change, by: caller)
             case .releaseReplacedLayouts(let root): return releaseReplacedLayouts(root)
+            case .releaseShards: return releaseShards()
+            case .switchLayouts(let switches, let retiring):
+                return try switchLayouts(switches, retiring: retiring)
+            case .attachIndex(let id, let layout, let shardCount, let descriptor):
+                return try attachIndex(
+                    IndexRecord(upload: id, descriptor: descriptor), to: layout,
+                    shardCount: shardCount)
+            case .discardIndex(let layout, let index):
+                if indexes[layout]?.upload == index { discardIndex(of: layout) }
+                return .done
+            case .beginRepair(let id, let request): return try beginRepair(id, request)
+            case .finishRepair(let id, let receipts):
+                return try finishRepair(id, receipts: receipts)
+            case .retireForms(let shard, let scheme): return try retireForms(shard, keeping: scheme)
             case .activateVersion(let version, let members):
                 return try activateVersion(version, members: members)
             case .resetTime(let time): return resetTime(to: time)
@@ -152,6 +179,7 @@ package struct PinsetState: Sendable {
                 return try dropSurplus(peer, shard: shard, generation: generation)
             case .setMode(let mode, let isOn):
                 if isOn { modes.insert(mode) } else { modes.remove(mode) }
+                effects.changes.settings = true
                 return .done
             case .addToken(let token): return try addToken(token)
             case .removeToken(let digest): return try removeToken(digest: digest)
@@ -166,33 +194,5 @@ package struct PinsetState: Sendable {
         if let evicted = requests.remember(outcome, of: requestID, at: appliedIndex) {
             dirty.requests.append(evicted)
         }
-    }
-}
-
-/// The shards of an open upload or of a root, by number without gaps.
-struct Manifest: Equatable, Sendable {
-    /// A reservation is large and short-lived: behind a reference it does not widen sealed ones.
-    enum Entry: Equatable, Sendable {
-        indirect case reserved(Reservation)
-        case sealed(CID)
-    }
-
-    var policy: AllocationPolicy
-    /// The root whose content this is, visible or removed; `nil` while the upload is open.
-    var root: CID?
-    var entries: [Entry] = []
-}
-
-/// What a command may have changed, collected while it is applied.
-struct PendingEffects: Sendable {
-    var peers: Set<PeerID> = []
-    var endedUploads: Set<UploadID> = []
-    var membership = false
-
-    mutating func drain() -> [Effect] {
-        defer { self = PendingEffects() }
-        return (membership ? [Effect.membership] : [])
-            + endedUploads.sorted().map { .uploadEnded($0) }
-            + peers.sorted().map { .holdings(of: $0) }
     }
 }

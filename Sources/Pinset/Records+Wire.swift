@@ -97,6 +97,7 @@ extension UploadRecord {
         case .committed(let root, let at):
             fields.put("committed", root)
             fields.put("endedAt", at)
+        case .completed(let at): fields.put("completedAt", at)
         case .aborted(let reason, let at):
             fields.put("aborted", reason)
             fields.put("endedAt", at)
@@ -112,7 +113,9 @@ extension UploadRecord {
         openedIndex = try fields.take("openedIndex")
         renewals = try fields.takeCount("renewals")
         endedIndex = try fields.takeOptional("endedIndex")
-        if let endedAt: LogTime = try fields.takeOptional("endedAt") {
+        if let completedAt: LogTime = try fields.takeOptional("completedAt") {
+            phase = .completed(at: completedAt)
+        } else if let endedAt: LogTime = try fields.takeOptional("endedAt") {
             if let root: CID = try fields.takeOptional("committed") {
                 phase = .committed(root: root, at: endedAt)
             } else {
@@ -128,12 +131,15 @@ extension Manifest.Entry {
     var rowValue: CBOR {
         switch self {
         case .sealed(let cid): return cid.wire
+        case .vacant: return .null
         case .reserved(let reservation):
             var fields = FieldWriter()
             fields.put("bytes", reservation.byteCount)
             fields.put("peers", reservation.peers)
             fields.put("version", reservation.allocationVersion)
             fields.put("decision", reservation.decision)
+            let numbers = reservation.fragmentNumbers
+            fields.put("fragments", optional: numbers.isEmpty ? nil : numbers)
             return fields.wire
         }
     }
@@ -143,11 +149,16 @@ extension Manifest.Entry {
             self = .sealed(cid)
             return
         }
+        if rowValue.isNull {
+            self = .vacant
+            return
+        }
         var fields = try FieldReader(rowValue, "upload shard row")
         let reservation = Reservation(
             byteCount: try fields.takeCount("bytes"), peers: try fields.take("peers"),
             allocationVersion: try fields.takeCount("version"),
-            decision: try fields.take("decision"))
+            decision: try fields.take("decision"),
+            fragmentNumbers: try fields.takeOptional("fragments") ?? [])
         try fields.finish()
         self = .reserved(reservation)
     }
@@ -214,16 +225,22 @@ extension ShardRecord {
         fields.put("copies", copies)
         fields.put("min", replicationMin)
         fields.put("max", replicationMax)
+        fields.put("erasure", optional: redundancy.scheme)
+        fields.put("codings", optional: codings.isEmpty ? nil : codings)
         fields.put("decision", decision)
         return fields.wire
     }
 
     init(rowValue: CBOR) throws(WireError) {
         var fields = try FieldReader(rowValue, "shard row")
+        let redundancy = Redundancy(
+            minimumFactor: try fields.take("min"), maximumFactor: try fields.take("max"),
+            scheme: try fields.takeOptional("erasure"))
+        do { try redundancy.validate() } catch { throw .badValue(what: "shard row") }
         self.init(
             description: try fields.take("shard"), copies: try fields.take("copies"),
-            replicationMin: try fields.take("min"), replicationMax: try fields.take("max"),
-            decision: try fields.take("decision"))
+            redundancy: redundancy, decision: try fields.take("decision"))
+        codings = try fields.takeOptional("codings") ?? []
         try fields.finish()
     }
 }
@@ -244,7 +261,9 @@ extension RootRecord {
         fields.put("otherNames", flag: hasOtherNames)
         fields.put("onlyReachable", flag: hasOnlyReachableBlocks)
         fields.put("charged", optional: chargedToken)
+        fields.put("live", optional: liveByteCount)
         fields.put("retained", optional: retained.isEmpty ? nil : retained)
+        fields.put("files", optional: fileCount)
         return fields.wire
     }
 
@@ -264,7 +283,9 @@ extension RootRecord {
         hasOtherNames = try fields.takeOptional("otherNames") ?? false
         hasOnlyReachableBlocks = try fields.takeOptional("onlyReachable") ?? false
         chargedToken = try fields.takeOptional("charged")
+        liveByteCount = try fields.takeOptional("live")
         retained = try fields.takeOptional("retained") ?? []
+        fileCount = try fields.takeOptional("files")
         try fields.finish()
     }
 }
@@ -335,6 +356,7 @@ extension ShardLayout: WireValue {
         fields.put("payload", payloadByteCount)
         fields.put("onlyReachable", hasOnlyReachableBlocks)
         fields.put("charged", optional: chargedToken)
+        fields.put("live", optional: liveByteCount)
         return fields.wire
     }
 
@@ -347,6 +369,7 @@ extension ShardLayout: WireValue {
         payloadByteCount = try fields.takeCount("payload")
         hasOnlyReachableBlocks = try fields.take("onlyReachable")
         chargedToken = try fields.takeOptional("charged")
+        liveByteCount = try fields.takeOptional("live")
         try fields.finish()
     }
 }

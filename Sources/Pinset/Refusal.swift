@@ -35,6 +35,10 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
     case lifetimeNeedsAdmin(CID)
     case notSoleOwner(CID)
     case tooFewEligiblePeers(found: Int, required: Int)
+    case tooFewHosts(found: Int, required: Int)
+    case baseUnavailable(UploadID)
+    case shardNotReusable(CID)
+    case compactionOutdated
 
     package var description: String {
         switch self {
@@ -63,6 +67,15 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
         case .tooFewEligiblePeers(let found, let required):
             "\(required) replicas need \(required) peers, but this pin can use only \(found); "
                 + "add peers, extend its allocations or lower the replication factor"
+        case .tooFewHosts(let found, let required):
+            "\(required) fragments need \(required) distinct hosts, found \(found); add peers on "
+                + "other hosts, extend the allocations, or use a smaller erasure code or replicas"
+        case .baseUnavailable:
+            "the base was removed or compacted before the upload started; retry the upload"
+        case .shardNotReusable(let shard):
+            "shard \(shard) is lost or not part of the base; repeat the upload to store its blocks"
+        case .compactionOutdated:
+            "a pin or upload that uses the compacted shards has changed; run the compaction again"
         default: shardDescription
         }
     }

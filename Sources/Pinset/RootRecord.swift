@@ -28,6 +28,10 @@ package struct RootRecord: Equatable, Sendable {
     var chargedToken: String?
     /// Layouts of other uploads of this root that hold additional blocks or replicas.
     package var retained: [ShardLayout] = []
+    /// See `ShardLayout`.
+    package var liveByteCount: Int?
+    /// The number of files, if the coordinator counted them.
+    package var fileCount: Int?
 
     /// The ID of the token that first added the root.
     package var owner: String? { options.metadata[PinMetadata.ownerKey] }
@@ -51,6 +55,10 @@ package struct UploadCommit: Equatable, Sendable {
     package var contentByteCount: Int
     /// `nil` before cluster version 2.
     package var intent: AddIntent?
+    /// The bytes of the root's distinct blocks, for an upload that reuses shards.
+    package var liveByteCount: Int?
+    /// The number of files, for display; `nil` before cluster version 2.
+    package var fileCount: Int?
 
     package init(root: CID, clusterDAG: CID, shardCount: Int, contentByteCount: Int) {
         self.root = root

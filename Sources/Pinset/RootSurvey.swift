@@ -1,6 +1,6 @@
 import Multiformats
 
-/// The health of all roots, collected in slices so that the log does not wait for a full scan.
+/// The health of all roots.
 package struct RootSurvey: Equatable, Sendable {
     package struct Root: Equatable, Sendable {
         package var cid: CID
@@ -36,31 +36,36 @@ package struct RootSurvey: Equatable, Sendable {
 }
 
 extension PinsetState {
-    /// Surveys whole roots after `cursor` until it has seen at least `shardLimit` shards.
-    ///
-    /// - Returns: The slice, and the cursor of the next one or `nil` at the end.
+    /// Visits only the roots that have a shard with too few or too many files.
+    package func survey(offline: Set<PeerID>) -> RootSurvey {
+        var survey = RootSurvey()
+        let groups = placements.irregularGroups(orOn: offline).filter { $0.placement.kind == .data }
+        let deviating = groups.filter { group in
+            let shard = sample(of: group)
+            let healthy = healthyStrengths(of: shard.redundancy, on: group.placement.allowed)
+            return !healthy.contains(strength(of: shard, offline: offline))
+        }
+        for cid in roots(in: deviating).sorted() {
+            guard let root = roots[cid] else { continue }
+            let counts = census(of: root, offline: offline)
+            survey.shards.add(counts)
+            guard counts.health != .healthy else { continue }
+            survey.unhealthy.append(.init(cid: cid, name: root.options.name, shards: counts))
+        }
+        survey.rootCount = roots.count
+        survey.singleReplicaCount = rootIndex.singleReplicaCount
+        survey.shards.total = rootIndex.shardCount
+        for group in groups where group.placement.isPinned {
+            for file in group.placement.files where !file.isGood {
+                survey.corrupt[file.peer, default: []].formUnion(group.members)
+            }
+        }
+        return survey
+    }
+
     package func survey(
         after cursor: CID?, shardLimit: Int, offline: Set<PeerID>
     ) -> (slice: RootSurvey, next: CID?) {
-        var slice = RootSurvey()
-        let start = cursor.map { last in sortedRoots.partitionPoint { $0 <= last } } ?? 0
-        for cid in sortedRoots[start...] {
-            guard let root = roots[cid], let records = allShards(ofRoot: cid) else { continue }
-            let replicas = replicaRange(of: root)
-            let census = ShardCensus(records, replicas: replicas, offline: offline)
-            slice.rootCount += 1
-            slice.shards.add(census)
-            if replicas.upperBound == 1 { slice.singleReplicaCount += 1 }
-            if census.health != .healthy {
-                slice.unhealthy.append(.init(cid: cid, name: root.options.name, shards: census))
-            }
-            for shard in records {
-                for copy in shard.copies where !copy.isGood {
-                    slice.corrupt[copy.peer, default: []].insert(shard.description.cid)
-                }
-            }
-            if slice.shards.total >= shardLimit { return (slice, cid) }
-        }
-        return (slice, nil)
+        (survey(offline: offline), nil)
     }
 }

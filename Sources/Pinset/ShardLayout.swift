@@ -13,13 +13,30 @@ package struct ShardLayout: Equatable, Sendable {
     package var hasOnlyReachableBlocks: Bool
     /// The token whose quota the layout counts against; `nil` for the pin's owner.
     package var chargedToken: String?
+    /// The bytes of the blocks that the root needs, if the layout reuses shards. Those may also hold
+    /// dead blocks of other versions, which do not affect `hasOnlyReachableBlocks`.
+    package var liveByteCount: Int?
+
+    /// Whether the layout is known to hold neither extra CAR blocks nor dead blocks.
+    var isExact: Bool { hasOnlyReachableBlocks && liveByteCount == nil }
 
     /// Whether both layouts are known to hold the same blocks.
     func hasSameBlocks(as other: ShardLayout) -> Bool {
         if clusterDAG == other.clusterDAG { return true }
         // Both hold the DAG. If one holds nothing else, equal totals leave no space for extra blocks.
-        return (hasOnlyReachableBlocks || other.hasOnlyReachableBlocks)
+        return (isExact || other.isExact)
             && blockCount == other.blockCount && payloadByteCount == other.payloadByteCount
+    }
+}
+
+/// Identifies one layout of a root.
+package struct RootLayout: Hashable, Sendable {
+    package var root: CID
+    package var layout: UploadID
+
+    package init(root: CID, layout: UploadID) {
+        self.root = root
+        self.layout = layout
     }
 }
 
@@ -30,7 +47,8 @@ extension RootRecord {
             ShardLayout(
                 upload: upload, clusterDAG: clusterDAG, shardCount: shardCount,
                 blockCount: blockCount, payloadByteCount: payloadByteCount,
-                hasOnlyReachableBlocks: hasOnlyReachableBlocks, chargedToken: chargedToken)
+                hasOnlyReachableBlocks: hasOnlyReachableBlocks, chargedToken: chargedToken,
+                liveByteCount: liveByteCount)
         }
         set {
             upload = newValue.upload
@@ -40,8 +58,12 @@ extension RootRecord {
             payloadByteCount = newValue.payloadByteCount
             hasOnlyReachableBlocks = newValue.hasOnlyReachableBlocks
             chargedToken = newValue.chargedToken
+            liveByteCount = newValue.liveByteCount
         }
     }
+
+    /// The current layout, then the retained ones.
+    package var layouts: [ShardLayout] { [layout] + retained }
 
     /// The uploads of the current layout and of all retained ones.
     package var uploads: [UploadID] { [upload] + retained.map(\.upload) }

@@ -62,6 +62,8 @@ package struct Reservation: Equatable, Sendable {
     /// Rises with every change of the peers; a transfer for an older one is refused.
     package var allocationVersion: Int
     package var decision: KeptDecision
+    /// The fragment that each of `peers` stores; empty for replicas.
+    package var fragmentNumbers: [Int] = []
 }
 
 /// What the state remembers of a placement, enough to replay it from the archived log.
@@ -86,23 +88,51 @@ package struct ShardRecord: Equatable, Sendable {
     package var description: ShardDescription
     /// By peer ID.
     package var copies: [ShardCopy]
-    /// The strictest factors of all uploads and roots that use the shard; -1 is stricter than all.
-    package var replicationMin: Int
-    package var replicationMax: Int
+    /// The strictest redundancy among the shard's users. A fragment has one replica.
+    package var redundancy: Redundancy
+    private var link: CodingLink?
+    /// The shard's entry in `PlacementIndex`; `nil` while a command changes the shard.
+    var group: PlacementIndex.GroupID?
     private var decisionBox: DecisionBox
     /// The uploads (open, or committed and still the content of a root) that use the shard.
     /// Derived from their entries, not saved.
     package internal(set) var uses: [ShardUse] = []
 
     init(
-        description: ShardDescription, copies: [ShardCopy], replicationMin: Int,
-        replicationMax: Int, decision: KeptDecision
+        description: ShardDescription, copies: [ShardCopy], redundancy: Redundancy,
+        decision: KeptDecision
     ) {
         self.description = description
         self.copies = copies
-        self.replicationMin = replicationMin
-        self.replicationMax = replicationMax
+        self.redundancy = redundancy
         decisionBox = DecisionBox(decision)
+    }
+
+    package var replicationMin: Int { redundancy.minimumFactor }
+    package var replicationMax: Int { redundancy.maximumFactor }
+
+    /// The shard's erasure-coded forms. Replicas and several forms coexist only during a conversion.
+    package internal(set) var codings: [ShardCoding] {
+        get { if case .coded(let codings) = link { codings } else { [] } }
+        set { link = newValue.isEmpty ? nil : .coded(newValue) }
+    }
+
+    /// Set if this file is a fragment of another shard. It then has no `uses` of its own.
+    package internal(set) var fragmentOf: FragmentPosition? {
+        get { if case .fragment(let position) = link { position } else { nil } }
+        set { link = newValue.map(CodingLink.fragment) }
+    }
+
+    package static func == (left: ShardRecord, right: ShardRecord) -> Bool {
+        left.description == right.description && left.copies == right.copies
+            && left.redundancy == right.redundancy && left.link == right.link
+            && left.decisionBox == right.decisionBox && Set(left.uses) == Set(right.uses)
+    }
+
+    func coding(_ scheme: ErasureScheme) -> ShardCoding? { codings.first { $0.scheme == scheme } }
+
+    func hasGoodCopy(outside peers: Set<PeerID>) -> Bool {
+        copies.contains { $0.isGood && !peers.contains($0.peer) }
     }
 
     /// The decision that placed the newest copies.
@@ -116,6 +146,12 @@ package struct ShardRecord: Equatable, Sendable {
 
     /// Whether a peer holds a copy that is not known to be damaged.
     package func hasGoodCopy(on peer: PeerID) -> Bool { copy(on: peer)?.isGood == true }
+}
+
+/// Indirect, so that it adds one word to the record of a replicated shard.
+private indirect enum CodingLink: Equatable, Sendable {
+    case coded([ShardCoding])
+    case fragment(FragmentPosition)
 }
 
 /// Keeps decisions, which are large and rarely read, out of the slots of the shard table.

@@ -19,10 +19,6 @@ struct ShardTable: Sendable, Sequence {
         _modify { yield &parts[Self.part(of: cid)][cid] }
     }
 
-    mutating func removeValue(forKey cid: CID) -> ShardRecord? {
-        parts[Self.part(of: cid)].removeValue(forKey: cid)
-    }
-
     func makeIterator() -> FlattenSequence<[[CID: ShardRecord]]>.Iterator {
         parts.joined().makeIterator()
     }

@@ -18,6 +18,10 @@ package enum StateTable: UInt8, CaseIterable, Sendable {
     case removedRoot = 8
     /// Key: digest of the token.
     case token = 9
+    /// Key: upload ID of a layout or index that no pin uses, but that still references shards.
+    case detached = 10
+    /// Key: upload ID of the indexed layout.
+    case index = 11
 
     /// The name in snapshots.
     package var name: String { String(describing: self) }
@@ -62,6 +66,8 @@ struct DirtyRows: Sendable {
     var drops: [DropKey] = []
     var requests: [LogIndex] = []
     var tokens: [[UInt8]] = []
+    var detached: [UploadID] = []
+    var indexes: [UploadID] = []
 }
 
 /// Keys as bytes, each table's in an order that sorts as its values do.

@@ -36,6 +36,18 @@ package struct PinMetadata: Equatable, Sendable {
     }
 }
 
+/// Background jobs store files as uploads, so that reservations, intake and cleanup are shared.
+package enum UploadPurpose: Equatable, Sendable {
+    /// A client's data, completed by `commitUpload`.
+    case content
+    /// Completed by `attachIndex`.
+    case index
+    /// Completed by `switchLayouts`.
+    case compaction
+    /// New files for an existing shard or fragment, opened by `beginRepair`.
+    indirect case repair(CID)
+}
+
 /// What an upload asks for; most of it ends up in its pins.
 package struct UploadOptions: Equatable, Sendable {
     /// Name of the pins; may be empty.
@@ -56,6 +68,9 @@ package struct UploadOptions: Equatable, Sendable {
     /// File bytes of one copy as far as known when the upload opens; checked against all free
     /// space, so that what cannot fit is refused before its first byte.
     package var expectedByteCount: Int?
+    package var purpose = UploadPurpose.content
+    /// The layout whose shards the upload may reuse. It is kept until the upload ends.
+    package var base: UploadID?
 
     package init(
         name: String, policy: AllocationPolicy, shardLimitByteCount: Int?, coordinator: PeerID,
@@ -77,8 +92,9 @@ package struct UploadOptions: Equatable, Sendable {
 
     /// What holds for a pin that begins at a time.
     package func pinned(at start: LogTime) -> UploadOptions {
-        guard let lifetime else { return self }
         var options = self
+        options.base = nil
+        guard let lifetime else { return options }
         options.lifetime = nil
         let (end, isNever) = start.millisecondsSinceEpoch.addingReportingOverflow(UInt64(lifetime))
         options.expireAt = isNever ? nil : LogTime(millisecondsSinceEpoch: end)
@@ -98,6 +114,8 @@ package struct UploadRecord: Equatable, Sendable {
         case open
         case committed(root: CID, at: LogTime)
         case aborted(reason: String, at: LogTime)
+        /// A repair, index or compaction upload has succeeded.
+        case completed(at: LogTime)
     }
 
     package var id: UploadID
@@ -112,7 +130,7 @@ package struct UploadRecord: Equatable, Sendable {
 
     package var isOpen: Bool { phase == .open }
 
-    /// Why the upload of a further copy ends, whose shard stays with the roots that have it.
+    /// Version 1 records a successful repair as an abort with this reason.
     package static let copyIsMade = "the copy is made"
 
     /// What has become of an upload.
@@ -122,9 +140,14 @@ package struct UploadRecord: Equatable, Sendable {
         case copied
     }
 
-    /// `nil` while it is open.
+    /// Index and compaction uploads appear in no listing or metric.
+    package var isInternal: Bool { options.purpose == .index || options.purpose == .compaction }
+
+    /// `nil` while it is open, and for an internal upload.
     package var ending: Ending? {
-        switch phase {
+        if isInternal { return nil }
+        return switch phase {
+        case .completed: .copied
         case .open: nil
         case .committed: .committed
         case .aborted(let reason, _): reason == Self.copyIsMade ? .copied : .aborted
@@ -135,7 +158,7 @@ package struct UploadRecord: Equatable, Sendable {
     package var endedAt: LogTime? {
         switch phase {
         case .open: nil
-        case .committed(_, let at), .aborted(_, let at): at
+        case .committed(_, let at), .aborted(_, let at), .completed(let at): at
         }
     }
 }

@@ -144,7 +144,11 @@ extension VerdictCounts: WireValue {
 }
 
 extension AllocationPolicy: WireValue {
-    var wire: CBOR { .array([replicationMin.wire, replicationMax.wire, userAllocations.wire]) }
+    var wire: CBOR {
+        var items = [replicationMin.wire, replicationMax.wire, userAllocations.wire]
+        if let erasure { items.append(erasure.wire) }
+        return .array(items)
+    }
 
     init(wire: CBOR) throws(WireError) {
         guard let items = wire.arrayValue else { throw .badValue(what: "an allocation policy") }
@@ -152,15 +156,20 @@ extension AllocationPolicy: WireValue {
         let minimum: Int = try arguments.take()
         let maximum: Int = try arguments.take()
         let allowed: [PeerID] = try arguments.take()
+        var scheme: ErasureScheme?
+        if items.count > 3 { scheme = try arguments.take() as ErasureScheme }
         try arguments.finish()
         do {
             try self.init(
-                replicationMin: minimum, replicationMax: maximum, userAllocations: allowed)
+                Redundancy(minimumFactor: minimum, maximumFactor: maximum, scheme: scheme),
+                userAllocations: allowed)
         } catch {
             throw .badValue(what: "an allocation policy")
         }
         // The policy sorts its peers; a command has one form only.
-        guard userAllocations == allowed else { throw .badValue(what: "an allocation policy") }
+        guard userAllocations == allowed, replicationMax == maximum else {
+            throw .badValue(what: "an allocation policy")
+        }
     }
 }
 
@@ -261,6 +270,8 @@ extension UploadOptions: WireValue {
         fields.put("mode", Int(mode.rawValue))
         fields.put("coordinator", coordinator)
         fields.put("expected", optional: expectedByteCount)
+        if purpose != .content { fields.put("purpose", purpose) }
+        fields.put("base", optional: base)
         return fields.wire
     }
 
@@ -280,6 +291,8 @@ extension UploadOptions: WireValue {
         self.mode = mode
         coordinator = try fields.take("coordinator")
         expectedByteCount = try fields.takeOptional("expected")
+        purpose = try fields.takeOptional("purpose") ?? .content
+        base = try fields.takeOptional("base")
         try fields.finish()
         guard shardLimitByteCount ?? 0 >= 0, expectedByteCount ?? 0 >= 0, lifetime ?? 0 >= 0 else {
             throw .badValue(what: "upload options")

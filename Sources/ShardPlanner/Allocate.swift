@@ -11,7 +11,8 @@ package enum AllocationRules {
 /// Peers that are down, draining, not allowed or without room are out. Then one copy after the
 /// other goes to the zone with the fewest copies, in it to the host with the fewest, there to the
 /// peer that is least full with the shard; ties go by rendezvous hash. The order of `peers` does
-/// not matter, and there is no floating point, so all machines decide alike.
+/// not matter, and there is no floating point, so all machines decide alike. Fragments follow the
+/// same rules, except that a host never gets a second one.
 ///
 /// - Parameter peers: Every member, each once.
 /// - Returns: At least `replicationMin` and at most `replicationMax` peers, kept ones included;
@@ -40,6 +41,9 @@ package func checkRoom(
         upload: anyUpload, shardNumber: 0, shardByteCount: 1, policy: policy)
     let round = AllocationRound(smallest, peers)
     try round.checkEnoughPeers()
+    if let scheme = policy.erasure {
+        return try checkRoom(forFragments: (byteCount - 1) / scheme.dataCount + 1, in: round)
+    }
     let usable = round.candidates.reduce(UInt128(0)) {
         $0 + UInt128(min(round.peers[$1].freeByteCount, byteCount))
     }
@@ -47,5 +51,21 @@ package func checkRoom(
         throw .tooLittleRoom(
             neededByteCount: byteCount, copies: round.required,
             freeByteCount: Int(clamping: usable))
+    }
+}
+
+/// - Parameter byteCount: The size of one fragment of every shard, which is the most a host stores.
+private func checkRoom(
+    forFragments byteCount: Int, in round: AllocationRound
+) throws(AllocationError) {
+    var free: [Machine: UInt128] = [:]
+    for index in round.candidates {
+        free[round.peers[index].machine, default: 0] += UInt128(round.peers[index].freeByteCount)
+    }
+    let usable = free.values.reduce(UInt128(0)) { $0 + min($1, UInt128(byteCount)) }
+    guard usable >= UInt128(round.required) * UInt128(byteCount) else {
+        throw .tooLittleRoom(
+            neededByteCount: byteCount, copies: round.required, freeByteCount: Int(clamping: usable)
+        )
     }
 }

@@ -24,6 +24,9 @@ package struct PeerVerdict: Equatable, Sendable, CustomStringConvertible {
 package enum Verdict: Equatable, Sendable, CustomStringConvertible {
     /// Picked; `copy` counts from 1, the fill is in thousandths of the capacity with the shard.
     case chosen(copy: Int, fillPermille: Int)
+    case chosenForFragment(fillPermille: Int)
+    /// Fragments of one shard never share a host.
+    case hostHasFragment(host: String)
     /// Holds the shard or its reservation already.
     case kept
     case noRoom(neededByteCount: Int, freeByteCount: Int)
@@ -46,6 +49,9 @@ package enum Verdict: Equatable, Sendable, CustomStringConvertible {
         switch self {
         case .chosen(let copy, let fill):
             "chosen for replica \(copy), \(Self.percent(fill)) full with this shard"
+        case .chosenForFragment(let fill):
+            "chosen for a fragment, \(Self.percent(fill)) full with it"
+        case .hostHasFragment(let host): "host \(host) already has a fragment of this shard"
         case .kept: "kept: already has the shard or a reservation"
         case .noRoom(let needed, let free):
             "no space: needs \(ByteCountText.text(needed, besides: free)), has "
@@ -92,13 +98,13 @@ package struct VerdictCounts: Equatable, Sendable, CustomStringConvertible {
 
     mutating func count(_ verdict: Verdict) {
         switch verdict {
-        case .chosen, .kept: break
+        case .chosen, .chosenForFragment, .kept: break
         case .noRoom: noRoom += 1
         case .draining: draining += 1
         case .down: down += 1
         case .notAllowed: notAllowed += 1
         case .excluded: excluded += 1
-        case .zoneUsed, .hostUsed, .fuller, .tieLost: notNeeded += 1
+        case .zoneUsed, .hostUsed, .hostHasFragment, .fuller, .tieLost: notNeeded += 1
         }
     }
 }

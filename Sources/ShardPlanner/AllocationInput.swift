@@ -6,7 +6,7 @@ enum AllocationInput {
     /// highest first, peers come in order of their IDs.
     static func digest(_ request: AllocationRequest, _ peers: [PeerCapacity]) -> [UInt8] {
         let lists = [request.policy.userAllocations, request.keeping, request.excluding]
-        // All but the tags takes less than this: 88 bytes once, 89 for each peer.
+        // All but the tags takes less than this: 96 bytes once, 89 for each peer.
         let peerCount = peers.count + lists.reduce(0) { $0 + $1.count }
         let byteLimit = peers.reduce(128 * (1 + peerCount)) {
             $0 + ($1.zone?.utf8.count ?? 0) + ($1.host?.utf8.count ?? 0)
@@ -20,6 +20,7 @@ enum AllocationInput {
             writer.append(request.shardByteCount)
             writer.append(request.policy.replicationMin)
             writer.append(request.policy.replicationMax)
+            if let scheme = request.policy.erasure { writer.append(scheme.dataCount) }
             for list in lists {
                 writer.append(list.count)
                 for peer in list { writer.append(peer) }

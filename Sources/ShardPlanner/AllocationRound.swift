@@ -37,7 +37,9 @@ struct AllocationRound {
         if request.policy.isEverywhere {
             while let next = candidates.first { choose(next) }
         } else {
-            while chosen.count < request.policy.replicationMax, let next = bestCandidate() {
+            while chosen.count < request.policy.redundancy.targetFileCount,
+                let next = bestCandidate()
+            {
                 choose(next)
             }
         }
@@ -53,7 +55,9 @@ struct AllocationRound {
     }
 
     func checkEnoughPeers() throws(AllocationError) {
-        let found = chosen.count + candidates.count
+        let usable =
+            isCoded ? Set(candidates.map { peers[$0].machine }).count : candidates.count
+        let found = chosen.count + usable
         guard found < required else { return }
         var counts = VerdictCounts()
         var largestFree = candidates.map { peers[$0].freeByteCount }.max() ?? 0
@@ -66,6 +70,8 @@ struct AllocationRound {
                 shardByteCount: request.shardByteCount, required: required, found: found,
                 counts: counts, largestFreeByteCount: largestFree))
     }
+
+    private var isCoded: Bool { request.policy.erasure != nil }
 
     // MARK: - Filters
 
@@ -108,11 +114,11 @@ struct AllocationRound {
     }
 
     private func requiredCopies() -> Int {
-        guard request.policy.isEverywhere else { return request.policy.replicationMin }
         let withoutRoom = verdicts.count {
             if case .noRoom = $0 { true } else { false }
         }
-        return max(1, chosen.count + candidates.count + withoutRoom)
+        return request.policy.redundancy.requiredFileCount(
+            allocated: max(1, chosen.count + candidates.count + withoutRoom))
     }
 
     // MARK: - Picking
@@ -178,13 +184,20 @@ struct AllocationRound {
     private mutating func choose(_ index: Int) {
         let fill = fillPermille(index)
         take(index)
-        verdicts[index] = .chosen(copy: chosen.count, fillPermille: fill)
+        verdicts[index] =
+            isCoded
+            ? .chosenForFragment(fillPermille: fill)
+            : .chosen(copy: chosen.count, fillPermille: fill)
         candidates.removeAll { $0 == index }
     }
 
     private mutating func take(_ index: Int) {
         chosen.append(index)
         countCopies(1, at: index)
+        guard isCoded, let host = peers[index].host else { return }
+        let neighbors = candidates.filter { peers[$0].host == host }
+        for neighbor in neighbors { verdicts[neighbor] = .hostHasFragment(host: host) }
+        candidates.removeAll { neighbors.contains($0) }
     }
 
     /// Counts copies for all peers of the same zone, and for those of the same host. Peers without a
@@ -204,7 +217,7 @@ struct AllocationRound {
 
     /// Compares whoever is left with the last peer picked, as things stood before that pick.
     private mutating func finishedVerdicts() -> [PeerVerdict] {
-        if let last = chosen.last, case .chosen = verdicts[last] {
+        if let last = chosen.last, verdicts[last] != .kept {
             countCopies(-1, at: last)
             for candidate in candidates { verdicts[candidate] = lostTo(last, candidate) }
         } else {

@@ -1,5 +1,15 @@
 import Multiformats
 
+/// A host as a failure domain. A peer without a host label is a machine of its own.
+package enum Machine: Hashable, Sendable {
+    case labeled(String)
+    case dedicated(PeerID)
+
+    package init(peer: PeerID, host: String?) {
+        self = host.map(Machine.labeled) ?? .dedicated(peer)
+    }
+}
+
 /// What placement knows of a peer, in file bytes.
 package struct PeerCapacity: Equatable, Sendable {
     /// Whether the peer may take new shards.
@@ -35,6 +45,8 @@ package struct PeerCapacity: Equatable, Sendable {
         self.host = host
         self.state = state
     }
+
+    package var machine: Machine { Machine(peer: peer, host: host) }
 
     /// Bytes that may still be promised; 0 for an over-committed peer.
     package var freeByteCount: Int {

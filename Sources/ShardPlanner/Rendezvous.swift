@@ -5,11 +5,11 @@ import Multiformats
 ///
 /// FNV-1a over upload (16 bytes), shard number (8 bytes, highest first) and peer ID (38 bytes), then the
 /// 64-bit finisher of MurmurHash3.
-struct Rendezvous {
+package struct Rendezvous {
     /// The hash of what the weights of all peers begin with.
     private let beginning: UInt64
 
-    init(upload: UploadID, shardNumber: Int) {
+    package init(upload: UploadID, shardNumber: Int) {
         var words = (
             upload.high.bigEndian, upload.low.bigEndian, UInt64(shardNumber).bigEndian
         )
@@ -17,7 +17,7 @@ struct Rendezvous {
     }
 
     /// The peer's weight; the largest wins.
-    func weight(of peer: PeerID) -> UInt64 {
+    package func weight(of peer: PeerID) -> UInt64 {
         var hash = withUnsafeTemporaryAllocation(byteCount: PeerID.byteCount, alignment: 8) {
             peer.write(to: $0)
             return Self.hash(beginning, UnsafeRawBufferPointer($0))

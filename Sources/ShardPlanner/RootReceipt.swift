@@ -16,7 +16,49 @@ import Multiformats
 /// `log-index` is where the log was when it was said, or further. A shard is followed by its blocks, their bytes, the
 /// bytes of its file and the peers that have it, by their places in the list. There is a signature of each peer,
 /// in the same order, over all lines before the signatures.
+///
+/// Format 2 is used only if a shard is erasure-coded. Such a shard is followed by one line per
+/// fragment, with the code, the fragment's number, its CID, its file size and its holders:
+///
+///     fragment 4+2 0 bafyrei… 26220000 3
 package struct RootReceipt: Equatable, Sendable {
+    package struct Fragment: Equatable, Sendable {
+        package var scheme: ErasureScheme
+        package var number: Int
+        package var cid: CID
+        package var fileByteCount: Int
+        /// Indices into `peers`, ascending.
+        package var holders: [Int]
+
+        package init(
+            scheme: ErasureScheme, number: Int, cid: CID, fileByteCount: Int, holders: [Int]
+        ) {
+            self.scheme = scheme
+            self.number = number
+            self.cid = cid
+            self.fileByteCount = fileByteCount
+            self.holders = holders
+        }
+
+        fileprivate init?(words: [Substring]) {
+            let numbers = words.dropFirst(3).compactMap { Int($0) }
+            // The caller reports every malformed line with the same error.
+            guard let size = numbers.first,
+                let scheme = try? ErasureScheme(parsing: String(words[0])),
+                let number = Int(words[1]), (0..<scheme.fragmentCount).contains(number),
+                let cid = try? CID(String(words[2]))
+            else { return nil }
+            self.init(
+                scheme: scheme, number: number, cid: cid, fileByteCount: size,
+                holders: Array(numbers.dropFirst()))
+        }
+
+        fileprivate var line: String {
+            let peers = holders.map { " \($0)" }.joined()
+            return "fragment \(scheme) \(number) \(cid) \(fileByteCount)\(peers)\n"
+        }
+    }
+
     package struct Shard: Equatable, Sendable {
         package var cid: CID
         package var blockCount: Int
@@ -24,6 +66,7 @@ package struct RootReceipt: Equatable, Sendable {
         package var fileByteCount: Int
         /// Places in `peers`, ascending.
         package var holders: [Int]
+        package var fragments: [Fragment] = []
 
         package init(
             cid: CID, blockCount: Int, payloadByteCount: Int, fileByteCount: Int, holders: [Int]
@@ -33,6 +76,15 @@ package struct RootReceipt: Equatable, Sendable {
             self.payloadByteCount = payloadByteCount
             self.fileByteCount = fileByteCount
             self.holders = holders
+        }
+
+        /// The shard's strength (see `Redundancy`) on some of the peers; 0 if they cannot restore it.
+        package func strength(on peers: Set<Int>) -> Int {
+            let stored = fragments.filter { !peers.isDisjoint(with: $0.holders) }
+            let coded = Dictionary(grouping: stored, by: \.scheme).map { scheme, fragments in
+                scheme.strength(fragments: Set(fragments.map(\.number)).count)
+            }
+            return max(peers.intersection(holders).count, coded.max() ?? 0)
         }
     }
 
@@ -57,12 +109,12 @@ package struct RootReceipt: Equatable, Sendable {
         self.shards = shards
     }
 
-    private static let firstLine = "ingestd receipt 1"
+    package var format: Int { shards.allSatisfy(\.fragments.isEmpty) ? 1 : 2 }
 
     /// What is signed.
     package var statement: String {
         var text = """
-            \(Self.firstLine)
+            ingestd receipt \(format)
             root \(root)
             cluster-dag \(clusterDAG)
             content-bytes \(contentByteCount)
@@ -74,6 +126,7 @@ package struct RootReceipt: Equatable, Sendable {
             let numbers = [shard.blockCount, shard.payloadByteCount, shard.fileByteCount]
             let words = ["shard \(shard.cid)"] + (numbers + shard.holders).map(String.init)
             text += words.joined(separator: " ") + "\n"
+            for fragment in shard.fragments { text += fragment.line }
         }
         return text
     }
@@ -87,7 +140,7 @@ package struct RootReceipt: Equatable, Sendable {
     /// - Throws: `notAReceipt`.
     package init(parsing text: String) throws(RootReceiptError) {
         var lines = text.split(separator: "\n", omittingEmptySubsequences: false)[...]
-        guard lines.popFirst() == Self.firstLine[...] else { throw .notAReceipt }
+        guard lines.popFirst()?.hasPrefix("ingestd receipt ") == true else { throw .notAReceipt }
         func take(_ name: String) -> [Substring]? {
             guard let words = lines.first?.split(separator: " "), words.first == name[...] else {
                 return nil
@@ -114,6 +167,10 @@ package struct RootReceipt: Equatable, Sendable {
                 Shard(
                     cid: cid, blockCount: numbers[0], payloadByteCount: numbers[1],
                     fileByteCount: numbers[2], holders: Array(numbers[3...])))
+            while let words = take("fragment") {
+                guard let fragment = Fragment(words: words) else { throw .notAReceipt }
+                shards[shards.count - 1].fragments.append(fragment)
+            }
         }
         while let words = take("signature") {
             signatures.append(words.first.flatMap { Hexadecimal.bytes(String($0)) } ?? [])
@@ -129,10 +186,13 @@ package struct RootReceipt: Equatable, Sendable {
     package func check() throws(RootReceiptError) {
         guard !peers.isEmpty, Set(peers).count == peers.count, signatures.count == peers.count
         else { throw .unsigned }
+        let signers = Set(peers.indices)
         for (number, shard) in shards.enumerated() {
-            guard !shard.holders.isEmpty, shard.holders.allSatisfy(peers.indices.contains) else {
+            let holders = shard.holders + shard.fragments.flatMap(\.holders)
+            guard !holders.isEmpty, signers.isSuperset(of: holders) else {
                 throw .withoutHolder(number: number)
             }
+            guard shard.strength(on: signers) > 0 else { throw .tooFewFragments(number: number) }
         }
         // Too many links make no list.
         guard (try? ListNode.root(of: shards.map(\.cid))) == clusterDAG else { throw .otherShards }
@@ -149,6 +209,7 @@ package enum RootReceiptError: Error, Equatable, CustomStringConvertible {
     case notAReceipt
     case unsigned
     case withoutHolder(number: Int)
+    case tooFewFragments(number: Int)
     case otherShards
     case badSignature(PeerID)
 
@@ -157,6 +218,8 @@ package enum RootReceiptError: Error, Equatable, CustomStringConvertible {
         case .notAReceipt: "the receipt is malformed or has been modified"
         case .unsigned: "the receipt is not signed by every listed peer"
         case .withoutHolder(let number): "the receipt lists no peer for shard \(number)"
+        case .tooFewFragments(let number):
+            "the receipt lists too few fragments to restore shard \(number)"
         case .otherShards: "the receipt's shards do not match its cluster DAG"
         case .badSignature(let peer): "the signature of peer \(peer) is invalid"
         }

@@ -66,7 +66,7 @@ struct ClusterVersionTests {
         #expect(pin.pinnedAt == now && pin.options.expireAt == deadline)
         cluster.run(
             .expirePins(at: LogTime(millisecondsSinceEpoch: now.millisecondsSinceEpoch + 60_000)))
-        #expect(cluster.state.sortedRoots == [pin.root])
+        #expect(cluster.state.allRoots.map(\.root) == [pin.root])
     }
 
     @Test func newCommandsAreEncodedAsVersion2() throws {

@@ -12,7 +12,7 @@ struct PinPropertyTests {
         var run = PinRun(random: SeededGenerator(seed: seed))
         for _ in 0..<200 { try run.step() }
         #expect(run.readdCount > 50)
-        for root in run.cluster.state.sortedRoots { run.cluster.run(.unpin(root)) }
+        for root in run.cluster.state.allRoots.map(\.root) { run.cluster.run(.unpin(root)) }
         #expect(run.cluster.state.shardCount == 0)
     }
 }

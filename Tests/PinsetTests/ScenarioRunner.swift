@@ -45,7 +45,7 @@ struct ScenarioRunner {
             requests[request] = requestID
         }
         let outcome = cluster.run(decoded, as: requestID)
-        return describe(outcome) + cluster.effects.map { "  " + describe($0) }
+        return describe(outcome) + cluster.effects.compactMap { describe($0) }.map { "  " + $0 }
     }
 
     // MARK: - Commands
@@ -191,9 +191,10 @@ struct ScenarioRunner {
         }
     }
 
-    private func describe(_ effect: Effect) -> String {
+    private func describe(_ effect: Effect) -> String? {
         switch effect {
         case .membership: "effect: membership"
+        case .changed: nil
         case .uploadEnded(let id): "effect: upload \(id) ended"
         case .holdings(let peer): "effect: holdings of \(peer)"
         }
@@ -250,6 +251,7 @@ struct ScenarioRunner {
         switch phase {
         case .open: "open"
         case .committed(let root, let at): "committed \(root) at \(at)"
+        case .completed(let at): "completed at \(at)"
         case .aborted(let reason, let at): "aborted at \(at): \(reason)"
         }
     }

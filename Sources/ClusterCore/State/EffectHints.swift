@@ -3,22 +3,22 @@ import Synchronization
 
 /// What may have changed since the last look: a set, so repeated hints cost nothing.
 package struct EffectHints: Equatable, Sendable {
-    /// Each effect once, in the order of its first appearance.
-    package fileprivate(set) var effects: [Effect] = []
+    package fileprivate(set) var changes = ChangeSet()
     /// More has changed than was kept: look at everything.
     package fileprivate(set) var isIncomplete = false
 
-    /// Kept effects. Beyond this a full look is cheaper than many small ones.
-    private static let limit = 64
+    /// Bounds the memory of a slow consumer.
+    private static let keyLimit = 65_536
+
+    package var effects: [Effect] {
+        changes.endedUploads.sorted().map(Effect.uploadEnded)
+            + (changes.membership ? [Effect.membership] : [])
+    }
 
     fileprivate mutating func add(_ effect: Effect) {
-        guard !isIncomplete, !effects.contains(effect) else { return }
-        if effects.count < Self.limit {
-            effects.append(effect)
-        } else {
-            effects = []
-            isIncomplete = true
-        }
+        guard !isIncomplete else { return }
+        changes.add(effect)
+        if changes.count > Self.keyLimit { self = EffectHints(isIncomplete: true) }
     }
 }
 

@@ -1,0 +1,53 @@
+import Multiformats
+import ShardPlanner
+
+/// Work on a shard or fragment, and the peers that can do it in the order in which they take over.
+struct Assignment<Work> {
+    let cid: CID
+    let work: Work
+    let peers: [PeerID]
+
+    func isDue(for peer: PeerID, overdue: Set<CID>) -> Bool {
+        peers.first == peer || overdue.contains(cid) && peers.contains(peer)
+    }
+
+    /// `nil` for the first peer and for one that cannot do the work.
+    func peersAhead(of peer: PeerID) -> Int? { peers.dropFirst().firstIndex(of: peer) }
+}
+
+extension PinsetState {
+    /// How many of a backlog's most urgent shards the peers divide among themselves at a time.
+    static let repairWindow = 512
+
+    /// The peers that are storing a new file of each shard or fragment.
+    var activeRepairers: [CID: Set<PeerID>] {
+        allOpenUploads.reduce(into: [:]) { repairers, upload in
+            guard case .repair(let cid) = upload.options.purpose else { return }
+            repairers[cid, default: []].insert(upload.options.coordinator)
+        }
+    }
+
+    /// The peers that may pull a new copy of a file, best first.
+    ///
+    /// A peer that has started keeps its turn, and a corrupt file is replaced in place. Otherwise
+    /// the least used zone wins, and then a rendezvous hash weighted by free space: choosing the
+    /// emptiest peer would leave the whole backlog to it.
+    func pullers(
+        of file: ShardRecord, lost: Set<PeerID>, repairers: [CID: Set<PeerID>]
+    ) -> [PeerRecord] {
+        let (cid, allowed) = (file.description.cid, peersAllowed(for: file))
+        let zones = siblingZones(of: file, lost: lost)
+        let seed = cid.withDigest { BigEndian.word($0.prefix(8)) }
+        let rendezvous = Rendezvous(upload: UploadID(high: seed, low: 0), shardNumber: 0)
+        func rank(_ member: PeerRecord) -> (Int, Int, Int, UInt128) {
+            let weight = UInt128(rendezvous.weight(of: member.peer)) * UInt128(member.freeByteCount)
+            let hasStarted = repairers[cid]?.contains(member.peer) == true
+            let isHolder = file.copy(on: member.peer) != nil
+            return (hasStarted ? 1 : 0, isHolder ? 1 : 0, -zones[member.zone, default: 0], weight)
+        }
+        let able = peersWithSpace(for: file).filter {
+            allowed?.contains($0.peer) != false && !lost.contains($0.peer)
+        }
+        return able.sorted { rank($0) > rank($1) }
+    }
+}

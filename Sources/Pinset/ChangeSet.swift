@@ -1,0 +1,54 @@
+import Multiformats
+import ShardPlanner
+
+/// The keys that commands have changed, so that background jobs revisit only those.
+package struct ChangeSet: Equatable, Sendable {
+    /// Shards, fragments and index files whose record, drops or users have changed.
+    package var shards: Set<CID> = []
+    /// Layouts whose pin or index has changed, or that were released.
+    package var layouts: Set<UploadID> = []
+    package var roots: Set<CID> = []
+    package var endedUploads: Set<UploadID> = []
+    /// Members, their status, labels or capacity.
+    package var membership = false
+    /// The cluster's modes or version.
+    package var settings = false
+
+    package init(_ effects: [Effect] = []) {
+        for effect in effects { add(effect) }
+    }
+
+    /// The number of keys.
+    package var count: Int { shards.count + layouts.count + roots.count + endedUploads.count }
+    package var isEmpty: Bool { count == 0 && !membership && !settings }
+
+    package mutating func add(_ effect: Effect) {
+        guard case .changed(let other) = effect else { return }
+        shards.formUnion(other.shards)
+        layouts.formUnion(other.layouts)
+        roots.formUnion(other.roots)
+        endedUploads.formUnion(other.endedUploads)
+        membership = membership || other.membership
+        settings = settings || other.settings
+    }
+
+    mutating func add(_ root: RootRecord) {
+        roots.insert(root.root)
+        layouts.formUnion(root.uploads)
+    }
+}
+
+/// Collects the effects of the command that is being applied.
+struct PendingEffects: Sendable {
+    var peers: Set<PeerID> = []
+    var changes = ChangeSet()
+
+    mutating func drain() -> [Effect] {
+        defer { self = PendingEffects() }
+        var effects: [Effect] = changes.membership ? [.membership] : []
+        effects += changes.endedUploads.sorted().map(Effect.uploadEnded)
+        effects += peers.sorted().map { Effect.holdings(of: $0) }
+        if !changes.isEmpty { effects.append(.changed(changes)) }
+        return effects
+    }
+}

@@ -1,0 +1,125 @@
+import Multiformats
+import ShardPlanner
+
+/// The next step that brings a shard into the form that its users ask for.
+///
+/// Steps are derived from the state, so an interrupted conversion continues on any peer.
+package struct Conversion: Equatable, Sendable {
+    package enum Step: Equatable, Sendable {
+        /// Store all fragments, on peers among `targets`.
+        case encode(ErasureScheme, targets: [PeerID])
+        /// Build a replica on this peer. Ordinary repair adds the others.
+        case decode
+        /// Verify this form (`nil` for replicas) against the block CIDs, then propose `retireForms`.
+        case retire(keeping: ErasureScheme?)
+    }
+
+    package var shard: ShardRecord
+    package var step: Step
+}
+
+extension ShardRecord {
+    /// Whether the shard lacks the required form or still has another.
+    package var isConverting: Bool {
+        guard let scheme = redundancy.scheme else { return !codings.isEmpty }
+        return !copies.isEmpty || codings.map(\.scheme) != [scheme]
+    }
+}
+
+extension PinsetState {
+    /// The conversion steps that `peer` is to take.
+    ///
+    /// - Parameter overdue: Shards that the peers ahead of this one have not converted in time.
+    package func conversions(
+        by peer: PeerID, lost: Set<PeerID>, overdue: Set<CID> = [],
+        skipping skipped: Set<CID> = [], limit: Int
+    ) -> [Conversion] {
+        pendingConversions(lost: lost, skipping: skipped)
+            .filter { $0.isDue(for: peer, overdue: overdue) }.prefix(limit).map(\.work)
+    }
+
+    package func convertingShardCount(of root: RootRecord) -> Int {
+        samples(of: root).filter(\.shard.isConverting).reduce(0) { $0 + $1.count }
+    }
+
+    /// Retirements come first, so that few shards occupy space in two forms.
+    func pendingConversions(
+        lost: Set<PeerID>, skipping skipped: Set<CID> = []
+    ) -> [Assignment<Conversion>] {
+        let repairers = activeRepairers
+        let isWanted = { (task: Assignment<Conversion>) in !skipped.contains(task.cid) }
+        func find(_ plan: (ShardRecord) -> Plan?) -> [Assignment<Conversion>] {
+            findWork(lost: lost, limit: Self.repairWindow, isWanted: isWanted) { files in
+                let (shard, cid) = (files[0], files[0].description.cid)
+                guard shard.isConverting, isNeeded(cid), let next = plan(shard), !next.peers.isEmpty
+                else { return [] }
+                return [
+                    Assignment(
+                        cid: cid, work: Conversion(shard: shard, step: next.step), peers: next.peers
+                    )
+                ]
+            }
+        }
+        let retirements = find { retirement(of: $0) }
+        return retirements + find { newForm(of: $0, lost: lost, repairers: repairers) }
+    }
+
+    mutating func retireForms(_ cid: CID, keeping scheme: ErasureScheme?) throws(Refusal) -> Outcome
+    {
+        guard let shard = shards[cid], shard.isConverting else { return .done }
+        guard retirement(of: shard)?.step == .retire(keeping: scheme) else {
+            throw .badArgument(
+                "shard \(cid) is not complete in its required form, or an upload is using it")
+        }
+        setCodings(shard.codings.filter { $0.scheme == scheme }, of: cid)
+        for coding in shard.codings where coding.scheme != scheme {
+            for fragment in fragments(of: coding) { deleteShard(fragment) }
+        }
+        if scheme != nil {
+            for copy in shard.copies { removeCopy(copy, of: cid) }
+        }
+        return .done
+    }
+
+    private typealias Plan = (step: Conversion.Step, peers: [PeerID])
+
+    private func retirement(of shard: ShardRecord) -> Plan? {
+        // An upload that aborts must leave the shard as it found it.
+        guard !placement(of: shard).isInOpenUpload else { return nil }
+        guard let scheme = shard.redundancy.scheme else {
+            let holders = goodHolders(of: shard)
+            guard !holders.isEmpty, !isShort(shard, among: peersThatCount(without: downPeers))
+            else {
+                return nil
+            }
+            return (.retire(keeping: nil), holders)
+        }
+        guard let coding = shard.coding(scheme) else { return nil }
+        let holders = fragments(of: coding).compactMap { goodHolders(of: $0).first }
+        guard holders.count == scheme.fragmentCount else { return nil }
+        return (.retire(keeping: scheme), holders)
+    }
+
+    private func newForm(
+        of shard: ShardRecord, lost: Set<PeerID>, repairers: [CID: Set<PeerID>]
+    ) -> Plan? {
+        guard strength(of: shard, offline: downPeers) > 0 else { return nil }
+        guard let scheme = shard.redundancy.scheme else {
+            if shard.hasGoodCopy(outside: lost) { return nil }
+            return (.decode, pullers(of: shard, lost: lost, repairers: repairers).map(\.peer))
+        }
+        if let coding = shard.coding(scheme), strength(ofCoding: coding, offline: lost) > 0 {
+            return nil
+        }
+        let allowed = peersAllowed(for: shard)
+        let size = scheme.layout(shardByteCount: shard.description.fileByteCount).fileByteCount
+        let targets = members.filter {
+            $0.isReliable && allowed?.contains($0.peer) != false && $0.freeByteCount >= size
+        }.map(\.peer)
+        guard hostCount(of: targets) >= scheme.fragmentCount else { return nil }
+        // The holder of a replica encodes from its own disk.
+        let sources = copier(of: shard) == nil ? files(of: shard).flatMap(\.copies) : shard.copies
+        let able = sources.filter { $0.isGood && peers[$0.peer]?.isUp == true }.map(\.peer)
+        return (.encode(scheme, targets: targets), able)
+    }
+}

@@ -1,0 +1,50 @@
+import Multiformats
+import ShardPlanner
+
+/// A lost or corrupt fragment that the remaining ones can restore.
+package struct FragmentRepair: Equatable, Sendable {
+    package var shard: ShardDescription
+    package var coding: ShardCoding
+    package var number: Int
+    package var fragment: ShardDescription
+}
+
+extension PinsetState {
+    /// The fragments that `peer` is to rebuild and hold, those of the most endangered shards first.
+    ///
+    /// - Parameter overdue: Fragments that the peers ahead of this one have not rebuilt in time.
+    package func fragmentsToRebuild(
+        by peer: PeerID, lost: Set<PeerID>, overdue: Set<CID> = [],
+        skipping skipped: Set<CID> = [], limit: Int
+    ) -> [FragmentRepair] {
+        fragmentRepairs(lost: lost, skipping: skipped)
+            .filter { $0.isDue(for: peer, overdue: overdue) }.prefix(limit).map(\.work)
+    }
+
+    func fragmentRepairs(
+        lost: Set<PeerID>, skipping skipped: Set<CID> = []
+    ) -> [Assignment<FragmentRepair>] {
+        let (offline, repairers) = (downPeers.union(lost), activeRepairers)
+        let isWanted = { (task: Assignment<FragmentRepair>) in !skipped.contains(task.cid) }
+        return findWork(lost: lost, limit: Self.repairWindow, isWanted: isWanted) { files in
+            let shard = files[0]
+            var tasks: [Assignment<FragmentRepair>] = []
+            var chosenHosts: Set<Machine> = []
+            for file in files where !file.hasGoodCopy(outside: lost) {
+                guard let position = file.fragmentOf, let coding = shard.coding(position.scheme),
+                    strength(ofCoding: coding, offline: offline) > 0, isNeeded(position.shard)
+                else { continue }
+                let able = pullers(of: file, lost: lost, repairers: repairers)
+                    .filter { !chosenHosts.contains($0.machine) }
+                guard let first = able.first else { continue }
+                chosenHosts.insert(first.machine)
+                let repair = FragmentRepair(
+                    shard: shard.description, coding: coding, number: position.number,
+                    fragment: file.description)
+                tasks.append(
+                    Assignment(cid: file.description.cid, work: repair, peers: able.map(\.peer)))
+            }
+            return tasks
+        }
+    }
+}

@@ -1,0 +1,168 @@
+import Multiformats
+import ShardPlanner
+
+/// Sealing erasure-coded shards, and the rule that a host has one fragment of each (RFC 0021).
+extension PinsetState {
+    /// By fragment number.
+    package func fragments(of coding: ShardCoding) -> [ShardRecord] {
+        coding.fragments.compactMap { shards[$0] }
+    }
+
+    /// A shard's record, followed by those of its fragments.
+    package func files(of shard: ShardRecord) -> [ShardRecord] {
+        [shard] + shard.codings.flatMap { fragments(of: $0) }
+    }
+
+    /// Rejects an erasure code that has more fragments than there are eligible hosts.
+    package func checkHosts(for policy: AllocationPolicy) throws(Refusal) {
+        guard let required = policy.erasure?.fragmentCount else { return }
+        let allowed = policy.userAllocations.isEmpty ? sortedPeers : policy.userAllocations
+        let found = hostCount(of: peersThatCount(without: []).intersection(allowed))
+        guard found >= required else { throw .tooFewHosts(found: found, required: required) }
+    }
+
+    mutating func sealFragments(
+        _ id: UploadID, number: Int, _ coded: CodedShard
+    ) throws(Refusal) -> Outcome {
+        let options = try openRecord(id).options
+        let reservation = try openReservation(id, number)
+        guard case .erasure(let scheme, let required) = options.policy.redundancy else {
+            throw .wrongPurpose(of: id)
+        }
+        let cid = coded.shard.cid
+        if case .repair(let repaired) = options.purpose {
+            guard try existingShard(repaired).description == coded.shard else {
+                throw .shardDiffers(cid)
+            }
+        }
+        let coding = ShardCoding(scheme: scheme, fragments: coded.fragments.map(\.cid))
+        try check(coded, as: coding, against: reservation, in: id)
+        let held = fragments(of: coding).count { !goodHolders(of: $0).isEmpty }
+        guard max(held, coded.receipts.count) >= required else {
+            throw .tooFewReceipts(found: coded.receipts.count, required: required)
+        }
+
+        let alreadyHeld = shards[cid] != nil
+        insertShard(
+            coded.shard, redundancy: options.policy.redundancy, decision: reservation.decision)
+        addCoding(coding, of: coded, decision: reservation.decision)
+        // Mixing two placements could put two fragments on one host, so the more complete one wins.
+        let surplus = accept(coded, as: reservation, replacing: coded.receipts.count > held)
+        if options.purpose == .repair(cid) {
+            completeRepair(id)
+        } else {
+            giveBack(reservation)
+            addUse(ShardUse(upload: id, number: number), of: cid)
+        }
+        return sealed(cid, alreadyHeld: alreadyHeld, surplus: surplus)
+    }
+
+    mutating func setCodings(_ codings: [ShardCoding], of cid: CID) {
+        updateShard(cid) { $0.codings = codings }
+        for use in uses(of: cid) {
+            updateIndexNeed(of: use.upload, root: manifests[use.upload]?.root)
+        }
+    }
+
+    private mutating func addCoding(
+        _ coding: ShardCoding, of coded: CodedShard, decision: KeptDecision
+    ) {
+        let cid = coded.shard.cid
+        guard let codings = shards[cid]?.codings, !codings.contains(coding) else { return }
+        for (number, fragment) in coded.fragments.enumerated() {
+            insertShard(fragment, redundancy: .replicas(min: 1, max: 1), decision: decision)
+            shards[fragment.cid]?.fragmentOf = FragmentPosition(
+                shard: cid, scheme: coding.scheme, number: number)
+        }
+        setCodings(codings + [coding], of: cid)
+    }
+
+    /// - Returns: The peers whose new files are not needed.
+    private mutating func accept(
+        _ coded: CodedShard, as reservation: Reservation, replacing: Bool
+    ) -> [PeerID] {
+        let hosts = Set(coded.receipts.map { peers[$0.peer]?.machine })
+        var surplus: [PeerID] = []
+        for (number, fragment) in coded.fragments.enumerated() {
+            let receipts = coded.receipts.filter {
+                reservation.fragmentNumber(of: $0.peer) == number
+            }
+            surplus += accept(
+                receipts, of: fragment.cid, keeping: replacing ? receipts : [],
+                decision: reservation.decision)
+            for copy in shards[fragment.cid]?.copies ?? []
+            where replacing && copy.peer != receipts.first?.peer
+                && hosts.contains(peers[copy.peer]?.machine)
+            {
+                removeCopy(copy, of: fragment.cid)
+            }
+        }
+        if replacing { updateShard(coded.shard.cid) { $0.decision = reservation.decision } }
+        return surplus
+    }
+
+    private func check(
+        _ coded: CodedShard, as coding: ShardCoding, against reservation: Reservation,
+        in id: UploadID
+    ) throws(Refusal) {
+        let (cid, count) = (coded.shard.cid, coding.scheme.fragmentCount)
+        try check(coded.shard, reservedByteCount: .max, in: id)
+        guard coding.fragments.count == count, Set(coding.fragments + [cid]).count == count + 1,
+            Set(coded.fragments.map(\.fileByteCount)).count == 1
+        else { throw .badArgument("shard \(cid) needs \(count) distinct fragments of equal size") }
+        let known = shards[cid]
+        // Fragments encode the file, so its length must match as well.
+        guard known?.fragmentOf == nil, known == nil || known?.description == coded.shard,
+            known?.coding(coding.scheme).map({ $0 == coding }) ?? fragments(of: coding).isEmpty
+        else { throw .shardDiffers(cid) }
+        for fragment in coded.fragments {
+            try check(fragment, reservedByteCount: reservation.byteCount, in: id)
+        }
+        var seen: Set<PeerID> = []
+        for receipt in coded.receipts {
+            guard let number = reservation.fragmentNumber(of: receipt.peer),
+                coded.fragments.indices.contains(number)
+            else { throw .receiptFromStranger(receipt.peer) }
+            guard seen.insert(receipt.peer).inserted else { throw .receiptTwice(receipt.peer) }
+            try check([receipt], of: coded.fragments[number], against: reservation)
+        }
+    }
+
+    // MARK: - Spread
+
+    func hostCount(of ids: some Sequence<PeerID>) -> Int {
+        Set(ids.compactMap { peers[$0]?.machine }).count
+    }
+
+    /// The hosts with another fragment of the same shard, even a corrupt or offline one, which may
+    /// return. Empty for a replica.
+    func siblingHosts(of file: ShardRecord) -> Set<Machine> {
+        Set(siblings(of: file).compactMap { peers[$0.peer]?.machine })
+    }
+
+    /// The number of other fragments of the same shard in each zone.
+    func siblingZones(of file: ShardRecord, lost: Set<PeerID>) -> [String?: Int] {
+        var counts: [String?: Int] = [:]
+        for copy in siblings(of: file) where !lost.contains(copy.peer) {
+            counts[peers[copy.peer]?.zone, default: 0] += 1
+        }
+        return counts
+    }
+
+    /// Whether moving a file leaves the fragments of its shard as widely spread as before.
+    func keepsSpread(moving file: ShardRecord, from: PeerID, to: PeerID) -> Bool {
+        guard let source = peers[from], let target = peers[to] else { return false }
+        let zones = siblingZones(of: file, lost: [])
+        return !siblingHosts(of: file).contains(target.machine)
+            && zones[target.zone, default: 0] <= zones[source.zone, default: 0]
+    }
+
+    private func siblings(of file: ShardRecord) -> [ShardCopy] {
+        guard let position = file.fragmentOf,
+            let coding = shards[position.shard]?.coding(position.scheme)
+        else { return [] }
+        return coding.fragments.filter { $0 != file.description.cid }.flatMap {
+            shards[$0]?.copies ?? []
+        }
+    }
+}

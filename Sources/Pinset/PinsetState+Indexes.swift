@@ -1,0 +1,108 @@
+import Multiformats
+import ShardPlanner
+
+/// The dataset index of a layout.
+package struct IndexRecord: Equatable, Sendable {
+    /// The upload whose shards are the index files.
+    package var upload: UploadID
+    /// Opaque to the state.
+    package var descriptor: [UInt8]
+}
+
+/// Dataset indexes (RFC 0018). An index is released with its layout and follows its policy.
+extension PinsetState {
+    private static let descriptorByteLimit = 64 << 10
+
+    /// A small replicated root in one shard is found without an index.
+    package static func needsIndex(shardCount: Int, blockCount: Int, policy: AllocationPolicy)
+        -> Bool
+    {
+        shardCount > 1 || shardCount == 1 && (blockCount > 256 || policy.erasure != nil)
+    }
+
+    package func index(ofLayout layout: UploadID) -> IndexRecord? { indexes[layout] }
+
+    package var unindexedLayoutCount: Int { unindexedLayouts.count }
+
+    /// Layouts of pinned roots whose index is missing or has no intact replica, ascending.
+    package func layoutsNeedingIndex(
+        after: UploadID? = nil, lost: Set<PeerID> = [], limit: Int
+    ) -> [RootLayout] {
+        let unreadable = placements.irregularGroups(orOn: lost).filter {
+            $0.placement.kind == .index && !sample(of: $0).hasGoodCopy(outside: lost)
+        }
+        let broken = layouts(indexedIn: unreadable).filter { id in after.map { $0 < id } ?? true }
+        let missing = unindexedLayouts.elements(after: after).prefix(limit)
+        return Array(pinnedLayouts(broken.union(missing)).prefix(limit))
+    }
+
+    /// Layouts of pinned roots with an index file on a peer, ascending.
+    package func indexedLayouts(on peer: PeerID) -> [RootLayout] {
+        let groups = placements.groups(on: peer).filter { $0.placement.kind == .index }
+        return pinnedLayouts(layouts(indexedIn: groups))
+    }
+
+    /// Layouts of pinned roots with an erasure-coded shard, ascending.
+    package var codedLayouts: [RootLayout] {
+        pinnedLayouts(Set(placements.groups { !$0.codings.isEmpty }.flatMap(\.uses.keys)))
+    }
+
+    mutating func attachIndex(
+        _ index: IndexRecord, to layout: UploadID, shardCount: Int
+    ) throws(Refusal) -> Outcome {
+        _ = try openRecord(index.upload, for: .index)
+        guard let data = manifests[layout], !data.isIndex, data.owner != .releasing else {
+            throw .unknownUpload(layout)
+        }
+        guard shardCount >= 1, index.descriptor.count <= Self.descriptorByteLimit else {
+            throw .badArgument("an index needs a shard, and a descriptor of at most 64 KiB")
+        }
+        _ = try completeContent(index.upload, shardCount: shardCount)
+        truncate(index.upload, to: shardCount)
+        discardIndex(of: layout)
+        assign(index.upload, to: .layout(layout), data.policy.forIndex)
+        setIndex(index, of: layout)
+        end(index.upload, .completed(at: logTime))
+        return .done
+    }
+
+    mutating func discardIndex(of layout: UploadID) {
+        guard let index = indexes[layout] else { return }
+        setIndex(nil, of: layout)
+        _ = releaseManifest(index.upload)
+    }
+
+    mutating func updateIndexNeed(of id: UploadID, root: CID?) {
+        unindexedLayouts.remove(id)
+        guard indexes[id] == nil, let root, let pin = roots[root],
+            let layout = pin.layouts.first(where: { $0.upload == id })
+        else { return }
+        // Another root's policy may have encoded the only shard of a small replicated root.
+        let isCoded = shard(ofUpload: id, number: 0)?.codings.isEmpty == false
+        let isNeeded = Self.needsIndex(
+            shardCount: layout.shardCount, blockCount: layout.blockCount, policy: pin.options.policy
+        )
+        if isNeeded || isCoded { unindexedLayouts.insert(id) }
+    }
+
+    private mutating func setIndex(_ index: IndexRecord?, of layout: UploadID) {
+        indexes[layout] = index
+        dirty.indexes.append(layout)
+        effects.changes.layouts.insert(layout)
+        updateIndexNeed(of: layout, root: manifests[layout]?.root)
+    }
+
+    private func layouts(indexedIn groups: [PlacementGroup]) -> Set<UploadID> {
+        Set(
+            groups.flatMap(\.uses.keys).compactMap { index -> UploadID? in
+                if case .layout(let layout) = manifests[index]?.owner { layout } else { nil }
+            })
+    }
+
+    private func pinnedLayouts(_ ids: Set<UploadID>) -> [RootLayout] {
+        ids.sorted().compactMap { id -> RootLayout? in
+            guard case .pin(let root, _) = manifests[id]?.owner else { return nil }
+            return RootLayout(root: root, layout: id)
+        }
+    }
+}

@@ -1,0 +1,185 @@
+import Multiformats
+import ShardPlanner
+
+/// One shard that stands for `count` shards with the same placement.
+struct ShardSample {
+    let shard: ShardRecord
+    let count: Int
+    let payloadByteCount: Int
+
+    init(_ shard: ShardRecord, for tally: PlacementGroup.Tally? = nil) {
+        self.shard = shard
+        count = tally?.count ?? 1
+        payloadByteCount = tally?.payloadByteCount ?? shard.description.payloadByteCount
+    }
+}
+
+/// Maintains and searches the placement index.
+extension PinsetState {
+    package func kind(ofShard cid: CID) -> ShardKind? { shards[cid].map { placement(of: $0).kind } }
+
+    // MARK: - Maintenance
+
+    mutating func updateShard(_ cid: CID, _ change: (inout ShardRecord) -> Void) {
+        noteChange(of: cid)
+        guard var shard = shards[cid] else { return }
+        change(&shard)
+        shards[cid] = shard
+    }
+
+    /// Marks a shard's row as changed.
+    mutating func noteChange(of cid: CID) {
+        ungroup(cid)
+        if dirty.shards.last != cid { dirty.shards.append(cid) }
+    }
+
+    /// Takes a shard out of the index until `regroup`. Must precede its deletion and any change to
+    /// its uses.
+    mutating func ungroup(_ cid: CID) {
+        guard ungrouped.insert(cid).inserted, let shard = shards[cid] else { return }
+        placements.remove(shard)
+        shards[cid]?.group = nil
+        if let position = shard.fragmentOf { ungroup(position.shard) }
+        for coding in shard.codings { effects.changes.shards.formUnion(coding.fragments) }
+    }
+
+    mutating func regroup() {
+        for cid in ungrouped { assignGroup(to: cid) }
+        if effects.changes.shards.isEmpty {
+            effects.changes.shards = ungrouped
+        } else {
+            effects.changes.shards.formUnion(ungrouped)
+        }
+        ungrouped = []
+    }
+
+    mutating func assignGroup(to cid: CID) {
+        guard let shard = shards[cid] else { return }
+        let id = placements.insert(shard, at: placement(of: shard))
+        shards[cid]?.group = id
+    }
+
+    func placement(of shard: ShardRecord) -> Placement {
+        var result = Placement(
+            kind: shard.fragmentOf == nil ? .index : .fragment, redundancy: shard.redundancy,
+            replicas: shard.copies.map(Placement.File.init))
+        guard shard.fragmentOf == nil else { return result }
+        result.allowed = peersAllowed(for: shard)
+        result.codings = shard.codings.map { coding in
+            let files = fragments(of: coding).map { $0.copies.map(Placement.File.init) }
+            let stored = files.filter { !$0.isEmpty }.sorted { $0[0].peer < $1[0].peer }
+            return Placement.Coding(scheme: coding.scheme, fragments: stored)
+        }
+        var previousRoot: CID?
+        for use in shard.uses {
+            guard let manifest = manifests[use.upload] else { continue }
+            if !manifest.isIndex { result.kind = .data }
+            if manifest.owner.wantsRepair { result.wantsRepair = true }
+            if manifest.owner.isCommitted { result.isCommitted = true }
+            if case .upload = manifest.owner { result.isInOpenUpload = true }
+            if case .pin(_, let token) = manifest.owner {
+                result.isPinned = true
+                if let token { result.chargedTokens.insert(token) }
+            }
+            guard let root = manifest.root else { continue }
+            if let previousRoot, previousRoot != root { result.isShared = true }
+            previousRoot = root
+        }
+        return result
+    }
+
+    // MARK: - Samples
+
+    func sample(of group: PlacementGroup) -> ShardRecord {
+        guard let cid = group.members.first, let shard = shards[cid] else {
+            preconditionFailure("a placement group has at least one shard")
+        }
+        return shard
+    }
+
+    /// The shards of a manifest, one by one or by group, whichever is shorter.
+    func samples(ofUpload id: UploadID) -> [ShardSample] {
+        guard ungrouped.isEmpty, manifests[id]?.entries.count ?? 0 > placements.groupCount else {
+            return shards(ofUpload: id).map { ShardSample($0) }
+        }
+        return placements.groups { $0.kind != .fragment }.compactMap { group in
+            group.uses[id].map { ShardSample(sample(of: group), for: $0) }
+        }
+    }
+
+    /// The distinct shards of a root's permanent layouts.
+    func samples(of root: RootRecord) -> [ShardSample] {
+        let layouts = root.permanentLayouts
+        if layouts.count == 1 { return samples(ofUpload: root.upload) }
+        let cids = Set(layouts.flatMap { shardCIDs(ofUpload: $0.upload) })
+        return cids.compactMap { shards[$0] }.map { ShardSample($0) }
+    }
+
+    /// The files of a group's sample, resized to the group's smallest and to its largest shard.
+    func extremes(of group: PlacementGroup) -> [[ShardRecord]] {
+        let originals = files(of: sample(of: group))
+        return [group.sizes.lowerBound, group.sizes.upperBound].map { size in
+            originals.map { original in
+                var file = original
+                let layout = file.fragmentOf?.scheme.layout(shardByteCount: size)
+                file.description.fileByteCount = layout?.fileByteCount ?? size
+                return file
+            }
+        }
+    }
+
+    // MARK: - Searches
+
+    func members(of groups: [PlacementGroup], after: CID?, limit: Int) -> [ShardRecord] {
+        PlacementIndex.merge(groups, after: after, limit: limit).compactMap { shards[$0] }
+    }
+
+    /// The pinned and restorable roots with a shard in one of the groups.
+    func roots(in groups: [PlacementGroup]) -> Set<CID> {
+        Set(groups.flatMap { $0.uses.keys.compactMap { manifests[$0]?.root } })
+    }
+
+    func groupsNeedingAttention(lost: Set<PeerID>) -> [PlacementGroup] {
+        let unreliable = peers.values.filter { !$0.isReliable }.map(\.peer)
+        return placements.irregularGroups(orOn: lost.union(unreliable))
+    }
+
+    /// Collects work from the shards that need attention, by ascending strength and then by CID.
+    ///
+    /// - Parameters:
+    ///   - isWanted: Filters the work of single shards.
+    ///   - work: Takes the `files(of:)` a shard. A group is skipped if there is no work for its
+    ///     `extremes`.
+    func findWork<Work>(
+        lost: Set<PeerID>, limit: Int, isWanted: (Work) -> Bool, _ work: ([ShardRecord]) -> [Work]
+    ) -> [Work] {
+        var byStrength: [Int: [PlacementGroup]] = [:]
+        for group in groupsNeedingAttention(lost: lost)
+        where extremes(of: group).contains(where: { !work($0).isEmpty }) {
+            byStrength[strength(of: sample(of: group), offline: lost), default: []].append(group)
+        }
+        var found: [Work] = []
+        for (_, groups) in byStrength.sorted(by: { $0.key < $1.key }) {
+            var byShard: [CID: [Work]] = [:]
+            let cids = PlacementIndex.merge(groups, limit: limit - found.count) { cid in
+                guard let shard = shards[cid] else { return false }
+                let items = work(files(of: shard)).filter(isWanted)
+                if !items.isEmpty { byShard[cid] = items }
+                return !items.isEmpty
+            }
+            for cid in cids { found += byShard[cid] ?? [] }
+        }
+        return Array(found.prefix(limit))
+    }
+
+    /// The replicas and fragments on a peer that need attention and satisfy a condition.
+    func irregularFiles(
+        on peer: PeerID, lost: Set<PeerID> = [], skipping skipped: Set<CID> = [], limit: Int,
+        where isIncluded: (ShardRecord) -> Bool
+    ) -> [ShardRecord] {
+        let isWanted = { (file: ShardRecord) in !skipped.contains(file.description.cid) }
+        return findWork(lost: lost, limit: limit, isWanted: isWanted) { files in
+            files.filter { $0.copy(on: peer) != nil && isIncluded($0) }
+        }
+    }
+}

@@ -1,0 +1,34 @@
+import Multiformats
+import ShardPlanner
+
+extension PinsetState {
+    /// An unsigned receipt for the intact replicas and fragments that `peers` have of a root.
+    ///
+    /// - Returns: `nil` if the root is not pinned.
+    package func receipt(of cid: CID, by peers: [PeerID], at index: LogIndex) -> RootReceipt? {
+        guard let root = root(cid) else { return nil }
+        return RootReceipt(
+            root: root.root, clusterDAG: root.clusterDAG, contentByteCount: root.contentByteCount,
+            logIndex: index.rawValue, peers: peers,
+            shards: shards(ofUpload: root.upload).map { receiptEntry(of: $0, by: peers) })
+    }
+
+    private func receiptEntry(of shard: ShardRecord, by peers: [PeerID]) -> RootReceipt.Shard {
+        func signers(_ file: ShardRecord) -> [Int] {
+            peers.indices.filter { file.hasGoodCopy(on: peers[$0]) }
+        }
+        let description = shard.description
+        var entry = RootReceipt.Shard(
+            cid: description.cid, blockCount: description.blockCount,
+            payloadByteCount: description.payloadByteCount,
+            fileByteCount: description.fileByteCount, holders: signers(shard))
+        entry.fragments = files(of: shard).compactMap { file in
+            file.fragmentOf.map {
+                RootReceipt.Fragment(
+                    scheme: $0.scheme, number: $0.number, cid: file.description.cid,
+                    fileByteCount: file.description.fileByteCount, holders: signers(file))
+            }
+        }
+        return entry
+    }
+}

@@ -1,0 +1,132 @@
+import Multiformats
+import ShardPlanner
+
+/// References from manifests to shards. A shard is deleted with its last reference.
+extension PinsetState {
+    /// The most shard references that one version 2 command adds or releases.
+    package static let sliceLimit = 10_000
+
+    /// Whether `releaseShards` has work.
+    package var hasShardsToRelease: Bool {
+        detached.contains { manifests[$0]?.owner == .releasing }
+    }
+
+    /// The references to a shard, or to the shard of a fragment.
+    func uses(of cid: CID) -> [ShardUse] {
+        shards[shards[cid]?.fragmentOf?.shard ?? cid]?.uses ?? []
+    }
+
+    /// Whether an open upload has this layout as its base.
+    func isReferenced(_ layout: UploadID) -> Bool {
+        openUploads.contains { uploads[$0]?.options.base == layout }
+    }
+
+    func strictestRedundancy(of shard: ShardRecord) -> Redundancy {
+        shard.uses.compactMap { manifests[$0.upload]?.policy.redundancy }
+            .reduce(Redundancy.replicas(min: 1, max: 1)) { $1.stricter(than: $0) }
+            .forShard(fileByteCount: shard.description.fileByteCount)
+    }
+
+    mutating func addUse(_ use: ShardUse, of cid: CID) {
+        ungroup(cid)
+        shards[cid]?.uses.append(use)
+        let payload = shards[cid]?.description.payloadByteCount ?? 0
+        manifests[use.upload]?.set(.sealed(cid), at: use.number)
+        manifests[use.upload]?.payloadByteCount += Int128(payload)
+        dirty.entries.append(use)
+        updateRedundancy(of: cid)
+    }
+
+    /// Changes the owner and the policy of a manifest.
+    mutating func assign(_ id: UploadID, to owner: Manifest.Owner, _ policy: AllocationPolicy) {
+        guard let old = manifests[id], old.owner != owner || old.policy != policy else { return }
+        manifests[id]?.owner = owner
+        manifests[id]?.policy = policy
+        for case .sealed(let cid) in old.entries {
+            ungroup(cid)
+            if old.policy != policy { updateRedundancy(of: cid) }
+        }
+    }
+
+    /// Releases the reservations, shards and index of a manifest, unless it is an upload's base.
+    /// References beyond this command's budget are left to `releaseShards`.
+    ///
+    /// - Returns: The shards that were deleted, and the size of their files.
+    mutating func releaseManifest(_ id: UploadID) -> (shardCount: Int, byteCount: Int) {
+        guard let count = manifests[id]?.entries.count else { return (0, 0) }
+        effects.changes.layouts.insert(id)
+        if isReferenced(id) {
+            detach(id, as: .base)
+            return (0, 0)
+        }
+        for number in manifests[id]?.reservedNumbers.sorted() ?? [] {
+            cancelReservation(id, number)
+        }
+        let start = count - min(count, releaseBudget)
+        releaseBudget -= count - start
+        var deleted = (shardCount: 0, byteCount: 0)
+        // Drops are numbered in this order, which is part of the replicated state.
+        for number in start..<count {
+            guard let byteCount = removeUse(ShardUse(upload: id, number: number)) else { continue }
+            deleted.shardCount += 1
+            deleted.byteCount += byteCount
+        }
+        truncate(id, to: start)
+        discardIndex(of: id)
+        if start > 0 {
+            detach(id, as: .releasing)
+        } else {
+            manifests[id] = nil
+            if detached.remove(id) != nil { dirty.detached.append(id) }
+        }
+        return deleted
+    }
+
+    mutating func releaseShards() -> Outcome {
+        for id in detached.sorted() where manifests[id]?.owner == .releasing && releaseBudget > 0 {
+            _ = releaseManifest(id)
+        }
+        return .done
+    }
+
+    /// Removes the entries from number `count` on, none of which may still reference a shard.
+    mutating func truncate(_ id: UploadID, to count: Int) {
+        while let length = manifests[id]?.entries.count, length > count {
+            if case .reserved(let reservation) = manifests[id]?.popLast() { giveBack(reservation) }
+            dirty.entries.append(ShardUse(upload: id, number: length - 1))
+        }
+    }
+
+    private mutating func cancelReservation(_ id: UploadID, _ number: Int) {
+        if case .reserved(let reservation) = manifests[id]?.entries[number] {
+            giveBack(reservation)
+        }
+        manifests[id]?.set(.vacant, at: number)
+        dirty.entries.append(ShardUse(upload: id, number: number))
+    }
+
+    private mutating func detach(_ id: UploadID, as owner: Manifest.Owner) {
+        guard let policy = manifests[id]?.policy else { return }
+        assign(id, to: owner, policy)
+        detached.insert(id)
+        dirty.detached.append(id)
+    }
+
+    /// - Returns: The size of the shard's files, if this was its last reference.
+    private mutating func removeUse(_ use: ShardUse) -> Int? {
+        guard let cid = manifests[use.upload]?.entries[use.number].shard else { return nil }
+        ungroup(cid)
+        shards[cid]?.uses.removeAll { $0 == use }
+        guard let shard = shards[cid] else { return nil }
+        manifests[use.upload]?.payloadByteCount -= Int128(shard.description.payloadByteCount)
+        if shard.uses.isEmpty { return deleteShard(shard) }
+        updateRedundancy(of: cid)
+        return nil
+    }
+
+    private mutating func updateRedundancy(of cid: CID) {
+        guard let shard = shards[cid] else { return }
+        let strictest = strictestRedundancy(of: shard)
+        if strictest != shard.redundancy { updateShard(cid) { $0.redundancy = strictest } }
+    }
+}

@@ -1,0 +1,72 @@
+import Multiformats
+import ShardPlanner
+
+/// Uploads that reuse the shards of a base (RFC 0020).
+extension PinsetState {
+    /// Whether a client's open upload has this layout as its base.
+    package func isBase(_ layout: UploadID) -> Bool {
+        allOpenUploads.contains { $0.options.base == layout && $0.options.purpose == .content }
+    }
+
+    /// The shards that are readable and have no corrupt file. An upload stores the blocks of the
+    /// others again.
+    ///
+    /// - Parameter offline: Defaults to `downPeers`.
+    package func reusableShardNumbers(
+        ofLayout layout: UploadID, offline: Set<PeerID>? = nil
+    ) -> [Int] {
+        let offline = offline ?? downPeers
+        let entries = manifests[layout]?.entries ?? []
+        return entries.indices.filter { number in
+            guard let cid = entries[number].shard, let shard = shards[cid] else { return false }
+            return strength(of: shard, offline: offline) > 0
+                && files(of: shard).allSatisfy { $0.copies.allSatisfy(\.isGood) }
+        }
+    }
+
+    /// The shards that repair must strengthen before an upload can commit.
+    package func shardCountBelowRedundancy(of id: UploadID) -> Int {
+        guard let redundancy = manifests[id]?.policy.redundancy else { return 0 }
+        return samples(ofUpload: id).filter {
+            !redundancy.isDurable(strength: strength(of: $0.shard))
+        }
+        .reduce(0) { $0 + $1.count }
+    }
+
+    mutating func reuseShards(_ id: UploadID, from start: Int, _ cids: [CID]) throws(Refusal)
+        -> Outcome
+    {
+        let options = try openRecord(id).options
+        guard let base = options.base, options.purpose != .index else {
+            throw .wrongPurpose(of: id)
+        }
+        guard start >= 0, cids.count <= Self.sliceLimit, Set(cids).count == cids.count else {
+            throw .badArgument("a command reuses at most \(Self.sliceLimit) distinct shards")
+        }
+        // A resumed upload repeats its slices.
+        if shards(ofUpload: id, from: start, limit: cids.count).map(\.description.cid) == cids {
+            return .done
+        }
+        let count = manifests[id]?.entries.count ?? 0
+        guard start <= count, shards(ofUpload: id, from: start).isEmpty else {
+            throw .shardNumber(given: start, expected: count)
+        }
+        // The layouts of one compaction share its new shards, which are in no base.
+        let source = options.purpose == .compaction ? nil : base
+        for cid in cids { try checkReuse(of: cid, from: source, by: id) }
+        truncate(id, to: start)
+        for (offset, cid) in cids.enumerated() {
+            addUse(ShardUse(upload: id, number: start + offset), of: cid)
+        }
+        return .done
+    }
+
+    private func checkReuse(of cid: CID, from source: UploadID?, by id: UploadID) throws(Refusal) {
+        guard let shard = shards[cid], strength(of: shard) > 0,
+            shard.uses.contains(where: { source == nil || $0.upload == source })
+        else { throw .shardNotReusable(cid) }
+        if let use = shard.uses.first(where: { $0.upload == id }) {
+            throw .shardInUpload(cid, number: use.number)
+        }
+    }
+}

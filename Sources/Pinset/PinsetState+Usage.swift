@@ -1,0 +1,90 @@
+import Multiformats
+import ShardPlanner
+
+/// The files on one peer, by kind.
+package struct FileCounts: Equatable, Sendable {
+    package var replicas = 0
+    package var fragments = 0
+    package var indexes = 0
+    package var indexByteCount = 0
+}
+
+/// A root's replicas and fragments on one peer.
+package struct HeldFiles: Equatable, Sendable {
+    package var intact = 0
+    package var corrupt = 0
+
+    package init() {}
+}
+
+/// The block bytes of a root, without redundancy.
+package struct RootSizes: Equatable, Sendable {
+    /// What an upload without a base would store.
+    package var logicalByteCount: Int
+    /// All of its shards, including dead blocks.
+    package var referencedByteCount = 0
+    /// The shards that no other pinned or restorable root has.
+    package var uniqueByteCount = 0
+}
+
+/// Space accounting per peer, root and token.
+extension PinsetState {
+    package func fileCounts(on peer: PeerID) -> FileCounts {
+        placements.groups(on: peer).reduce(into: FileCounts()) { counts, group in
+            switch group.placement.kind {
+            case .data: counts.replicas += group.total.count
+            case .fragment: counts.fragments += group.total.count
+            case .index:
+                counts.indexes += group.total.count
+                counts.indexByteCount += group.total.fileByteCount
+            }
+        }
+    }
+
+    package func holders(of root: RootRecord) -> [PeerID: HeldFiles] {
+        var held: [PeerID: HeldFiles] = [:]
+        for sample in samples(of: root) {
+            for copy in files(of: sample.shard).flatMap(\.copies) {
+                if copy.isGood {
+                    held[copy.peer, default: HeldFiles()].intact += sample.count
+                } else {
+                    held[copy.peer, default: HeldFiles()].corrupt += sample.count
+                }
+            }
+        }
+        return held
+    }
+
+    package func sizes(of root: RootRecord) -> RootSizes {
+        var sizes = RootSizes(logicalByteCount: root.liveByteCount ?? root.payloadByteCount)
+        for sample in samples(of: root) {
+            sizes.referencedByteCount.addClamping(sample.payloadByteCount)
+            guard !placement(of: sample.shard).isShared else { continue }
+            sizes.uniqueByteCount.addClamping(sample.payloadByteCount)
+        }
+        return sizes
+    }
+
+    /// The block bytes of a token's pins and of its other open uploads. A shard that several of its
+    /// pins share counts once.
+    package func chargedByteCount(ofToken token: String, besides upload: UploadID) -> Int {
+        var byteCount = placements.chargedByteCounts[token] ?? 0
+        for other in allOpenUploads
+        where other.id != upload && other.options.purpose == .content
+            && other.options.metadata[PinMetadata.ownerKey] == token
+        {
+            byteCount.addClamping(unchargedByteCount(samples(ofUpload: other.id), token))
+        }
+        return byteCount
+    }
+
+    /// What a pin that reuses these shards adds to a token's usage.
+    package func unchargedByteCount(of cids: [CID], token: String) -> Int {
+        unchargedByteCount(cids.compactMap { shards[$0] }.map { ShardSample($0) }, token)
+    }
+
+    private func unchargedByteCount(_ samples: [ShardSample], _ token: String) -> Int {
+        samples.filter { !placement(of: $0.shard).chargedTokens.contains(token) }
+            .reduce(into: 0) { $0.addClamping($1.payloadByteCount) }
+    }
+}

@@ -1,0 +1,92 @@
+import Multiformats
+import ShardPlanner
+
+/// Orders and counters over the pinned and restorable roots. Derived from them, never saved.
+struct RootIndex: Sendable {
+    private(set) var all = SortedSet<CID>()
+    /// Omits unnamed roots.
+    private(set) var byName: [String: SortedSet<VersionKey>] = [:]
+    private(set) var byOwner: [String: SortedSet<VersionKey>] = [:]
+    private(set) var expiries = SortedSet<Deadline<CID>>()
+    private(set) var withReplaceableLayouts: Set<CID> = []
+    private(set) var singleReplicaCount = 0
+    /// A shard counts once for each pinned root that has it.
+    private(set) var shardCount = 0
+
+    /// The restorable pins of each root.
+    private(set) var removals: [CID: SortedSet<Deadline<UploadID>>] = [:]
+    private(set) var removalEnds = SortedSet<Deadline<UploadID>>()
+    /// Includes the layouts of restorable roots.
+    private(set) var layoutsWithDeadBlocks: Set<UploadID> = []
+
+    mutating func insert(_ pin: RootRecord, shardCount count: Int) {
+        all.insert(pin.root)
+        let (key, name) = (VersionKey(pin), pin.options.name)
+        if !name.isEmpty { byName[name, default: SortedSet()].insert(key) }
+        byOwner[pin.owner ?? PinsetState.noOwner, default: SortedSet()].insert(key)
+        if let time = pin.options.expireAt { expiries.insert(Deadline(time: time, key: pin.root)) }
+        if pin.retained.contains(where: \.hasOnlyReachableBlocks) {
+            withReplaceableLayouts.insert(pin.root)
+        }
+        if pin.options.policy.replicationMax == 1 { singleReplicaCount += 1 }
+        shardCount += count
+        insertLayouts(of: pin)
+    }
+
+    mutating func remove(_ pin: RootRecord, shardCount count: Int) {
+        all.remove(pin.root)
+        byName.remove(VersionKey(pin), under: pin.options.name)
+        byOwner.remove(VersionKey(pin), under: pin.owner ?? PinsetState.noOwner)
+        if let time = pin.options.expireAt { expiries.remove(Deadline(time: time, key: pin.root)) }
+        withReplaceableLayouts.remove(pin.root)
+        if pin.options.policy.replicationMax == 1 { singleReplicaCount -= 1 }
+        shardCount -= count
+        for upload in pin.uploads { layoutsWithDeadBlocks.remove(upload) }
+    }
+
+    mutating func insert(_ removed: RemovedRoot) {
+        let deadline = Deadline(time: removed.end, key: removed.record.upload)
+        removals[removed.record.root, default: SortedSet()].insert(deadline)
+        removalEnds.insert(deadline)
+        insertLayouts(of: removed.record)
+    }
+
+    mutating func remove(_ removed: RemovedRoot) {
+        let deadline = Deadline(time: removed.end, key: removed.record.upload)
+        removals.remove(deadline, under: removed.record.root)
+        removalEnds.remove(deadline)
+        for upload in removed.record.uploads { layoutsWithDeadBlocks.remove(upload) }
+    }
+
+    private mutating func insertLayouts(of root: RootRecord) {
+        for layout in root.layouts where layout.liveByteCount ?? .max < layout.payloadByteCount {
+            layoutsWithDeadBlocks.insert(layout.upload)
+        }
+    }
+}
+
+struct Deadline<Key: Comparable & Sendable>: Comparable, Sendable {
+    let time: LogTime
+    let key: Key
+
+    static func < (left: Self, right: Self) -> Bool {
+        (left.time, left.key) < (right.time, right.key)
+    }
+}
+
+/// Sorts the newest version first.
+struct VersionKey: Comparable, Sendable {
+    let index: LogIndex
+    let time: LogTime
+    let root: CID
+
+    init(_ pin: RootRecord) {
+        index = pin.addedIndex ?? .beforeFirst
+        time = pin.pinnedAt
+        root = pin.root
+    }
+
+    static func < (left: Self, right: Self) -> Bool {
+        (left.index, left.time, left.root) > (right.index, right.time, right.root)
+    }
+}

@@ -1,0 +1,38 @@
+import Multiformats
+import ShardPlanner
+
+/// An erasure-coded form of a shard. Each fragment has a `ShardRecord` of its own.
+package struct ShardCoding: Equatable, Sendable {
+    package var scheme: ErasureScheme
+    /// By fragment number, including fragments that no peer holds.
+    package var fragments: [CID]
+}
+
+/// The place of a fragment in its shard.
+package struct FragmentPosition: Equatable, Sendable {
+    package var shard: CID
+    package var scheme: ErasureScheme
+    package var number: Int
+}
+
+/// A shard whose fragments have been delivered.
+package struct CodedShard: Equatable, Sendable {
+    package var shard: ShardDescription
+    /// All fragments by number, whether delivered or not.
+    package var fragments: [ShardDescription]
+    /// Each is for the fragment that the reservation assigns to its peer.
+    package var receipts: [Receipt]
+
+    package init(shard: ShardDescription, fragments: [ShardDescription], receipts: [Receipt]) {
+        self.shard = shard
+        self.fragments = fragments
+        self.receipts = receipts
+    }
+}
+
+extension Reservation {
+    /// The fragment that a peer is to store.
+    package func fragmentNumber(of peer: PeerID) -> Int? {
+        zip(peers, fragmentNumbers).first { $0.0 == peer }?.1
+    }
+}
