@@ -21,6 +21,14 @@ extension PinsetState {
             .filter { $0.isDue(for: peer, overdue: overdue) }.prefix(limit).map(\.work)
     }
 
+    /// Corrupt fragments count, because their intact cells may complete every row.
+    private func mayDecode(_ coding: ShardCoding, offline: Set<PeerID>) -> Bool {
+        let present = fragments(of: coding).count { file in
+            file.copies.contains { !offline.contains($0.peer) }
+        }
+        return present >= coding.scheme.dataCount
+    }
+
     func fragmentRepairs(
         lost: Set<PeerID>, skipping skipped: Set<CID> = []
     ) -> [Assignment<FragmentRepair>] {
@@ -32,7 +40,7 @@ extension PinsetState {
             var chosenHosts: Set<Machine> = []
             for file in files where !file.hasGoodCopy(outside: lost) {
                 guard let position = file.fragmentOf, let coding = shard.coding(position.scheme),
-                    strength(ofCoding: coding, offline: offline) > 0, isNeeded(position.shard)
+                    mayDecode(coding, offline: offline), isNeeded(position.shard)
                 else { continue }
                 let able = pullers(of: file, lost: lost, repairers: repairers)
                     .filter { !chosenHosts.contains($0.machine) }

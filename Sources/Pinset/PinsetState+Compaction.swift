@@ -66,7 +66,7 @@ extension PinsetState {
         layout.shardCount = item.shardCount
         layout.blockCount = content.blockCount
         layout.payloadByteCount = content.payloadByteCount
-        layout.liveByteCount = item.liveByteCount
+        layout.liveByteCount = min(item.liveByteCount, content.payloadByteCount)
         return (old, layout)
     }
 

@@ -6,6 +6,11 @@ package struct FailureTolerance: Equatable, Sendable {
     package var hosts: Int
     /// Peers without a zone count as one zone.
     package var zones: Int
+
+    package init(hosts: Int, zones: Int) {
+        self.hosts = hosts
+        self.zones = zones
+    }
 }
 
 extension PinsetState {
@@ -22,7 +27,15 @@ extension PinsetState {
 
     /// The tolerance of a root's weakest shard; `nil` if the root is unreadable or has no shards.
     package func toleratedFailures(of root: RootRecord, offline: Set<PeerID>) -> FailureTolerance? {
-        let records = samples(of: root).map(\.shard)
+        tolerance(of: samples(of: root).map(\.shard), offline: offline)
+    }
+
+    package func toleratedFailures(of shard: ShardRecord, offline: Set<PeerID>) -> FailureTolerance?
+    {
+        tolerance(of: [shard], offline: offline)
+    }
+
+    func tolerance(of records: [ShardRecord], offline: Set<PeerID>) -> FailureTolerance? {
         let hosts = records.map { strength(of: $0, offline: offline, by: \.machine) }.min()
         let zones = records.map { strength(of: $0, offline: offline, by: \.zone) }.min()
         guard let hosts, let zones, hosts > 0 else { return nil }

@@ -62,7 +62,7 @@ extension PinsetState {
         }
         let content = try completeContent(id, shardCount: commit.shardCount)
         try checkClusterDAG(of: id, commit.clusterDAG)
-        let liveByteCount = commit.liveByteCount ?? content.payloadByteCount
+        let liveByteCount = min(commit.liveByteCount ?? .max, content.payloadByteCount)
         return RootRecord(
             root: commit.root, options: upload.options.pinned(at: logTime),
             clusterDAG: commit.clusterDAG, upload: id,

@@ -19,6 +19,9 @@ package struct RootSurvey: Equatable, Sendable {
     package var singleReplicaCount = 0
     /// A shard that several roots share counts once for each.
     package var shards = ShardCensus()
+    package var codedShardCount = 0
+    /// That of the weakest readable shard.
+    package var toleratedFailures: FailureTolerance?
     /// Ordered by CID.
     package var unhealthy: [Root] = []
     /// Shards with a corrupt or missing file, by the peer that holds the file.
@@ -51,6 +54,14 @@ extension PinsetState {
             survey.shards.add(counts)
             guard counts.health != .healthy else { continue }
             survey.unhealthy.append(.init(cid: cid, name: root.options.name, shards: counts))
+        }
+        let pinned = placements.groups(where: \.isPinned)
+        let readable = pinned.map { sample(of: $0) }.filter {
+            strength(of: $0, offline: offline) > 0
+        }
+        survey.toleratedFailures = tolerance(of: readable, offline: offline)
+        for group in pinned where !group.placement.codings.isEmpty {
+            survey.codedShardCount += group.members.count
         }
         survey.rootCount = roots.count
         survey.singleReplicaCount = rootIndex.singleReplicaCount

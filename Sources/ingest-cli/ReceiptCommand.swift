@@ -69,19 +69,23 @@ struct ReceiptCommand: AsyncParsableCommand {
             let receipt = try ReceiptCommand.check(
                 try TypedFile(file, byteLimit: 128 << 20).bytes)
             let trusted = try known.map { try PeerID($0) }
-            let counted = receipt.peers.indices.filter {
+            let counted = Set(receipt.peers.indices).filter {
                 trusted.isEmpty || trusted.contains(receipt.peers[$0])
             }
             // A root without shards has its content in its CID.
             let least =
-                receipt.shards.map { $0.holders.count(where: counted.contains) }.min()
+                receipt.shards.map { $0.strength(on: counted) }.min()
                 ?? counted.count
+            let isCoded = receipt.format >= 2
             guard least > 0 else {
-                throw CommandOutcome(
-                    .verificationFailed, "at least one shard has no signature from a trusted peer")
+                let lack =
+                    isCoded
+                    ? "too few fragments on trusted peers" : "no signature from a trusted peer"
+                throw CommandOutcome(.verificationFailed, "at least one shard has \(lack)")
             }
+            let redundancy = isCoded ? "readable without any \(least - 1)" : "on \(least) or more"
             try Console.shared.printLine(
-                "\(receipt.root): \(receipt.shards.count) shards, each on \(least) or more of "
+                "\(receipt.root): \(receipt.shards.count) shards, each \(redundancy) of "
                     + "\(counted.count) signing peers")
         }
     }

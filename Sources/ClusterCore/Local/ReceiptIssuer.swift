@@ -34,9 +34,8 @@ package struct ReceiptIssuer: Sendable {
         while true {
             let (draft, members) = try await driver.read { [id, excluded] state in
                 let able = state.members.filter { $0.status == .up && !excluded.contains($0.peer) }
-                let holders = Set(
-                    (state.shards(ofRoot: root) ?? []).flatMap(\.copies).filter(\.isGood).map(
-                        \.peer))
+                let files = (state.shards(ofRoot: root) ?? []).flatMap { state.files(of: $0) }
+                let holders = Set(files.flatMap(\.copies).filter(\.isGood).map(\.peer))
                 // A root without shards carries its content in its CID.
                 let signers = able.filter {
                     holders.isEmpty ? $0.peer == id : holders.contains($0.peer)
@@ -47,9 +46,10 @@ package struct ReceiptIssuer: Sendable {
                 )
             }
             guard var receipt = draft else { return nil }
-            if let number = receipt.shards.firstIndex(where: \.holders.isEmpty) {
+            let signers = Set(receipt.peers.indices)
+            if let shard = receipt.shards.first(where: { $0.strength(on: signers) == 0 }) {
                 throw ReceiptIncomplete(
-                    shard: receipt.shards[number].cid, silent: excluded.sorted())
+                    shard: shard.cid, silent: excluded.sorted(), isCoded: !shard.fragments.isEmpty)
             }
             let statement = receipt.statement
             var signatures: [[UInt8]] = []
@@ -81,14 +81,15 @@ package struct ReceiptIssuer: Sendable {
     /// - Parameter receipt: Without signatures.
     /// - Throws: `ReceiptRefused` when they do not.
     package func sign(_ receipt: RootReceipt) async throws -> [UInt8] {
+        let files: [CID] = receipt.shards.flatMap { [$0.cid] + $0.fragments.map(\.cid) }
         let (known, copies) = try await driver.read { [id] state in
             (
                 state.receipt(
                     of: receipt.root, by: receipt.peers, at: LogIndex(rawValue: receipt.logIndex)),
-                receipt.shards.compactMap { shard in
-                    state.shard(shard.cid)?.copy(on: id).flatMap {
+                files.compactMap { cid in
+                    state.shard(cid)?.copy(on: id).flatMap {
                         $0.isGood
-                            ? ShardCopyID(shard: shard.cid, generation: $0.generation) : nil
+                            ? ShardCopyID(shard: cid, generation: $0.generation) : nil
                     }
                 }
             )
@@ -104,9 +105,14 @@ package struct ReceiptIssuer: Sendable {
 package struct ReceiptIncomplete: Error, CustomStringConvertible {
     package let shard: CID
     package let silent: [PeerID]
+    let isCoded: Bool
 
     package var description: String {
-        "no reachable peer has an intact replica of shard \(shard); run `ingest-cli shards` to list its holders"
+        let problem =
+            isCoded
+            ? "the reachable peers have too few intact fragments"
+            : "no reachable peer has an intact replica"
+        return "\(problem) of shard \(shard); run `ingest-cli shards` to list its holders"
     }
 }
 
