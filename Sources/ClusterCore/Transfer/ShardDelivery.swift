@@ -1,282 +1,236 @@
-import Logging
 import Multiformats
 import Pinset
+import PosixIO
 import ShardPlanner
 import ShardStorage
+import Synchronization
 
-/// Brings one sealed shard to the peers it was allocated to, and to others when some fail, until the
-/// state takes their receipts.
-package struct ShardDelivery: Sendable {
-    /// Rounds of allocation, sending and sealing; each follows a failure of peers or a removal of the
-    /// same shard meanwhile.
-    private static let roundLimit = 12
+/// Streams one shard while it is written, then drives its `DeliveryMachine`.
+package final class ShardDelivery: Sendable {
+    private typealias Target = DeliveryMachine.Target
 
-    package let peer: LocalPeer
-    /// `nil` where there are no other peers.
-    package let client: (any PeerNetwork)?
-    package let upload: UploadID
-    package let number: Int
-    /// The copy here must be found again by another process.
-    package let isResumable: Bool
-
-    package init(
-        peer: LocalPeer, client: (any PeerNetwork)?, upload: UploadID, number: Int,
-        isResumable: Bool = false
-    ) {
-        self.isResumable = isResumable
-        self.peer = peer
-        self.client = client
-        self.upload = upload
-        self.number = number
+    /// The sealed shard and what is needed to send it.
+    private struct Source: Sendable {
+        let staged: StagedShard
+        var spool: ShardFile?
+        var scheme: ErasureScheme?
+        var fragments: [ShardDescription] = []
     }
 
-    /// - Parameter own: The copy that is on this peer already, claimed; `staged` is its file then.
-    /// - Returns: The copy on this peer, claimed; `nil` when the shard went to others alone.
-    package func run(
-        _ staged: StagedShard, own: ShardCopyID? = nil
-    ) async throws -> ShardCopyID? {
-        var progress = Progress(own: own)
+    private let upload: UploadID
+    private let number: Int
+    private let isResumable: Bool
+    private let environment: TransferEnvironment
+    private let sender: ShardSender
+    // The writer's task sets these two, and the task that calls `run` reads them.
+    private let streams = Mutex<[Target: ShardStream]>([:])
+    private let encodedFragments = Mutex<[ShardDescription]>([])
+
+    /// - Parameter isResumable: A later process must be able to find the local replica.
+    package init(
+        upload: UploadID, number: Int, isResumable: Bool = false,
+        in environment: TransferEnvironment
+    ) {
+        self.upload = upload
+        self.number = number
+        self.isResumable = isResumable
+        self.environment = environment
+        sender = ShardSender(upload: upload, number: number, environment: environment)
+    }
+
+    deinit { cancel() }
+
+    /// Sends the shard to the peers of its reservation while `writer` fills it. A resumed shard is
+    /// not streamed.
+    package func stream(from writer: ShardWriter) async throws {
+        guard environment.network != nil, writer.canAttachTap else { return }
+        let (opened, scheme) = try await environment.driver.read { [self] state in
+            (makeStreams(in: state), state.upload(upload)?.options.policy.erasure)
+        }
+        guard !opened.isEmpty else { return }
+        streams.withLock { $0 = opened }
+        guard let scheme else { return writer.attach(ReplicaTap(streams: Array(opened.values))) }
+        var numbered: [Int: ShardStream] = [:]
+        for (target, stream) in opened {
+            if let fragment = target.fragment { numbered[fragment] = stream }
+        }
+        let tap = try FragmentTap(scheme, streams: numbered, hashers: environment.storage.hashers) {
+            fragments in self.encodedFragments.withLock { $0 = fragments }
+        }
+        writer.attach(tap)
+    }
+
+    /// Delivers and seals the shard.
+    ///
+    /// - Parameter own: A claimed replica that is already on this peer; `staged` is then its file.
+    /// - Returns: The claimed replica on this peer, if any. A local fragment is claimed by
+    ///   `ReceivedShards` instead, like any received file.
+    package func run(_ staged: StagedShard, own: ShardCopyID? = nil) async throws -> ShardCopyID? {
+        defer { cancel() }
+        var own = own
         do {
-            // Before the file may get another name. Without other peers nobody reads it.
-            let outgoing = client == nil ? nil : try await open(staged)
-            for _ in 0..<Self.roundLimit {
-                if try await isSealed(staged, outgoing, &progress) {
-                    if progress.own == nil { try await discard() }
-                    return progress.own
-                }
-            }
-            throw ShardDeliveryError.noRest(number: number, rounds: Self.roundLimit)
+            try await deliver(open(staged), own: &own)
+            if own == nil { try await removeSpool() }
+            return own
         } catch {
-            if let own = progress.own { peer.claims.leave(own, of: upload, number: number) }
+            if let own { environment.claims.leave(own, of: upload, number: number) }
             throw error
         }
     }
 
-    private func open(_ staged: StagedShard) async throws -> OutgoingShard {
-        let file = try await peer.storage.workers.run { try staged.open() }
-        return OutgoingShard(
-            upload: upload, number: number, description: ShardDescription(staged), file: file)
+    /// Ends the streams. Their receivers discard what they have.
+    package func cancel() {
+        for stream in streams.withLock({ Array($0.values) }) { stream.cancel() }
     }
 
-    // MARK: One round
+    // MARK: Preparation
 
-    private struct Progress {
-        var receipts: [PeerID: Receipt] = [:]
-        /// The copy on this peer, claimed.
-        var own: ShardCopyID?
-        var failed: Set<PeerID> = []
-        /// Those that failed were the only ones, and got another chance.
-        var triesAgain = false
-        /// Peers that hold the shard already, by the state, are not sent it.
-        var skipsHeld = true
-    }
-
-    /// Sends the shard where it has to go and proposes the receipts.
-    ///
-    /// - Returns: `false` when another round is needed.
-    private func isSealed(
-        _ staged: StagedShard, _ outgoing: OutgoingShard?, _ progress: inout Progress
-    ) async throws -> Bool {
-        let work = try await pendingWork(
-            staged.cid, progress.receipts, skipsHeld: progress.skipsHeld)
-        if try await avoidsSilent(work.others, progress) { return false }
-        if work.isHere { try await installOwn(staged, &progress) }
-        let (arrived, lost) = await send(outgoing, work)
-        progress.receipts.merge(arrived) { $1 }
-        if !lost.isEmpty {
-            progress.failed.formUnion(lost)
-            if try await reallocate(&progress) { return false }
+    private func makeStreams(in state: PinsetState) -> [Target: ShardStream] {
+        guard let reservation = state.reservation(upload, number: number) else { return [:] }
+        let targets = DeliveryMachine.streamTargets(
+            of: reservation, coordinator: environment.id, in: state,
+            unreachable: unreachablePeers(in: state))
+        return targets.reduce(into: [:]) { streams, target in
+            streams[target] = sender.makeStream(
+                to: target, allocationVersion: reservation.allocationVersion,
+                minimumIndex: state.appliedIndex)
         }
+    }
+
+    private func unreachablePeers(in state: PinsetState) -> Set<PeerID> {
+        guard let network = environment.network else { return [] }
+        return Set(state.members.map(\.peer).filter { network.isSilent($0) })
+    }
+
+    private func open(_ staged: StagedShard) async throws -> Source {
+        guard environment.network != nil else { return Source(staged: staged) }
+        let workers = environment.storage.workers
+        // Opened now, because installing the local replica renames the file.
+        let spool = try await workers.run { try staged.open() }
+        let redundancy = try await environment.driver.read { [upload] in
+            $0.upload(upload)?.options.policy.redundancy
+        }
+        let scheme = redundancy?.forShard(fileByteCount: staged.fileByteCount).scheme
+        var fragments = encodedFragments.withLock { $0 }
+        if let scheme, fragments.isEmpty {
+            fragments = try await SpooledFragment.describeAll(
+                of: spool, shard: staged.shardDescription, scheme: scheme, workers: workers)
+        }
+        return Source(staged: staged, spool: spool, scheme: scheme, fragments: fragments)
+    }
+
+    // MARK: Driving the machine
+
+    private func deliver(_ source: Source, own: inout ShardCopyID?) async throws {
+        var machine = DeliveryMachine(
+            upload: upload, number: number, shard: source.staged.shardDescription,
+            fragments: source.fragments, coordinator: environment.id,
+            streams: streams.withLock { Array($0.keys) })
+        var events: [DeliveryMachine.Event] = [.start]
+        while !events.isEmpty {
+            let (next, actions) = try await environment.driver.read {
+                [self, machine, events] state -> (DeliveryMachine, [DeliveryMachine.Action]) in
+                var next = machine
+                let unreachable = unreachablePeers(in: state)
+                let actions = events.flatMap { next.step($0, in: state, unreachable: unreachable) }
+                return (next, actions)
+            }
+            if actions == [.finish] { return }
+            machine = next
+            events = try await perform(actions, source, own: &own)
+        }
+        preconditionFailure("a delivery ends with finish or fail")
+    }
+
+    private func perform(
+        _ actions: [DeliveryMachine.Action], _ source: Source, own: inout ShardCopyID?
+    ) async throws -> [DeliveryMachine.Event] {
+        var events: [DeliveryMachine.Event] = []
+        var sends: [DeliveryMachine.Send] = []
+        for action in actions {
+            switch action {
+            case .install:
+                let copy = if let own { own } else { try await install(source.staged) }
+                own = copy
+                events.append(.stored(environment.receipt(for: copy, of: source.staged)))
+            case .renew(let generation):
+                guard let old = own else { preconditionFailure("renewal follows installation") }
+                let copy = try await environment.claims.renewClaim(
+                    on: old, generation: generation)
+                own = copy
+                events.append(.stored(environment.receipt(for: copy, of: source.staged)))
+            case .send(let send): sends.append(send)
+            case .perform(let command):
+                events.append(try await propose(command, untilKnown: false))
+            case .settle(let command):
+                events.append(try await propose(command, untilKnown: true))
+            case .fail(let failure): throw failure.error
+            case .finish: break
+            }
+        }
+        return try await events + transmit(sends, source)
+    }
+
+    private func propose(
+        _ command: Command, untilKnown: Bool
+    ) async throws -> DeliveryMachine.Event {
         do {
-            // A copy here must not go while the state may come to list it.
-            try await peer.driver.settle(
-                .sealShard(
-                    upload, number: number, ShardDescription(staged),
-                    receipts: progress.receipts.values.sorted { $0.peer < $1.peer }))
-            return true
+            if untilKnown {
+                try await environment.driver.settle(command)
+            } else {
+                try await environment.driver.perform(command)
+            }
+            return .applied
         } catch let error as CommandRefused {
-            try await mend(&progress, after: error, staged)
-            return false
+            return .refused(error.refusal)
         }
     }
 
-    /// Takes back what the state did not accept; throws what another round does not help.
-    private func mend(
-        _ progress: inout Progress, after error: CommandRefused, _ staged: StagedShard
-    ) async throws {
-        switch error.refusal {
-        case .receiptOutdated(peer.id, _, let dropped):
-            // The same shard was unpinned between two steps: this is a new copy of it.
-            guard let own = progress.own else { throw error }
-            let renewed = try await peer.claims.renewClaim(on: own, generation: dropped)
-            progress.own = renewed
-            progress.receipts[peer.id] = receipt(renewed, staged)
-        case .receiptOutdated(let other, _, _), .receiptFromStranger(let other):
-            progress.receipts[other] = nil
-        case .tooFewReceipts where progress.skipsHeld: progress.skipsHeld = false
-        default: throw error
-        }
-    }
-
-    private struct Work {
-        /// This peer is to hold the shard and does not yet.
-        var isHere = false
-        var others: [PeerRecord] = []
-        var allocationVersion = 0
-        var index = LogIndex.beforeFirst
-    }
-
-    /// What is allocated and not proved. A peer that holds the shard by the state need not get it again.
-    private func pendingWork(
-        _ shard: CID, _ receipts: [PeerID: Receipt], skipsHeld: Bool
-    ) async throws -> Work {
-        let proved = Set(receipts.keys)
-        return try await peer.driver.read { [id = peer.id, upload, number] state in
-            guard let reservation = state.reservation(upload, number: number) else {
-                throw ShardDeliveryError.noReservation(number: number)
-            }
-            var work = Work(
-                allocationVersion: reservation.allocationVersion, index: state.appliedIndex)
-            for member in reservation.peers where !proved.contains(member) {
-                if member == id {
-                    work.isHere = true
-                } else if let record = state.peer(member),
-                    !skipsHeld || state.shard(shard)?.hasGoodCopy(on: member) != true
-                {
-                    work.others.append(record)
-                }
-            }
-            return work
-        }
-    }
-
-    private func send(
-        _ shard: OutgoingShard?, _ work: Work
-    ) async -> (arrived: [PeerID: Receipt], lost: Set<PeerID>) {
-        guard let client, let shard else { return ([:], Set(work.others.map(\.peer))) }
-        return await withTaskGroup(of: (PeerID, Receipt?).self) { group in
-            for other in work.others {
+    private func transmit(
+        _ sends: [DeliveryMachine.Send], _ source: Source
+    ) async throws -> [DeliveryMachine.Event] {
+        guard !sends.isEmpty else { return [] }
+        let open = streams.withLock { $0 }
+        let events = await withTaskGroup(of: DeliveryMachine.Event.self) { [sender] group in
+            for send in sends {
                 group.addTask {
-                    let receipt = await send(shard, work, to: other, through: client)
-                    return (other.peer, receipt)
+                    await sender.perform(
+                        send, stream: open[send.target], spool: source.spool, scheme: source.scheme)
                 }
             }
-            var arrived: [PeerID: Receipt] = [:]
-            var lost: Set<PeerID> = []
-            for await (member, receipt) in group {
-                if let receipt { arrived[member] = receipt } else { lost.insert(member) }
-            }
-            return (arrived, lost)
+            var events: [DeliveryMachine.Event] = []
+            for await event in group { events.append(event) }
+            return events
         }
-    }
-
-    /// - Returns: Nothing when it did not get there.
-    private func send(
-        _ shard: OutgoingShard, _ work: Work, to other: PeerRecord, through client: any PeerNetwork
-    ) async -> Receipt? {
-        do {
-            return try await client.put(
-                shard, allocationVersion: work.allocationVersion, minimumIndex: work.index,
-                on: other)
-        } catch {
-            if Task.isCancelled { return nil }
-            peer.log.warning(
-                "cannot deliver a shard to a peer",
-                metadata: ["shard": "\(shard.description.cid)", "error": "\(error)"])
-            return nil
-        }
-    }
-
-    /// Asks for other peers in place of those that kept another shard waiting a moment ago.
-    ///
-    /// - Returns: `false` when there are none of them, or no others to take their place: then they are
-    ///   tried.
-    private func avoidsSilent(_ others: [PeerRecord], _ progress: Progress) async throws -> Bool {
-        guard let client, others.contains(where: { client.isSilent($0.peer) }) else { return false }
-        // All that there are: two of them would be chosen in place of each other.
-        let silent = try await peer.driver.read { $0.members.map(\.peer) }
-            .filter { client.isSilent($0) && progress.receipts[$0] == nil }
-        do {
-            try await peer.driver.perform(
-                .reallocateShard(
-                    upload, number: number, excluding: progress.failed.union(silent).sorted()))
-            return true
-        } catch let error as CommandRefused {
-            guard case .noSpace = error.refusal else { throw error }
-            return false
-        }
-    }
-
-    /// Asks for other peers in place of those that failed. Where there are none and no copy has arrived, they are
-    /// tried once more: a peer may pause for longer than a connection to it may take.
-    ///
-    /// - Returns: `false` when there are none and the copies that arrived have to do.
-    private func reallocate(_ progress: inout Progress) async throws -> Bool {
+        // A cancelled transfer must not count against its peer.
         try Task.checkCancellation()
-        do {
-            try await peer.driver.perform(
-                .reallocateShard(upload, number: number, excluding: progress.failed.sorted()))
-            return true
-        } catch let error as CommandRefused {
-            guard case .noSpace = error.refusal else { throw error }
-            guard progress.receipts.isEmpty else { return false }
-            guard !progress.triesAgain else { throw error }
-            progress.triesAgain = true
-            progress.failed = []
-            return true
+        return events
+    }
+
+    // MARK: Local files
+
+    private func install(_ staged: StagedShard) async throws -> ShardCopyID {
+        let generation = try await environment.claims.generation(ofShard: staged.cid)
+        let copy = ShardCopyID(shard: staged.cid, generation: generation)
+        if isResumable {
+            try await environment.storage.received.announce(
+                upload, number: number, shard: staged.cid)
         }
+        try await environment.capacity.install(staged, as: copy, of: upload, number: number)
+        return copy
     }
 
-    // MARK: The copy here
-
-    private func receipt(_ copy: ShardCopyID, _ staged: StagedShard) -> Receipt {
-        Receipt(
-            peer: peer.id, storageID: peer.settings.storageID, generation: copy.generation,
-            fileByteCount: staged.fileByteCount)
-    }
-
-    private func installOwn(_ staged: StagedShard, _ progress: inout Progress) async throws {
-        if progress.own == nil {
-            let copy = ShardCopyID(
-                shard: staged.cid, generation: try await peer.claims.generation(ofShard: staged.cid)
-            )
-            if isResumable {
-                try await peer.storage.received.announce(upload, number: number, shard: staged.cid)
-            }
-            try await peer.capacity.install(staged, as: copy, of: upload, number: number)
-            progress.own = copy
-        }
-        progress.receipts[peer.id] = progress.own.map { receipt($0, staged) }
-    }
-
-    /// Frees the spool.
-    private func discard() async throws {
-        try await peer.storage.workers.run { [store = peer.storage.store, upload, number] in
-            try store.staging.remove(upload: upload.description, number: number)
+    private func removeSpool() async throws {
+        try await environment.storage.workers.run { [self] in
+            try environment.storage.store.staging.remove(upload: upload.description, number: number)
         }
     }
 }
 
-/// Why a shard did not come to rest.
-package enum ShardDeliveryError: Error, CustomStringConvertible {
-    case noReservation(number: Int)
-    case noRest(number: Int, rounds: Int)
-
-    package var description: String {
-        switch self {
-        case .noReservation(let number):
-            "shard \(number) no longer has a reservation; another peer aborted the upload"
-        case .noRest(let number, let rounds):
-            "shard \(number) could not be delivered in \(rounds) rounds; retry the upload"
-        }
-    }
-}
-
-extension ShardDescription {
-    fileprivate init(_ staged: StagedShard) {
-        self.init(
-            cid: staged.cid, blockCount: staged.blockCount,
-            payloadByteCount: staged.payloadByteCount, fileByteCount: staged.fileByteCount,
-            depth: staged.depth)
+extension StagedShard {
+    var shardDescription: ShardDescription {
+        ShardDescription(
+            cid: cid, blockCount: blockCount, payloadByteCount: payloadByteCount,
+            fileByteCount: fileByteCount, depth: depth)
     }
 }

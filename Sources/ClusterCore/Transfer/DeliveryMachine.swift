@@ -1,0 +1,215 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// Delivers one shard to its allocated peers, replaces peers that fail, and seals it.
+///
+/// It works in rounds: store the missing files, then either reallocate or propose the receipts.
+package struct DeliveryMachine: Sendable {
+    private enum Phase {
+        case planning, storing, avoidingUnreachable, replacingFailed, sealing
+    }
+
+    private static let roundLimit = 13
+
+    private let upload: UploadID
+    private let number: Int
+    private let shard: ShardDescription
+    private let fragments: [ShardDescription]
+    private let coordinator: PeerID
+    /// Each stream gets one attempt. Later attempts read the spool.
+    private var streams: Set<Target>
+    private var phase = Phase.planning
+    private var roundCount = 0
+    private var targets: [Target] = []
+    private var pending: [PeerID: Target] = [:]
+    private var receipts: [Target: Receipt] = [:]
+    private var failed: Set<PeerID> = []
+    private var roundLostPeer = false
+    private var roundLostStream = false
+    private var hasRetriedFailedPeers = false
+    /// Peers that already hold the file are skipped until the state demands more receipts.
+    private var skipsHolders = true
+
+    /// - Parameters:
+    ///   - fragments: All k+m fragments by number; empty if the shard is stored as replicas.
+    ///   - streams: The targets that received the shard while it was written.
+    package init(
+        upload: UploadID, number: Int, shard: ShardDescription, fragments: [ShardDescription] = [],
+        coordinator: PeerID, streams: [Target] = []
+    ) {
+        self.upload = upload
+        self.number = number
+        self.shard = shard
+        self.fragments = fragments
+        self.coordinator = coordinator
+        self.streams = Set(streams)
+    }
+
+    /// The targets that should receive a shard while it is written.
+    package static func streamTargets(
+        of reservation: Reservation, coordinator: PeerID, in state: PinsetState,
+        unreachable: Set<PeerID> = []
+    ) -> [Target] {
+        guard state.clusterVersion >= 2 else { return [] }
+        return allTargets(of: reservation).filter {
+            $0 != Target(peer: coordinator) && !unreachable.contains($0.peer)
+        }
+    }
+
+    /// - Parameter unreachable: Members whose last request timed out.
+    package mutating func step(
+        _ event: Event, in state: PinsetState, unreachable: Set<PeerID> = []
+    ) -> [Action] {
+        switch event {
+        case .start: break
+        case .applied: if phase == .sealing { return [.finish] }
+        case .stored(let receipt):
+            guard let target = pending.removeValue(forKey: receipt.peer) else { return [] }
+            streams.remove(target)
+            receipts[target] = receipt
+            if let actions = continueRound() { return actions }
+        case .sendFailed(let peer):
+            guard let target = pending.removeValue(forKey: peer) else { return [] }
+            recordFailure(of: target)
+            if let actions = continueRound() { return actions }
+        case .refused(let refusal):
+            if let actions = recover(from: refusal, in: state) { return actions }
+        }
+        return beginRound(in: state, unreachable: unreachable)
+    }
+
+    // MARK: Rounds
+
+    private mutating func beginRound(in state: PinsetState, unreachable: Set<PeerID>) -> [Action] {
+        guard roundCount < Self.roundLimit else {
+            return [.fail(.undeliverable(.noRest(number: number, rounds: roundCount)))]
+        }
+        roundCount += 1
+        guard let reservation = state.reservation(upload, number: number) else { return aborted }
+        targets = Self.allTargets(of: reservation)
+        if fragments.isEmpty, let scheme = state.upload(upload)?.options.policy.erasure {
+            // The shard was reserved as fragments but turned out too small for coding.
+            guard reservation.byteCount >= shard.fileByteCount else {
+                phase = .planning
+                let byteCount = shard.fileByteCount
+                return [.perform(.extendReservation(upload, number: number, byteCount: byteCount))]
+            }
+            let avoided = failed.union(unreachable)
+            let peers =
+                reservation.peers.filter { !avoided.contains($0) }
+                + reservation.peers.filter { avoided.contains($0) }
+            targets = peers.prefix(scheme.parityCount + 1).map { Target(peer: $0) }
+        }
+        guard missingTargets(in: state).contains(where: { unreachable.contains($0.peer) }) else {
+            return storeMissingFiles(in: state)
+        }
+        // Exclude all unreachable peers, or two of them would keep replacing each other.
+        phase = .avoidingUnreachable
+        return reallocate(excluding: unreachable.subtracting(receipts.keys.map(\.peer)))
+    }
+
+    private mutating func storeMissingFiles(in state: PinsetState) -> [Action] {
+        guard let reservation = state.reservation(upload, number: number) else { return aborted }
+        let missing = missingTargets(in: state)
+        guard !missing.isEmpty else { return seal() }
+        phase = .storing
+        roundLostPeer = false
+        roundLostStream = false
+        for target in missing { pending[target.peer] = target }
+        return missing.map { target in
+            if target == Target(peer: coordinator) { return .install }
+            return .send(
+                Send(
+                    target: target, file: file(of: target), usesStream: streams.contains(target),
+                    allocationVersion: reservation.allocationVersion,
+                    minimumIndex: state.appliedIndex))
+        }
+    }
+
+    /// A stream also ends when the client pauses, so its failure does not count against the peer.
+    private mutating func recordFailure(of target: Target) {
+        if streams.remove(target) != nil {
+            roundLostStream = true
+        } else {
+            roundLostPeer = true
+            failed.insert(target.peer)
+        }
+    }
+
+    /// - Returns: `nil` to begin another round.
+    private mutating func continueRound() -> [Action]? {
+        guard pending.isEmpty else { return [] }
+        guard phase == .storing else { return nil }
+        if roundLostPeer {
+            phase = .replacingFailed
+            return reallocate(excluding: [])
+        }
+        return roundLostStream ? nil : seal()
+    }
+
+    /// - Returns: `nil` to begin another round.
+    private mutating func recover(from refusal: Refusal, in state: PinsetState) -> [Action]? {
+        let own = Target(peer: coordinator)
+        switch (phase, refusal) {
+        case (.avoidingUnreachable, .noSpace): return storeMissingFiles(in: state)
+        case (.replacingFailed, .noSpace) where roundLostStream: break
+        case (.replacingFailed, .noSpace) where !receipts.isEmpty: return seal()
+        case (.replacingFailed, .noSpace) where !hasRetriedFailedPeers:
+            // The only candidates may just have paused for longer than the connect timeout.
+            hasRetriedFailedPeers = true
+            failed = []
+        case (.sealing, .receiptOutdated(coordinator, _, let dropped)) where receipts[own] != nil:
+            // The same shard was unpinned meanwhile, so this file is a new replica of it.
+            pending[coordinator] = own
+            return [.renew(generation: dropped)]
+        case (.sealing, .receiptOutdated(let peer, _, _)),
+            (.sealing, .receiptFromStranger(let peer)):
+            receipts = receipts.filter { $0.key.peer != peer }
+        case (.sealing, .tooFewReceipts) where skipsHolders: skipsHolders = false
+        default: return [.fail(.refused(refusal))]
+        }
+        return nil
+    }
+
+    // MARK: Commands
+
+    private var aborted: [Action] { [.fail(.undeliverable(.noReservation(number: number)))] }
+
+    private func reallocate(excluding peers: Set<PeerID>) -> [Action] {
+        let excluded = failed.union(peers).sorted()
+        return [.perform(.reallocateShard(upload, number: number, excluding: excluded))]
+    }
+
+    private mutating func seal() -> [Action] {
+        phase = .sealing
+        let proofs = targets.compactMap { receipts[$0] }.sorted { $0.peer < $1.peer }
+        guard !fragments.isEmpty else {
+            return [.settle(.sealShard(upload, number: number, shard, receipts: proofs))]
+        }
+        let coded = CodedShard(shard: shard, fragments: fragments, receipts: proofs)
+        return [.settle(.sealFragments(upload, number: number, coded))]
+    }
+
+    // MARK: Targets
+
+    private static func allTargets(of reservation: Reservation) -> [Target] {
+        let numbers = reservation.fragmentNumbers
+        return reservation.peers.enumerated().map {
+            Target(peer: $1, fragment: numbers.isEmpty ? nil : numbers[$0])
+        }
+    }
+
+    private func missingTargets(in state: PinsetState) -> [Target] {
+        targets.filter { target in
+            guard receipts[target] == nil else { return false }
+            if target.peer == coordinator { return true }
+            let isHeld = state.shard(file(of: target).cid)?.hasGoodCopy(on: target.peer) == true
+            return state.peer(target.peer) != nil && !(skipsHolders && isHeld)
+        }
+    }
+
+    private func file(of target: Target) -> ShardDescription {
+        target.fragment.map { fragments[$0] } ?? shard
+    }
+}

@@ -1,0 +1,94 @@
+import Logging
+import Multiformats
+import NIOCore
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+/// Performs the transfers of one shard.
+struct ShardSender: Sendable {
+    let upload: UploadID
+    let number: Int
+    let environment: TransferEnvironment
+
+    func makeStream(
+        to target: DeliveryMachine.Target, allocationVersion: Int, minimumIndex: LogIndex
+    ) -> ShardStream {
+        let transfer = makeTransfer(.stream, allocationVersion, minimumIndex)
+        return ShardStream(
+            queueByteCount: target.fragment == nil ? 2 << 20 : 1 << 20,
+            budget: environment.streamBudget
+        ) { try await transmit(transfer, body: $0, to: target.peer) }
+    }
+
+    /// - Parameter spool: `nil` for a standalone daemon, which cannot reach any peer.
+    func perform(
+        _ send: DeliveryMachine.Send, stream: ShardStream?, spool: ShardFile?,
+        scheme: ErasureScheme?
+    ) async -> DeliveryMachine.Event {
+        let peer = send.target.peer
+        do {
+            let signed: SignedReceipt
+            if send.usesStream, let stream {
+                signed = try await stream.finish(as: send.file.cid)
+            } else {
+                guard let spool else { throw PeerError.noAddress(peer) }
+                signed = try await transmit(spool, scheme: scheme, for: send)
+            }
+            let receipt = try signed.verified(
+                shard: send.file.cid, upload: upload, number: number, from: peer)
+            TransferMetrics.countDelivery(wasStreamed: send.usesStream)
+            return .stored(receipt)
+        } catch {
+            if !Task.isCancelled { report(error, of: send) }
+            return .sendFailed(peer)
+        }
+    }
+
+    private func report(_ error: any Error, of send: DeliveryMachine.Send) {
+        let metadata: Logger.Metadata = [
+            "shard": "\(send.file.cid)", "peer": "\(send.target.peer)", "error": "\(error)",
+        ]
+        if send.usesStream {
+            environment.log.info("shard stream interrupted; using the spool", metadata: metadata)
+        } else {
+            environment.log.warning("cannot deliver a shard to a peer", metadata: metadata)
+        }
+    }
+
+    private func transmit(
+        _ spool: ShardFile, scheme: ErasureScheme?, for send: DeliveryMachine.Send
+    ) async throws -> SignedReceipt {
+        let workers = environment.storage.workers
+        if let fragment = send.target.fragment, let scheme {
+            return try await transmit(
+                makeTransfer(.stream, send.allocationVersion, send.minimumIndex),
+                body: SpooledFragment(fragment, of: spool, scheme: scheme, workers: workers),
+                to: send.target.peer)
+        }
+        let framing = ShardFraming.archive(shard: send.file.cid, blockCount: send.file.blockCount)
+        return try await transmit(
+            makeTransfer(framing, send.allocationVersion, send.minimumIndex),
+            body: ShardPieces(shard: spool, workers: workers), to: send.target.peer)
+    }
+
+    private func transmit<Body: AsyncSequence & Sendable>(
+        _ transfer: ShardTransfer, body: Body, to peer: PeerID
+    ) async throws -> SignedReceipt where Body.Element == ByteBuffer {
+        if peer == environment.id {
+            let staging = environment.storage.store.staging.ownFragments
+            return try await ShardIntake(environment, staging: staging).take(transfer, body: body)
+        }
+        let record = try await environment.driver.read { $0.peer(peer) }
+        guard let network = environment.network, let record else { throw PeerError.noAddress(peer) }
+        return try await network.send(transfer, body: body, to: record)
+    }
+
+    private func makeTransfer(
+        _ framing: ShardFraming, _ allocationVersion: Int, _ minimumIndex: LogIndex
+    ) -> ShardTransfer {
+        ShardTransfer(
+            upload: upload, number: number, framing: framing, allocationVersion: allocationVersion,
+            attempt: environment.attempts.nextNumber(), minimumIndex: minimumIndex)
+    }
+}

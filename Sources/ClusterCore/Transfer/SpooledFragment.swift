@@ -1,0 +1,77 @@
+import ErasureCoding
+import NIOCore
+import Pinset
+import PosixIO
+import ShardPlanner
+import ShardStorage
+
+/// One fragment computed from a sealed shard file, in `ShardFraming.stream`.
+///
+/// Each target reads the file by itself, so a stalled peer does not delay the others.
+struct SpooledFragment: AsyncSequence, Sendable {
+    private let file: ShardFile
+    private let extractor: FragmentExtractor
+    private let workers: WorkerPool
+
+    init(_ number: Int, of file: ShardFile, scheme: ErasureScheme, workers: WorkerPool) throws {
+        self.file = file
+        self.workers = workers
+        let layout = FragmentLayout(
+            dataCount: scheme.dataCount, parityCount: scheme.parityCount,
+            shardByteCount: file.byteCount)
+        extractor = try FragmentExtractor(fragment: number, of: layout)
+    }
+
+    /// Describes all fragments of a shard that was not encoded while it was written.
+    ///
+    /// The file is verified last: receivers cannot detect corruption that preceded the encoding.
+    static func describeAll(
+        of file: ShardFile, shard: ShardDescription, scheme: ErasureScheme, workers: WorkerPool
+    ) async throws -> [ShardDescription] {
+        var fragments: [ShardDescription] = []
+        let tap = try FragmentTap(scheme, streams: [:], hashers: workers) { fragments = $0 }
+        let reader = file.makeReader()
+        let buffer = AlignedBuffer(byteCount: ShardFileReader.pieceByteCount)
+        defer { withExtendedLifetime(buffer) {} }
+        var header: [UInt8] = []
+        for start in stride(from: 0, to: file.byteCount, by: buffer.byteCount) {
+            try Task.checkCancellation()
+            let range = (start..<file.byteCount).prefix(buffer.byteCount)
+            try await workers.run { buffer.bytes.copyMemory(from: try reader.read(range)) }
+            if start == 0 { header = Array(buffer.bytes.prefix(FragmentLayout.headerByteCount)) }
+            try await tap.append(UnsafeRawBufferPointer(start: buffer.base, count: range.count))
+        }
+        try await tap.finish(header: header)
+        let inspection = try await workers.run { try ShardInspection(file, shard) }
+        while try await workers.run({ try inspection.advance() }) > 0 {
+            try Task.checkCancellation()
+        }
+        return fragments
+    }
+
+    func makeAsyncIterator() -> AsyncIterator {
+        AsyncIterator(reader: file.makeReader(), extractor: extractor, workers: workers)
+    }
+
+    struct AsyncIterator: AsyncIteratorProtocol {
+        let reader: ShardFileReader
+        let extractor: FragmentExtractor
+        let workers: WorkerPool
+        let framer = FragmentFramer()
+        var position = 0
+
+        mutating func next() async throws -> ByteBuffer? {
+            let layout = extractor.layout
+            defer { position += 1 }
+            if position > layout.blockCount { return nil }
+            try Task.checkCancellation()
+            if position == layout.blockCount {
+                return ByteBuffer(bytes: ShardFraming.finalFrame(shard: framer.finish(layout).cid))
+            }
+            let block = try await workers.run { [extractor, reader, position] in
+                try extractor.block(at: position, reading: reader.read)
+            }
+            return try framer.frame(block)
+        }
+    }
+}

@@ -1,0 +1,181 @@
+import AsyncSupport
+import Multiformats
+import NIOCore
+import Pinset
+import PosixIO
+import ShardPlanner
+import Testing
+
+@testable import ClusterCore
+@testable import ShardStorage
+
+/// Writers, taps, streams and receivers, connected without a network.
+struct ShardStreamTests {
+    private let fixture: StoreFixture
+    private let budget = StreamBudget(byteCount: 8 << 20)
+    private let upload = UploadID(high: 1, low: 2)
+
+    init() throws { fixture = try StoreFixture() }
+
+    @Test(arguments: [(1, 8), (5, 1 << 20), (3, 2 << 20), (5984, 8), (5985, 8)])
+    func aStreamReproducesTheFile(blockCount: Int, byteCount: Int) async throws {
+        let stream = makeStream(into: 0)
+        let staged = try await write(blockCount, of: byteCount, ReplicaTap(streams: [stream]))
+        _ = try await stream.finish(as: staged.cid)
+        #expect(try load(receivedPath(0)) == load(staged.path))
+    }
+
+    @Test func aFinalFrameWithAnotherCIDIsRejected() async throws {
+        let stream = makeStream(into: 0)
+        _ = try await write(2, of: 8, ReplicaTap(streams: [stream]))
+        await #expect(throws: ShardContentError.self) {
+            try await stream.finish(as: StoreFixture.block("other").cid)
+        }
+    }
+
+    @Test func aStreamOfAnyOtherLengthIsRejected() async throws {
+        let block = try StoreFixture.block("block")
+        var bytes: [UInt8] = []
+        CARWriter.appendSectionHead(block.cid, blockByteCount: block.bytes.count, to: &bytes)
+        bytes += block.bytes + ShardFraming.finalFrame(shard: try ListNode.root(of: [block.cid]))
+        for count in 0...bytes.count + 1 {
+            let body = PieceQueue(capacity: 1000)
+            body.push(ByteBuffer(bytes: (bytes + [0]).prefix(count)), isLast: true)
+            do {
+                _ = try await receive(body, into: count)
+                #expect(count == bytes.count)
+            } catch is ShardContentError {
+                #expect(count != bytes.count)
+            }
+        }
+    }
+
+    @Test(arguments: [ShardStream.Interruption.slow, .idle, .overBudget])
+    func anInterruptedStreamReleasesItsProducer(reason: ShardStream.Interruption) async throws {
+        let budget = StreamBudget(byteCount: reason == .overBudget ? 0 : 1 << 20)
+        let exited = OneShot<Void, Never>()
+        let stream = ShardStream(
+            queueByteCount: 1 << 20, budget: budget, interval: .milliseconds(5)
+        ) {
+            _ in
+            defer { exited.resolve(.success(())) }
+            return try await OneShot<SignedReceipt, CancellationError>()
+                .value(ifCancelled: CancellationError())
+        }
+        await stream.write(ByteBuffer(repeating: 1, count: reason == .idle ? 1 << 18 : 2 << 20))
+        if reason == .idle { await exited.value() }
+        await #expect(throws: reason) { try await stream.finish(as: StoreFixture.block("x").cid) }
+        #expect(budget.acquire(1 << 20) == (reason != .overBudget))
+    }
+
+    @Test(arguments: [(1, 70_000), (5, 700_001)])
+    func streamedAndSpooledFragmentsAreEqual(blockCount: Int, byteCount: Int) async throws {
+        let scheme = try ErasureScheme(dataCount: 3, parityCount: 2)
+        let streams = Dictionary(uniqueKeysWithValues: (0..<5).map { ($0, makeStream(into: $0)) })
+        var fragments: [ShardDescription] = []
+        let tap = try FragmentTap(scheme, streams: streams, hashers: fixture.workers) {
+            fragments = $0
+        }
+        let staged = try await write(blockCount, of: byteCount, tap)
+        try #require(fragments.count == 5)
+        #expect(try await describeFragments(of: staged, scheme) == fragments)
+        for (number, stream) in streams {
+            _ = try await stream.finish(as: fragments[number].cid)
+            let body = try SpooledFragment(
+                number, of: staged.open(), scheme: scheme, workers: fixture.workers)
+            let spooled = try await receive(body, into: 10 + number)
+            #expect(spooled.shardDescription == fragments[number])
+            #expect(try load(spooled.path) == load(receivedPath(number)))
+        }
+    }
+
+    @Test func aCorruptSpoolIsNotEncoded() async throws {
+        let staged = try await write(1, of: 70_000, ReplicaTap(streams: []))
+        try FileDescriptor(staged.path, for: .update).writeAll([0xff], at: 5000)
+        await #expect(throws: ShardFileError.self) {
+            try await describeFragments(of: staged, ErasureScheme(dataCount: 2, parityCount: 1))
+        }
+    }
+
+    @Test func onlyANewerAttemptCancelsTheOneInProgress() async throws {
+        let (attempts, started, exited) = (TransferAttempts(), OneShot<Void, Never>(), Signal())
+        let first = Task {
+            try await attempts.runExclusively(transfer(attempt: 2)) {
+                defer { exited.give() }
+                started.resolve(.success(()))
+                try await OneShot<Void, CancellationError>().value(ifCancelled: CancellationError())
+            }
+        }
+        await started.value()
+        await #expect(throws: ShardIntakeError.busy(upload, number: 0)) {
+            try await attempts.runExclusively(transfer(attempt: 1)) {}
+        }
+        #expect(try await attempts.runExclusively(transfer(attempt: 3)) { exited.isGiven })
+        await #expect(throws: ShardIntakeError.superseded(upload, number: 0)) {
+            try await first.value
+        }
+    }
+
+    // MARK: Fixtures
+
+    private func transfer(attempt: UInt64) -> ShardTransfer {
+        ShardTransfer(
+            upload: upload, number: 0, framing: .stream, allocationVersion: 1, attempt: attempt,
+            minimumIndex: .beforeFirst)
+    }
+
+    /// Writes a shard of distinct blocks, with a checkpoint after the first.
+    private func write(
+        _ blockCount: Int, of byteCount: Int, _ tap: any ShardTap
+    ) async throws -> StagedShard {
+        let writer = try await fixture.store.staging.makeWriter(upload: "sent", number: 0)
+        writer.attach(tap)
+        let list = ListNodeBuilder()
+        for number in 0..<blockCount {
+            let padding = [UInt8](repeating: UInt8(number % 200 + 1), count: byteCount - 8)
+            let block = try StoreFixture.block(withUnsafeBytes(of: number, Array.init) + padding)
+            try await fixture.append(block, to: writer)
+            if let leaf = try list.append(block.cid) { try await writer.append(listNode: leaf) }
+            if number == 0 { _ = try await writer.flush() }
+        }
+        return try await writer.seal(listNodes: list.finish().blocks)
+    }
+
+    private func makeStream(into number: Int) -> ShardStream {
+        ShardStream(queueByteCount: 1 << 20, budget: budget, interval: .seconds(600)) { body in
+            let staged = try await receive(body, into: number)
+            let identity = PeerIdentity()
+            let receipt = Receipt(
+                peer: identity.peer, storageID: .random(), generation: 0,
+                fileByteCount: staged.fileByteCount)
+            return try SignedReceipt(
+                receipt, shard: staged.cid, upload: upload, number: number, identity: identity)
+        }
+    }
+
+    /// The reservation starts empty and is extended on demand.
+    private func receive<Body: AsyncSequence>(
+        _ body: Body, into number: Int
+    ) async throws -> StagedShard where Body.Element == ByteBuffer {
+        let writer = try await fixture.store.staging.makeWriter(upload: "received", number: number)
+        let receiver = ShardReceiver(.stream, writer: writer, hashers: fixture.workers) { $0 }
+        for try await piece in body { try await receiver.take(piece) }
+        return try await receiver.finish()
+    }
+
+    private func describeFragments(
+        of staged: StagedShard, _ scheme: ErasureScheme
+    ) async throws -> [ShardDescription] {
+        try await SpooledFragment.describeAll(
+            of: staged.open(), shard: staged.shardDescription, scheme: scheme,
+            workers: fixture.workers)
+    }
+
+    private func receivedPath(_ number: Int) -> String {
+        "\(fixture.directory)/staging/received/\(number)"
+    }
+
+    private func load(_ path: String) throws -> ByteBuffer {
+        ByteBuffer(bytes: try FileSystem.loadFile(path, byteLimit: 64 << 20))
+    }
+}
