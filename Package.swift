@@ -79,8 +79,8 @@ let package = Package(
         .target(
             name: "ClusterCore",
             dependencies: [
-                "AsyncSupport", "Importer", "Multiformats", "Pinset", "PosixIO", "ShardPlanner",
-                "ShardStorage",
+                "AsyncSupport", "ErasureCoding", "Importer", "Multiformats", "Pinset", "PosixIO",
+                "ShardPlanner", "ShardStorage",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "Logging", package: "swift-log"),
@@ -223,9 +223,9 @@ let package = Package(
         .testTarget(
             name: "ClusterCoreTests",
             dependencies: [
-                "ClusterCore", "EtcdClient", "EtcdSupervisor", "Multiformats", "PeerTransport",
-                "Pinset", "PosixIO", "ReplicatedLog", "SeededRandom", "ShardPlanner",
-                "ShardStorage", "Spill",
+                "AsyncSupport", "ClusterCore", "EtcdClient", "EtcdSupervisor", "Multiformats",
+                "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog", "SeededRandom",
+                "ShardPlanner", "ShardStorage", "Spill",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "Logging", package: "swift-log"),
