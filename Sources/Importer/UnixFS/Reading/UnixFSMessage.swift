@@ -19,30 +19,31 @@ struct UnixFSMessage {
         var reader = ProtobufReader(bytes)
         var type: UnixFSNode.NodeType?
         self.type = .raw
-        while let (field, wireType) = try reader.nextField() {
+        while let entry = try reader.nextField() {
+            let field = entry.number
             switch field {
             case 1:
-                let code = try reader.varint(wireType, in: field)
+                let code = try entry.varint()
                 guard type == nil else { throw .repeatedField(field) }
                 guard let known = UnixFSNode.NodeType(rawValue: code) else {
                     throw .unknownType(code)
                 }
                 type = known
-            case 2: try Self.set(&data, field, reader.bytes(wireType, in: field))
-            case 3: try Self.set(&fileByteCount, field, reader.varint(wireType, in: field))
-            case 4: try appendBlockByteCounts(from: &reader, wireType)
-            case 5: try Self.set(&hashType, field, reader.varint(wireType, in: field))
-            case 6: try Self.set(&fanout, field, reader.varint(wireType, in: field))
+            case 2: try Self.set(&data, field, entry.bytes())
+            case 3: try Self.set(&fileByteCount, field, entry.varint())
+            case 4: try appendBlockByteCounts(from: entry, in: bytes)
+            case 5: try Self.set(&hashType, field, entry.varint())
+            case 6: try Self.set(&fanout, field, entry.varint())
             case 7:
-                let value = try reader.varint(wireType, in: field)
+                let value = try entry.varint()
                 guard let mode = UInt32(exactly: value) else { throw .valueOutOfRange(field) }
                 try Self.set(&self.mode, field, mode)
             case 8:
-                let range = try reader.bytes(wireType, in: field)
+                let range = try entry.bytes()
                 let time = try Self.time(
                     UnsafeRawBufferPointer(rebasing: bytes[range]))
                 try Self.set(&mtime, field, time)
-            default: try reader.skip(wireType, in: field)
+            default: break
             }
         }
         guard let type else { throw .missingType }
@@ -59,17 +60,17 @@ struct UnixFSMessage {
     /// Takes both forms of a repeated number: one field each, as every UnixFS writer does, and
     /// packed, as any protobuf reader must.
     private mutating func appendBlockByteCounts(
-        from reader: inout ProtobufReader, _ wireType: UInt64
+        from field: ProtobufReader.Field, in bytes: UnsafeRawBufferPointer
     ) throws(UnixFSNodeError) {
-        guard wireType == ProtobufReader.lengthDelimited else {
-            blockByteCounts.append(try reader.varint(wireType, in: 4))
+        guard case .bytes(let range) = field.value else {
+            blockByteCounts.append(try field.varint())
             return
         }
-        let packed = try reader.bytes(wireType, in: 4)
-        var packedReader = ProtobufReader(
-            UnsafeRawBufferPointer(rebasing: reader.buffer[packed]))
-        while !packedReader.isAtEnd {
-            blockByteCounts.append(try packedReader.varint(ProtobufReader.varint, in: 4))
+        var packed = ProtobufReader(bytes, range: range)
+        do {
+            while !packed.isAtEnd { blockByteCounts.append(try packed.varint()) }
+        } catch {
+            throw .truncated
         }
     }
 
@@ -79,11 +80,12 @@ struct UnixFSMessage {
         var reader = ProtobufReader(bytes)
         var seconds: UInt64?
         var nanoseconds: UInt32?
-        while let (field, wireType) = try reader.nextField() {
-            switch field {
-            case 1: try set(&seconds, 8, reader.varint(wireType, in: 8))
-            case 2: try set(&nanoseconds, 8, reader.fixed32(wireType, in: 8))
-            default: try reader.skip(wireType, in: 8)
+        while let field = try reader.nextField() {
+            switch (field.number, field.value) {
+            case (1, .varint(let value)): try set(&seconds, 8, value)
+            case (2, .fixed32(let value)): try set(&nanoseconds, 8, value)
+            case (1, _), (2, _): throw .wrongWireType(field: 8)
+            default: break
             }
         }
         guard let seconds, nanoseconds ?? 0 < 1_000_000_000 else { throw .valueOutOfRange(8) }
@@ -92,72 +94,28 @@ struct UnixFSMessage {
     }
 }
 
-/// Reads protobuf fields one after the other; every length is checked against the buffer.
-private struct ProtobufReader {
-    static let varint: UInt64 = 0
-    static let lengthDelimited: UInt64 = 2
-
-    let buffer: UnsafeRawBufferPointer
-    private var position = 0
-
-    init(_ buffer: UnsafeRawBufferPointer) { self.buffer = buffer }
-
-    var isAtEnd: Bool { position == buffer.count }
-
-    /// Field number and wire type of the next field, `nil` at the end.
-    mutating func nextField() throws(UnixFSNodeError) -> (field: UInt64, wireType: UInt64)? {
-        if isAtEnd { return nil }
-        let tag = try number()
-        guard tag >> 3 != 0 else { throw .wrongWireType(field: 0) }
-        return (tag >> 3, tag & 7)
-    }
-
-    mutating func varint(
-        _ wireType: UInt64, in field: UInt64
-    ) throws(UnixFSNodeError) -> UInt64 {
-        guard wireType == Self.varint else { throw .wrongWireType(field: field) }
-        return try number()
-    }
-
-    mutating func fixed32(
-        _ wireType: UInt64, in field: UInt64
-    ) throws(UnixFSNodeError) -> UInt32 {
-        guard wireType == 5 else { throw .wrongWireType(field: field) }
-        let range = try advance(by: 4)
-        return UInt32(
-            littleEndian: buffer.loadUnaligned(
-                fromByteOffset: range.lowerBound, as: UInt32.self))
-    }
-
-    mutating func bytes(
-        _ wireType: UInt64, in field: UInt64
-    ) throws(UnixFSNodeError) -> Range<Int> {
-        guard wireType == Self.lengthDelimited else { throw .wrongWireType(field: field) }
-        return try advance(by: number())
-    }
-
-    mutating func skip(_ wireType: UInt64, in field: UInt64) throws(UnixFSNodeError) {
-        switch wireType {
-        case Self.varint: _ = try number()
-        case 1: _ = try advance(by: 8)
-        case Self.lengthDelimited: _ = try advance(by: number())
-        case 5: _ = try advance(by: 4)
-        default: throw .wrongWireType(field: field)
-        }
-    }
-
-    private mutating func number() throws(UnixFSNodeError) -> UInt64 {
+extension ProtobufReader {
+    fileprivate mutating func nextField() throws(UnixFSNodeError) -> Field? {
+        let field: Field?
         do {
-            return try Varint.decode(buffer, at: &position)
+            field = try next()
         } catch {
-            throw .truncated
+            guard case .unsupportedWireType(let number, _, _) = error else { throw .truncated }
+            throw .wrongWireType(field: number)
         }
+        guard field?.number != 0 else { throw .wrongWireType(field: 0) }
+        return field
+    }
+}
+
+extension ProtobufReader.Field {
+    fileprivate func varint() throws(UnixFSNodeError) -> UInt64 {
+        guard case .varint(let integer) = value else { throw .wrongWireType(field: number) }
+        return integer
     }
 
-    private mutating func advance(by count: UInt64) throws(UnixFSNodeError) -> Range<Int> {
-        guard count <= UInt64(buffer.count - position) else { throw .truncated }
-        let start = position
-        position += Int(count)
-        return start..<position
+    fileprivate func bytes() throws(UnixFSNodeError) -> Range<Int> {
+        guard case .bytes(let range) = value else { throw .wrongWireType(field: number) }
+        return range
     }
 }
