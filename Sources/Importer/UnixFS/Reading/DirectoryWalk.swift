@@ -90,6 +90,23 @@ package struct DirectoryWalk: Sendable {
         return found
     }
 
+    /// The next CIDs of both entries and the directory's own blocks, in order.
+    package func upcomingLinks(_ count: Int) -> [CID] {
+        var found: [CID] = []
+        for frame in frames.reversed() {
+            for slot in frame.slots[frame.next...].prefix(count - found.count) {
+                switch slot {
+                case .entry(let entry): found.append(entry.cid)
+                case .child(let cid, _): found.append(cid)
+                }
+            }
+        }
+        return found
+    }
+
+    /// Omits the entries below the block that `next` requested.
+    package mutating func skipBlock() { awaited = nil }
+
     private mutating func takeSlot() -> HAMTNode.Slot? {
         while let last = frames.indices.last {
             if frames[last].next < frames[last].slots.count {
