@@ -28,10 +28,12 @@ package final class ShardFile: Sendable {
     package let serial: UInt32
     package let path: String
     package let byteCount: Int
-    private let file: FileDescriptor
+    let file: FileDescriptor
     private let header: CARv2.Header
     private let index: MultihashIndex
-    fileprivate let verified = VerifiedBlocks()
+    let verified = VerifiedBlocks()
+    /// Start offsets of the ranges that were read with direct I/O, on any worker.
+    let directReads = Mutex<Set<Int>>([])
     private let onClose = Mutex<(@Sendable () -> Void)?>(nil)
 
     package init(path: String, copy: ShardCopyID, serial: UInt32) throws {

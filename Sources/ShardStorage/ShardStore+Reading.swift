@@ -64,22 +64,31 @@ extension ShardStore {
         do {
             return try file(serial)?.locate(cid)
         } catch {
-            // One that is not there was not renamed or removed by us.
-            let isLost = (error as? IOError).map { $0.isDamage || $0.isNotFound } ?? false
-            if error is ShardFileError || isLost {
-                state.withLock { state in
-                    state.close(serial)
-                    if state.copies[serial] != nil { state.damaged.insert(serial) }
-                }
-            }
+            noteFailure(error, serial: serial)
             failure = error
             return nil
         }
     }
 
+    /// Schedules an inspection of a replica if the error suggests that its file is damaged.
+    package func noteFailure(_ error: any Error, reading copy: ShardCopyID) {
+        if let serial = state.withLock({ $0.copies[copy] }) { noteFailure(error, serial: serial) }
+    }
+
+    private func noteFailure(_ error: any Error, serial: UInt32) {
+        // One that is not there was not renamed or removed by us.
+        let isLost = (error as? IOError).map { $0.isDamage || $0.isNotFound } ?? false
+        if error is ShardFileError || isLost {
+            state.withLock { state in
+                state.close(serial)
+                if state.copies[serial] != nil { state.damaged.insert(serial) }
+            }
+        }
+    }
+
     /// An open file of a copy, or `nil` when it is not here.
     package func file(of copy: ShardCopyID) throws -> ShardFile? {
-        guard let serial = state.withLock({ $0.names[copy] }) else { return nil }
+        guard let serial = state.withLock({ $0.copies[copy] }) else { return nil }
         return try file(serial)
     }
 

@@ -39,6 +39,16 @@ final class VerifiedBlocks: Sendable {
         }
     }
 
+    /// Forgets the blocks of a range that must be read from the disk again.
+    func remove(overlapping range: Range<Int>) {
+        memory.withLock { memory in
+            let stale = memory.blocks.filter {
+                range.overlaps($0.offset..<$0.offset + $0.byteCount)
+            }
+            memory.blocks.subtract(stale)
+        }
+    }
+
     /// What lies in the page cache may be other bytes by now.
     func removeAll() { memory.withLock { $0 = Memory() } }
 }
