@@ -6,7 +6,7 @@ import Multiformats
 /// What form of content a request wants (trustless gateway specification).
 struct ContentQuery: Sendable {
     enum Format: Sendable {
-        case plain, raw, archive
+        case plain, raw, archive, tar
     }
 
     private(set) var format = Format.plain
@@ -20,6 +20,8 @@ struct ContentQuery: Sendable {
     private(set) var isDownload = false
     /// The peer whose copies are to be read; an addition to the specification, for checking them.
     private(set) var source: PeerID?
+    /// A pinned root whose index lists the content; an addition that saves a search.
+    private(set) var root: CID?
     private var entityBytes: EntityBytes?
     private var scopeName = "all"
 
@@ -46,6 +48,9 @@ struct ContentQuery: Sendable {
             switch parts.first {
             case "application/vnd.ipld.raw":
                 format = .raw
+                return
+            case "application/x-tar":
+                format = .tar
                 return
             case "application/vnd.ipld.car":
                 do {
@@ -81,10 +86,11 @@ struct ContentQuery: Sendable {
             switch value {
             case "raw": format = .raw
             case "car": format = .archive
+            case "tar": format = .tar
             default:
                 throw Problem(
                     .badParameter,
-                    "unknown format '\(value.prefix(40))'; use raw or car")
+                    "unknown format '\(value.prefix(40))'; use raw, car or tar")
             }
         case "dag-scope":
             guard ["block", "entity", "all"].contains(value) else {
@@ -107,6 +113,7 @@ struct ContentQuery: Sendable {
                 encodedFileName = Self.encoded(String(String.UnicodeScalarView(safe)))
             }
         case "download": isDownload = value == "true"
+        case "root": root = try CID(value)
         case "from": source = try PeerID(value)
         default: break  // gateways ignore what they do not know
         }
@@ -125,19 +132,11 @@ struct ContentQuery: Sendable {
     func etag(of cid: CID) -> String {
         switch format {
         case .raw: "\"\(cid).raw\""
+        case .tar: "W/\"\(cid).x-tar\""
         case .plain: "\"\(cid)\""
         case .archive:
             "W/\"\(cid).car.\(scopeName)-\(entityBytes.map { "\($0.from):\($0.to ?? -1)" } ?? "")"
                 + "-\(listsDuplicates ? "y" : "n")\""
-        }
-    }
-
-    /// Whether an If-None-Match names this entity tag; the comparison is the weak one.
-    static func matches(_ etag: String, _ field: String) -> Bool {
-        let plain = etag.hasPrefix("W/") ? String(etag.dropFirst(2)) : etag
-        return field.split(separator: ",").contains { candidate in
-            let name = candidate.drop { $0 == " " }
-            return name == "*" || name == plain || name == "W/\(plain)"
         }
     }
 }

@@ -5,53 +5,55 @@ import Importer
 import IngestAPI
 import Multiformats
 import NIOCore
-import Spill
+import Pinset
+import Telemetry
 
 /// `GET /ipfs/{cid}[/path]`: blocks, archives and the plain bytes of files, every block verified on
 /// its way out.
 struct ContentRoute: Sendable {
-    private(set) var reader: BlockReader
-    let scratch: any ScratchSpace
+    let reader: BlockReader
     let metrics: DaemonMetrics
 
-    func respond(
-        to request: Request, path: [[UInt8]], target: RequestTarget, context: APIContext
-    ) async throws -> Response {
-        let query = try ContentQuery(
-            QueryString.parse(target.query), accept: request.headers[.accept])
-        let root = try CID(String(decoding: path[0], as: UTF8.self))
-        var route = self
-        route.reader.source = query.source
-        // Ends with the last byte sent: what is unpinned meanwhile stays readable for this read.
-        route.reader.lease = reader.store.beginReading(of: root)
-        let response = try await route.respond(to: request, root, path.dropFirst(), query)
+    var routes: [Route] {
+        [
+            Route(.get, "/ipfs/{root}/{path*}", scopes: [.read], freshness: .onMiss) {
+                try await respond(to: $0)
+            }
+        ]
+    }
+
+    private func respond(to call: APICall) async throws -> Response {
+        let query = try ContentQuery(call.query(), accept: call.request.headers[.accept])
+        let response = try await respond(to: call.request, call.cid(), call.subpath, query)
         // A single block is written with the head of its answer.
-        return query.format == .raw ? response : response.paced(on: context.channel.eventLoop)
+        return query.format == .raw ? response : response.paced(on: call.context.channel.eventLoop)
     }
 
     private func respond(
-        to request: Request, _ root: CID, _ below: ArraySlice<[UInt8]>, _ query: ContentQuery
+        to request: Request, _ root: CID, _ below: [[UInt8]], _ query: ContentQuery
     ) async throws -> Response {
-        let resolution = try await resolve(root, Array(below))
+        let dataset = try await reader.open(query.root ?? root, from: query.source)
+        let resolution = try await dataset.resolve(below, below: root)
         let etag = query.etag(of: resolution.terminal)
         // A part of something else than the client has is of no use to it.
         let isSame = request.headers[.ifRange].map { $0 == etag } ?? true
         let range = isSame ? request.headers[.range] : nil
         var response: Response
-        if let known = request.headers[.ifNoneMatch], ContentQuery.matches(etag, known) {
+        if let known = request.headers[.ifNoneMatch], EntityTag.matches(etag, known) {
             // What was removed is not confirmed to those who keep a copy.
-            if below.isEmpty { _ = try await reader.block(root) }
+            if below.isEmpty { _ = try await dataset.block(root) }
             response = Response(status: .notModified)
         } else {
+            // A missing top block gets an error status. A block missing below it aborts the body.
+            let cid = resolution.terminal
+            let content = Content(cid: cid, block: try await dataset.block(cid), dataset: dataset)
             switch query.format {
-            case .raw:
-                response = try await raw(resolution.terminal, range)
-            case .archive:
-                response = try await archive(resolution, query)
+            case .raw: response = try raw(content.block, range)
+            case .archive: response = archive(content, path: resolution.blocksOnTheWay, query)
+            case .tar: response = try tar(content)
             case .plain:
                 let name = query.fileName.map { Array($0.utf8) } ?? below.last ?? []
-                response = try await plain(
-                    resolution.terminal, type: FileType.named(name), range)
+                response = try plain(content, type: FileType.named(name), range)
             }
         }
         response.headers[.eTag] = etag
@@ -78,6 +80,7 @@ struct ContentRoute: Sendable {
             case .plain: nil
             case .raw: ".bin"
             case .archive: ".car"
+            case .tar: ".tar"
             }
         let name = query.fileName ?? ending.map { "\(cid)\($0)" }
         let isSaved = ending != nil || query.isDownload
@@ -86,23 +89,9 @@ struct ContentRoute: Sendable {
             + (query.encodedFileName.map { "; filename*=UTF-8''\($0)" } ?? "")
     }
 
-    private func resolve(_ root: CID, _ path: [[UInt8]]) async throws -> PathResolver.Resolution {
-        var resolver = PathResolver(root: root, path: path)
-        while true {
-            switch try resolver.next() {
-            case .needBlock(let cid):
-                let block = try await reader.block(cid)
-                try block.withUnsafeReadableBytes { try resolver.supply($0, for: cid) }
-            case .resolved(let resolution):
-                return resolution
-            }
-        }
-    }
-
     // MARK: Forms
 
-    private func raw(_ cid: CID, _ range: String?) async throws -> Response {
-        let block = try await reader.block(cid)
+    private func raw(_ block: ByteBuffer, _ range: String?) throws -> Response {
         let selection = try RangeSelection(range, byteCount: block.readableBytes)
         metrics.sent(selection.range.count)
         let bytes = block.getSlice(
@@ -113,112 +102,77 @@ struct ContentRoute: Sendable {
             body: ResponseBody(byteBuffer: bytes))
     }
 
-    private func archive(
-        _ resolution: PathResolver.Resolution, _ query: ContentQuery
-    ) async throws -> Response {
-        // A missing root is an answer of its own; what is missing below ends the stream.
-        if !resolution.terminal.isIdentity { _ = try await reader.block(resolution.terminal) }
-        let stream = ArchiveStream(
-            blocksOnTheWay: resolution.blocksOnTheWay, terminal: resolution.terminal,
-            scope: query.scope, listsDuplicates: query.listsDuplicates, reader: reader,
-            scratch: scratch)
+    private func archive(_ content: Content, path: [CID], _ query: ContentQuery) -> Response {
         let type =
             "application/vnd.ipld.car; version=1; order=dfs; dups=\(query.listsDuplicates ? "y" : "n")"
-        return Response(
-            status: .ok, headers: [.contentType: type, .acceptRanges: "none"],
-            body: body(SendableStream(next: Handover(stream))))
-    }
-
-    private func plain(
-        _ cid: CID, type: String, _ range: String?
-    ) async throws -> Response {
-        switch try await kind(of: cid) {
-        case .directory: return try directory(cid)
-        case .symlink(let target):
-            return .text(String(decoding: target, as: UTF8.self), type: "inode/symlink")
-        case .data:
-            return try await raw(cid, range)
-        case .file: break
+        let body = ContentWriter.body(reader: reader, metrics: metrics) { output in
+            let blocks = BlockStream(
+                path: path, root: content.cid, rootBlock: content.block, scope: query.scope,
+                listsDuplicates: query.listsDuplicates, in: content.dataset)
+            // The root is the end of the path, as in Kubo, so that the CAR can be imported.
+            try await output.writeArchive(root: content.cid, from: blocks)
         }
-        var stream = try FileStream(root: cid, reader: reader)
-        let byteCount = try await stream.open()
-        let selection = try RangeSelection(range, byteCount: byteCount)
-        stream.select(selection.range)
         return Response(
-            status: selection.status,
-            headers: selection.headers(type: type),
-            body: body(
-                SendableStream(next: Handover(stream)), byteCount: selection.range.count))
+            status: .ok, headers: [.contentType: type, .acceptRanges: "none"], body: body)
     }
 
-    private enum ContentKind {
-        case file, directory, data
-        case symlink([UInt8])
-    }
-
-    private func kind(of cid: CID) async throws -> ContentKind {
-        if cid.codec == .raw { return .file }
-        guard cid.codec == .dagPB else { return .data }
-        let block = try await reader.block(cid)
-        let node = try block.withUnsafeReadableBytes { bytes in
-            do {
-                return try UnixFSNode(cid: cid, block: bytes)
-            } catch {
-                throw Problem(
-                    .badRequest, "\(cid) is not UnixFS (\(error)); request it with format=raw")
-            }
+    private func tar(_ content: Content) throws -> Response {
+        _ = try UnixFSNode(requested: content.cid, block: content.block)
+        let body = ContentWriter.body(reader: reader, metrics: metrics) { output in
+            try await output.writeTar(
+                content.cid, block: content.block, named: Array(content.cid.description.utf8),
+                from: content.blocks(.all))
         }
-        if node.isFile { return .file }
-        guard node.type == .symlink else { return .directory }
-        return .symlink(block.withUnsafeReadableBytes { Array($0[node.payload]) })
-    }
-
-    /// A directory's entries, one JSON object a line.
-    private func directory(_ cid: CID) throws -> Response {
-        let stream = try DirectoryStream(root: cid, reader: reader)
         return Response(
-            status: .ok, headers: [.contentType: "application/x-ndjson"],
-            body: body(SendableStream(next: Handover(stream))))
+            status: .ok, headers: [.contentType: "application/x-tar", .acceptRanges: "none"],
+            body: body)
     }
 
-    // MARK: Sending
-
-    /// A body that is pulled from a stream. An error after it has begun cuts the connection, so that
-    /// no reader takes a part for the whole.
-    private func body(_ stream: SendableStream, byteCount: Int? = nil) -> ResponseBody {
-        ResponseBody(contentLength: byteCount) { [metrics] writer in
-            do {
-                while let piece = try await stream.next.stream.next() {
-                    metrics.sent(piece.readableBytes)
-                    try await writer.write(piece)
-                }
-            } catch {
-                if case BlockReadError.corrupt = error { metrics.foundCorruptBlock() }
-                throw error
-            }
-            try await writer.finish(nil)
+    private func plain(_ content: Content, type: String, _ range: String?) throws -> Response {
+        guard content.cid.codec == .raw || content.cid.codec == .dagPB else {
+            return try raw(content.block, range)
         }
+        let node = try UnixFSNode(requested: content.cid, block: content.block)
+        if node.isFile {
+            return file(
+                content, type: type, try RangeSelection(range, byteCount: node.fileByteCount))
+        }
+        guard node.type == .symlink else { return directory(content) }
+        let target = content.block.withUnsafeReadableBytes {
+            String(decoding: $0[node.payload], as: UTF8.self)
+        }
+        return .text(target, type: "inode/symlink")
+    }
+
+    private func file(_ content: Content, type: String, _ selection: RangeSelection) -> Response {
+        let range = selection.range
+        let body = ContentWriter.body(byteCount: range.count, reader: reader, metrics: metrics) {
+            output in
+            guard let last = range.last else { return }
+            let blocks = content.blocks(.entity(EntityBytes(from: range.lowerBound, to: last)))
+            try await output.writeFile(
+                content.cid, block: content.block, range: range, from: blocks)
+        }
+        return Response(
+            status: selection.status, headers: selection.headers(type: type), body: body)
+    }
+
+    private func directory(_ content: Content) -> Response {
+        let body = ContentWriter.body(reader: reader, metrics: metrics) { output in
+            try await output.writeListing(
+                content.cid, block: content.block, from: content.blocks(.entity(nil)))
+        }
+        return Response(status: .ok, headers: [.contentType: "application/x-ndjson"], body: body)
     }
 }
 
-/// Something read piece by piece.
-protocol ByteStream {
-    mutating func next() async throws -> ByteBuffer?
-}
+/// What a request's path names, with its verified top block.
+private struct Content: Sendable {
+    let cid: CID
+    let block: ByteBuffer
+    let dataset: DatasetReader
 
-extension FileStream: ByteStream {}
-extension ArchiveStream: ByteStream {}
-
-/// Carries a stream from the handler that opened it to the writer that sends it.
-struct SendableStream: Sendable {
-    let next: Handover
-}
-
-/// `@unchecked Sendable`: the handler makes it and has returned before the writer uses it.
-final class Handover: @unchecked Sendable {
-    var stream: any ByteStream
-
-    init(_ stream: any ByteStream) {
-        self.stream = stream
+    func blocks(_ scope: DAGWalk.Scope) -> BlockStream {
+        BlockStream(root: cid, rootBlock: block, scope: scope, in: dataset)
     }
 }

@@ -1,0 +1,167 @@
+import Multiformats
+import NIOCore
+import Pinset
+import ShardPlanner
+
+/// Finds one block, trying the cheapest places first: the read's index, the local catalogue, other
+/// indexes, then all peers.
+final class BlockLookup {
+    private let cid: CID
+    private let dataset: DatasetReader
+    private let reader: BlockReader
+    /// Layouts whose index has responded since the state was last refreshed.
+    private var consulted: Set<UploadID> = []
+    private var indexedFailure: (any Error)?
+    private var localFailure: (any Error)?
+    private var peerFailures = ReadFailure()
+
+    init(_ cid: CID, in dataset: DatasetReader) {
+        self.cid = cid
+        self.dataset = dataset
+        reader = dataset.reader
+    }
+
+    private var environment: ReadEnvironment { reader.environment }
+
+    func run() async throws -> ByteBuffer {
+        var applied = environment.driver.position.applied
+        // A root may just have been committed, or its shards moved, compacted or converted.
+        for _ in 0..<2 {
+            if let bytes = try await searchEverywhere() {
+                if let localFailure { environment.whenDamaged(localFailure) }
+                return bytes
+            }
+            // Only a confirmed absence needs quorum. Other failures are reported without it.
+            let needsQuorum = environment.network != nil && peerFailures.isEmpty
+            let level: ReadLevel = needsQuorum ? .linearizable : .plain
+            let current = try await environment.driver.read(level) { $0.appliedIndex }
+            if current == applied { break }
+            applied = current
+        }
+        if let indexedFailure, indexedFailure is BlockUnavailable { throw indexedFailure }
+        guard peerFailures.isEmpty else { throw peerFailures.error(for: cid) }
+        throw localFailure ?? indexedFailure ?? BlockReadError.notFound(cid)
+    }
+
+    private func searchEverywhere() async throws -> ByteBuffer? {
+        (consulted, indexedFailure, localFailure, peerFailures) = ([], nil, nil, ReadFailure())
+        let hints = dataset.hints
+        if let index = hints.index, let bytes = try await read(using: index) { return bytes }
+        if let bytes = try await readLocally() { return bytes }
+        if let bytes = try await read(under: [dataset.root] + hints.roots) { return bytes }
+        let search = try await PeerSearch(cid, environment)
+        if let peer = hints.peer, let bytes = try await search.guess(peer) { return bytes }
+        if let bytes = try await read(under: reader.indexes.recentRoots) { return bytes }
+        if let bytes = try await reader.listNodes.codedShardNode(cid, from: reader.shards) {
+            return bytes
+        }
+        if let bytes = try await read(under: reader.rootsInLocalIndexes(listing: cid)) {
+            return bytes
+        }
+        if let bytes = try await searchPeers(search) { return bytes }
+        return try await read(under: unindexedRoots())
+    }
+
+    private func readLocally() async throws -> ByteBuffer? {
+        let found: (bytes: ByteBuffer, shard: CID?)
+        do {
+            found = try await reader.localBlock(cid, lease: dataset.lease)
+        } catch BlockReadError.notFound {
+            return nil
+        } catch {
+            if case BlockReadError.tooLarge = error { throw error }
+            localFailure = error
+            return nil
+        }
+        if let shard = found.shard, DAGLinks.canHold(cid.codec), dataset.hints.roots.isEmpty {
+            try await adoptIndex(of: environment.driver.read { $0.pinnedRoots(using: shard) })
+        }
+        return found.bytes
+    }
+
+    /// Lets the rest of a read by bare CID use the index of a root that contains it.
+    private func adoptIndex(of roots: [CID]) async throws {
+        let index = try await environment.driver.read { [reader] state -> IndexHandle? in
+            guard let root = roots.first, let pin = state.root(root) else { return nil }
+            return reader.indexes.stored(root: root, layout: pin.upload, in: state)
+        }
+        dataset.updateHints { ($0.roots, $0.index) = (roots, index) }
+    }
+
+    private func searchPeers(_ search: PeerSearch) async throws -> ByteBuffer? {
+        let (bytes, failures) = try await search.run { roots in
+            try await read(under: roots)
+        } found: { peer in
+            dataset.updateHints { $0.peer = peer }
+        }
+        peerFailures = failures
+        return bytes
+    }
+
+    /// Coded shards are in no catalogue, so without a stored index only a scan finds their blocks.
+    private func unindexedRoots() async throws -> [CID] {
+        try await environment.driver.read { [unreachable = peerFailures.unreachable] state in
+            guard state.fragmentCount > 0 else { return [] }
+            return state.layoutsNeedingIndex(lost: unreachable, limit: .max).map(\.root)
+        }
+    }
+
+    private func read(under roots: [CID]) async throws -> ByteBuffer? {
+        guard !roots.isEmpty else { return nil }
+        for pin in try await environment.driver.read({ state in roots.compactMap { state.root($0) }
+        }) {
+            for layout in pin.uploads where !consulted.contains(layout) {
+                if let bytes = try await read(under: pin.root, layout: layout) { return bytes }
+            }
+        }
+        return nil
+    }
+
+    private func read(under root: CID, layout: UploadID) async throws -> ByteBuffer? {
+        let stored = try await environment.driver.read { [reader] in
+            reader.indexes.stored(root: root, layout: layout, in: $0)
+        }
+        if let stored, let bytes = try await read(using: stored) { return bytes }
+        guard consulted.insert(layout).inserted else { return nil }
+        let isCoded = try await environment.driver.read { state in
+            state.fragmentCount > 0
+                && state.shards(ofUpload: layout).contains { !$0.codings.isEmpty }
+        }
+        guard isCoded else { return nil }
+        do {
+            return try await read(using: reader.indexes.derived(root: root, layout: layout))
+        } catch BlockReadError.notFound {
+            // The layout was released during the scan.
+            return nil
+        }
+    }
+
+    private func read(using index: IndexHandle) async throws -> ByteBuffer? {
+        var block: IndexedBlock?
+        var bytes: ByteBuffer?
+        do {
+            block = try await index.locate([cid])[0]
+            if let block, block.entry.hasNode { bytes = try await index.nodes([block])[0] }
+            consulted.insert(index.layout)
+        } catch {
+            try await dataset.abandon(index, after: error)
+        }
+        guard let block else {
+            indexedFailure = indexedFailure ?? index.gap
+            return nil
+        }
+        if bytes == nil {
+            switch try await reader.shards.outcomes(of: [block.location])[0] {
+            case .success(let data): bytes = data
+            case .failure(let failure):
+                if !failure.isEmpty || failure.scheme != nil {
+                    indexedFailure = failure.error(for: cid)
+                }
+                return nil
+            }
+        }
+        dataset.updateHints { ($0.index, $0.roots) = (index, [index.root]) }
+        reader.indexes.noteUse(of: index.root)
+        return bytes
+    }
+}

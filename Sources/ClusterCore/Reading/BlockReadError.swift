@@ -1,0 +1,73 @@
+import Importer
+import Multiformats
+
+/// Why a block cannot be given to a reader.
+package enum BlockReadError: Error, CustomStringConvertible {
+    case notFound(CID)
+    case tooLarge(CID, byteCount: Int)
+    /// The bytes on disk do not match the CID.
+    case corrupt(CID, shard: CID)
+
+    package var description: String {
+        switch self {
+        case .notFound(let cid):
+            "block \(cid) was not found in any committed root on a reachable peer"
+        case .tooLarge(let cid, let byteCount):
+            """
+            block \(cid) has \(byteCount) bytes; the largest block that can be served has \
+            \(ReadingLimits.maximumBlockByteCount)
+            """
+        case .corrupt(let cid, let shard):
+            """
+            block \(cid) in shard \(shard) does not match its CID: the shard file is corrupt; \
+            run `ingest-cli verify` to list all corrupt blocks
+            """
+        }
+    }
+}
+
+/// No reachable peer has a block, but an unreachable one may.
+package struct BlockUnavailable: Error, CustomStringConvertible {
+    let block: CID
+    let unreachable: [PeerID]
+    /// Set if the block is known to be in an erasure-coded shard.
+    var scheme: ErasureScheme?
+
+    package var description: String {
+        let cause =
+            scheme.map {
+                "block \(block) is erasure-coded \($0), and fewer than \($0.dataCount) intact "
+                    + "fragments are reachable"
+            } ?? "no reachable peer has an intact replica of block \(block)"
+        guard !unreachable.isEmpty else { return cause }
+        return cause + "; unreachable peers: "
+            + unreachable.map(\.description).joined(separator: ", ")
+    }
+}
+
+/// Every peer that has a block has a corrupt replica of it.
+package struct BlockDamaged: Error, CustomStringConvertible {
+    let block: CID
+    let peers: [PeerID]
+
+    package var description: String {
+        "block \(block) is corrupt on every peer that has it: "
+            + peers.map(\.description).joined(separator: ", ")
+    }
+}
+
+/// The peers that failed to supply some bytes.
+struct ReadFailure: Error {
+    var unreachable: Set<PeerID> = []
+    var corrupt: Set<PeerID> = []
+    var scheme: ErasureScheme?
+
+    var isEmpty: Bool { unreachable.isEmpty && corrupt.isEmpty }
+
+    func error(for block: CID) -> any Error {
+        guard unreachable.isEmpty, !corrupt.isEmpty else {
+            return BlockUnavailable(block: block, unreachable: unreachable.sorted(), scheme: scheme)
+        }
+        return BlockDamaged(block: block, peers: corrupt.sorted())
+    }
+}

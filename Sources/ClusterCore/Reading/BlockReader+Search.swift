@@ -1,0 +1,55 @@
+import Multiformats
+import Pinset
+import PosixIO
+import ShardStorage
+
+/// This peer's part in a search for a bare CID.
+extension BlockReader {
+    /// `nil` if no local replica has the block.
+    func searchCatalogue(for cid: CID) async throws -> SearchResponse? {
+        let storage = environment.storage
+        let shard: CID?
+        do {
+            shard = try await storage.workers.run { try storage.store.locate(cid)?.shard }
+        } catch {
+            // A damaged file may have the block. The request for it then reports the cause.
+            return SearchResponse(hasBlock: true)
+        }
+        guard let shard else { return nil }
+        let roots = try await environment.driver.read { $0.pinnedRoots(using: shard) }
+        return SearchResponse(hasBlock: true, roots: roots)
+    }
+
+    /// The roots whose locally stored index lists the block, then those whose index is unreadable.
+    func rootsInLocalIndexes(listing cid: CID) async throws -> [CID] {
+        let held = try await environment.driver.read { state -> [IndexHandle] in
+            // Otherwise the peers' catalogues cover every block.
+            guard state.fragmentCount > 0 || state.members.contains(where: { $0.status != .up })
+            else {
+                return []
+            }
+            return state.indexedLayouts(on: environment.peer).filter { state.root($0.root) != nil }
+                .compactMap { indexes.stored(root: $0.root, layout: $0.layout, in: state) }
+        }
+        var listing: [CID] = []
+        var unreadable: [CID] = []
+        for index in held where listing.count < SearchResponse.maximumRootCount {
+            do {
+                if try await index.locate([cid])[0] != nil { listing.append(index.root) }
+            } catch {
+                try await indexes.report(error, of: index)
+                unreadable.append(index.root)
+            }
+        }
+        return listing + unreadable
+    }
+}
+
+extension PinsetState {
+    /// Some of the pinned roots that use a shard.
+    func pinnedRoots(using cid: CID) -> [CID] {
+        (shard(cid)?.uses ?? []).prefix(SearchResponse.maximumRootCount)
+            .compactMap { savedPin(using: $0.upload) }.filter { $0.removedUntil == nil }.map(
+                \.record.root)
+    }
+}

@@ -1,0 +1,156 @@
+import DatasetIndex
+import Importer
+import Multiformats
+import NIOCore
+
+/// Delivers the verified blocks of a DAG in depth-first order, reading batches ahead concurrently.
+package final class BlockStream {
+    private struct Batch {
+        let task: Task<[PlannedBlock], any Error>
+        let memory: ReadBudget.Reservation
+    }
+
+    private static let batchByteCount = 2 << 20
+    /// The batch size when there is no memory for read-ahead.
+    private static let smallBatchByteCount = 256 << 10
+    /// Counts the gaps that coalescing reads, and limits the number of tiny blocks in a batch.
+    private static let blockOverheadByteCount = CoalescedRanges.maximumGap
+    private static let maximumWindow = 8
+    /// Only links to empty parts of files are skipped, so more indicates a pathological DAG.
+    private static let skipLimit = 4096
+
+    private let dataset: DatasetReader
+    private let planner: ReadPlanner
+    private var planned: [PlannedBlock] = []
+    private var batches: [Batch] = []
+    /// Grows with each batch consumed, so that a stalled client holds little.
+    private var window = 3
+    /// In reverse order.
+    private var current: [PlannedBlock] = []
+    private var currentMemory: ReadBudget.Reservation?
+    private var isAbandoned = false
+
+    /// - Parameters:
+    ///   - path: Blocks to deliver before `root`.
+    ///   - rootBlock: The verified bytes of `root`.
+    package init(
+        path: [CID] = [], root: CID, rootBlock: ByteBuffer, scope: DAGWalk.Scope,
+        listsDuplicates: Bool = true, in dataset: DatasetReader
+    ) {
+        // The seed is random so that the author of a DAG cannot provoke hash collisions.
+        let walk = DAGWalk(
+            blocksOnTheWay: path, terminal: root, scope: scope, listsDuplicates: listsDuplicates,
+            scratch: dataset.reader.environment.storage.scratch,
+            seed: UInt64.random(in: 0...UInt64.max))
+        self.dataset = dataset
+        planner = ReadPlanner(walk, known: (root, rootBlock), in: dataset)
+    }
+
+    deinit {
+        for batch in batches { batch.task.cancel() }
+    }
+
+    /// The next block, or `nil` at the end. Throws when it reaches a block that is unreadable.
+    package func next() async throws -> (cid: CID, bytes: ByteBuffer)? {
+        guard let block = try await nextPlanned() else { return nil }
+        return (block.cid, try await bytes(of: block))
+    }
+
+    /// Skips to the next occurrence of a block, for callers that walk the same DAG themselves.
+    package func take(_ cid: CID) async throws -> ByteBuffer {
+        if !cid.isIdentity, !isAbandoned {
+            for _ in 0..<Self.skipLimit {
+                guard let block = try await nextPlanned() else { break }
+                if block.cid == cid { return try await bytes(of: block) }
+            }
+            isAbandoned = true
+        }
+        return try await dataset.block(cid)
+    }
+
+    private func bytes(of block: PlannedBlock) async throws -> ByteBuffer {
+        let bytes: ByteBuffer
+        if let fetched = block.bytes {
+            bytes = fetched
+        } else {
+            // The block may have moved. Otherwise this finds out why it is unreadable.
+            bytes = try await dataset.block(block.cid)
+        }
+        if block.isAssumedLeaf,
+            try !bytes.withUnsafeReadableBytes({ try DAGLinks.links(of: block.cid, $0).isEmpty })
+        {
+            throw CorruptIndex("the skeleton lacks block \(block.cid)")
+        }
+        return bytes
+    }
+
+    private func nextPlanned() async throws -> PlannedBlock? {
+        if let block = current.popLast() { return block }
+        currentMemory = nil
+        try await startBatches()
+        guard !batches.isEmpty else {
+            try planner.end?.get()
+            return nil
+        }
+        let batch = batches.removeFirst()
+        currentMemory = batch.memory
+        current = try await withTaskCancellationHandler {
+            try await batch.task.value.reversed()
+        } onCancel: { [task = batch.task] in
+            task.cancel()
+        }
+        window = min(window + 3, Self.maximumWindow)
+        return current.popLast()
+    }
+
+    private func startBatches() async throws {
+        try Task.checkCancellation()
+        let budget = dataset.reader.budget
+        while batches.count < window {
+            if planned.isEmpty { planned = try await planner.plan() }
+            if planned.isEmpty { return }
+            let full = nextBatch(reaching: Self.batchByteCount)
+            if let memory = budget.reserveAhead(full.byteCount) {
+                start(full.blockCount, memory: memory)
+            } else if batches.isEmpty {
+                let small = nextBatch(reaching: Self.smallBatchByteCount)
+                return start(small.blockCount, memory: try await budget.reserve(small.byteCount))
+            } else {
+                return
+            }
+        }
+    }
+
+    private func nextBatch(reaching limit: Int) -> (blockCount: Int, byteCount: Int) {
+        let sizes = planned.lazy.map { $0.byteCount + Self.blockOverheadByteCount }.prefix(
+            reaching: limit
+        ) { $0 }
+        return (sizes.count, sizes.reduce(0, +))
+    }
+
+    private func start(_ blockCount: Int, memory: ReadBudget.Reservation) {
+        let blocks = Array(planned.prefix(blockCount))
+        planned.removeFirst(blockCount)
+        // Unstructured, because it outlives this call. `deinit` cancels it.
+        let task = Task { [dataset] in try await Self.fetch(blocks, from: dataset) }
+        batches.append(Batch(task: task, memory: memory))
+    }
+
+    /// Blocks that fail are left without bytes, and are retried when the stream reaches them.
+    private static func fetch(_ planned: [PlannedBlock], from dataset: DatasetReader) async throws
+        -> [PlannedBlock]
+    {
+        var blocks = planned
+        let missing = planned.indices.filter { planned[$0].bytes == nil }
+        let located = missing.filter { planned[$0].location != nil }
+        let outcomes = try await dataset.reader.shards.outcomes(
+            of: located.compactMap { planned[$0].location })
+        for case (let number, .success(let bytes)) in zip(located, outcomes) {
+            blocks[number].bytes = bytes
+        }
+        for number in missing where planned[number].location == nil {
+            blocks[number].bytes = try? await dataset.block(planned[number].cid)
+        }
+        return blocks
+    }
+}

@@ -1,0 +1,134 @@
+import AsyncSupport
+import Logging
+import Multiformats
+import NIOCore
+import Pinset
+import PosixIO
+import ShardStorage
+
+/// Reads ranges of given files, with one disk job or request per peer. It verifies nothing.
+struct FileRangeReader: Sendable {
+    enum Outcome: Sendable {
+        case read(ByteBuffer, CachedRead?)
+        /// The holder cannot read the file.
+        case unreadable
+        case unreachable
+    }
+
+    let environment: ReadEnvironment
+    let latencies: PeerLatencies
+
+    func read(_ ranges: [FileRange], from members: [PeerID: PeerRecord]) async throws -> [Outcome] {
+        let coalesced = CoalescedRanges(ranges)
+        let runs = coalesced.runs
+        let outcomes = try await withThrowingTaskGroup(of: ([Int], [Outcome]).self) { group in
+            for (peer, numbers) in Self.requests(for: runs) {
+                let extents = numbers.map {
+                    PeerReadRequest.Extent(copy: runs[$0].file.copy, range: runs[$0].range)
+                }
+                group.addTask {
+                    if peer == environment.peer { return (numbers, try await readLocally(extents)) }
+                    return (numbers, try await request(extents, from: members[peer]))
+                }
+            }
+            var outcomes = [Outcome](repeating: .unreachable, count: runs.count)
+            for try await (numbers, results) in group {
+                for (number, result) in zip(numbers, results) { outcomes[number] = result }
+            }
+            return outcomes
+        }
+        return zip(ranges, coalesced.runNumbers).map { part, run in
+            guard case .read(var bytes, let cached) = outcomes[run] else { return outcomes[run] }
+            bytes.moveReaderIndex(forwardBy: part.range.lowerBound - runs[run].range.lowerBound)
+            bytes.moveWriterIndex(to: bytes.readerIndex + part.range.count)
+            return .read(bytes.slice(), cached)
+        }
+    }
+
+    func readLocally(_ extents: [PeerReadRequest.Extent]) async throws -> [Outcome] {
+        try await environment.storage.workers.run { extents.map(load) }
+    }
+
+    /// Makes the holder check a file. Only the holder marks it as corrupt.
+    func requestInspection(of file: StoredFile, on member: PeerRecord?) async {
+        guard file.peer != environment.peer else {
+            return environment.storage.store.noteSuspicion(of: file.copy)
+        }
+        guard let member, let network = environment.network else { return }
+        environment.log.error(
+            "a peer sent a corrupt block",
+            metadata: ["peer": "\(file.peer)", "shard": "\(file.copy.shard)"])
+        // The next read or the holder's scrub finds the damage again if this request is lost.
+        _ = try? await withTimeout(.seconds(2)) {
+            try await network.read(
+                PeerReadRequest.inspect(file.copy).encoded, limit: 64, from: member)
+        }
+    }
+
+    private static func requests(for runs: [FileRange]) -> [(peer: PeerID, runs: [Int])] {
+        var requests: [(peer: PeerID, runs: [Int])] = []
+        for (peer, numbers) in Dictionary(grouping: runs.indices, by: { runs[$0].file.peer }) {
+            var allowance = -1
+            for number in numbers {
+                if runs[number].range.count > allowance
+                    || requests.last?.runs.count == PeerReadRequest.maximumRangeCount
+                {
+                    requests.append((peer, []))
+                    allowance = PeerReadRequest.maximumRangeByteCount
+                }
+                requests[requests.count - 1].runs.append(number)
+                allowance -= runs[number].range.count
+            }
+        }
+        return requests
+    }
+
+    private func load(_ extent: PeerReadRequest.Extent) -> Outcome {
+        let store = environment.storage.store
+        do {
+            guard let file = try store.file(of: extent.copy) else { return .unreadable }
+            let capacity = ShardFile.spaceByteCount(toRead: extent.range)
+            var bytes = ByteBufferAllocator().buffer(capacity: capacity)
+            var result: (start: Int, cached: CachedRead?) = (0, nil)
+            try bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: capacity) { space in
+                result = try file.read(extent.range, into: space)
+                return result.start + extent.range.count
+            }
+            bytes.moveReaderIndex(to: result.start)
+            return .read(bytes, result.cached)
+        } catch {
+            store.noteFailure(error, reading: extent.copy)
+            environment.log.error("cannot read a local block", metadata: ["error": "\(error)"])
+            return .unreadable
+        }
+    }
+
+    private func request(
+        _ extents: [PeerReadRequest.Extent], from member: PeerRecord?
+    ) async throws -> [Outcome] {
+        let unreachable = [Outcome](repeating: .unreachable, count: extents.count)
+        guard let member, let network = environment.network else { return unreachable }
+        do {
+            let limit = extents.reduce(0) { $0 + 1 + $1.range.count }
+            var response = try await latencies.measure(member.peer) {
+                try await network.read(
+                    PeerReadRequest.ranges(extents).encoded, limit: limit, from: member)
+            }
+            guard let statuses = response.readBytes(length: extents.count) else {
+                throw InvalidReadMessage()
+            }
+            return try zip(extents, statuses).map { extent, status in
+                guard status == 1 else { return .unreadable }
+                guard let bytes = response.readSlice(length: extent.range.count) else {
+                    throw InvalidReadMessage()
+                }
+                return .read(bytes, nil)
+            }
+        } catch {
+            try Task.checkCancellation()
+            environment.log.info(
+                "cannot request a block from a peer", metadata: ["error": "\(error)"])
+            return unreachable
+        }
+    }
+}

@@ -1,0 +1,178 @@
+import AsyncSupport
+import Importer
+import Multiformats
+import Pinset
+import Spill
+
+/// Relates the files of a pinned root to shards and peers.
+package struct FileSurvey: Sendable {
+    /// The part of a file or subtree that one shard holds.
+    package struct Share: Sendable {
+        package let shard: CID
+        /// The shard's position in the root's layout.
+        package var number = 0
+        package var blockCount = 0
+        package var byteCount = 0
+        package var peers: [PeerID] = []
+        package var isAvailable = false
+    }
+
+    package struct Placement: Sendable {
+        package let kind: PathKind
+        package let fileCount: Int
+        /// `false` if some blocks could not be located.
+        package let isComplete: Bool
+        package let shares: [Share]
+    }
+
+    package struct UnavailablePath: Sendable {
+        package let path: [UInt8]
+        package let cid: CID
+        package let kind: PathKind
+        package let shards: [CID]
+    }
+
+    /// Shards examined in one read of the state.
+    private static let sliceCount = 2048
+    private static let probeTimeout = Duration.seconds(3)
+
+    private let reader: BlockReader
+    private let pin: RootRecord
+
+    package init(_ pin: RootRecord, reader: BlockReader) {
+        self.pin = pin
+        self.reader = reader
+    }
+
+    private var environment: ReadEnvironment { reader.environment }
+
+    /// The shards that hold the distinct blocks below `cid`.
+    package func placement(of cid: CID) async throws -> Placement {
+        let seen = SpillTable(
+            scratch: environment.storage.scratch, seed: UInt64.random(in: 0...UInt64.max))
+        var shares: [CID: Share] = [:]
+        var isComplete = true
+        let walk = SkeletonWalk(try await openIndex(), shards: reader.shards) { block in
+            guard try seen.insertIfAbsent(SpillKey(block.entry.key), 0) == nil else { return false }
+            let shard = block.location.shard
+            shares[shard, default: Share(shard: shard)].blockCount += 1
+            shares[shard]?.byteCount += block.location.byteCount
+            return false
+        } report: { _, _, _, _ in
+            isComplete = false
+        }
+        let summary = try await walk.run(cid, at: TreePath([]))
+        return Placement(
+            kind: summary.kind, fileCount: summary.fileCount, isComplete: isComplete,
+            shares: try await addingHolders(to: Array(shares.values)))
+    }
+
+    /// Reports the paths below `cid` that are unreadable now, or would be without some peers.
+    ///
+    /// A corrupt file counts as entirely unreadable.
+    package func forEachUnavailable(
+        below cid: CID, at path: TreePath, without peers: Set<PeerID>,
+        _ body: @escaping (UnavailablePath) async throws -> Void
+    ) async throws {
+        let offline = try await unreachablePeers().union(peers)
+        let lost = try await unreadableShards(of: pin.upload, offline: offline)
+        if lost.isEmpty { return }
+        for layout in pin.retained {
+            if try await unreadableShards(of: layout.upload, offline: offline).isEmpty { return }
+        }
+        let index = try await openIndex()
+        var hasSkeleton = false
+        if case .stored(let stored, _) = index.storage {
+            hasSkeleton = try await unreadableShards(of: stored.upload, offline: offline).isEmpty
+        }
+        let walk = SkeletonWalk(index, shards: reader.shards) { block in
+            guard let sources = lost[block.location.shard], !(hasSkeleton && block.entry.hasNode)
+            else { return false }
+            // A coded shard with too few fragments still yields the blocks in its data fragments.
+            let route = sources.route(
+                under: .init(unreachable: offline, excluded: sources.corruptFiles))
+            return route?.parts(of: block.location.range) == nil
+        } report: { path, cid, kind, damage in
+            try await body(
+                UnavailablePath(
+                    path: path.bytes, cid: cid, kind: kind, shards: damage.shards.sorted()))
+        }
+        _ = try await walk.run(cid, at: path)
+    }
+
+    private func openIndex() async throws -> IndexHandle {
+        let stored = try await environment.driver.read {
+            reader.indexes.stored(root: pin.root, layout: pin.upload, in: $0)
+        }
+        if let stored {
+            do {
+                _ = try await stored.locate([pin.root])
+                return stored
+            } catch {
+                try await reader.indexes.report(error, of: stored)
+            }
+        }
+        return try await reader.indexes.derived(root: pin.root, layout: pin.upload)
+    }
+
+    private func addingHolders(to shares: [Share]) async throws -> [Share] {
+        var described: [Share] = []
+        for start in stride(from: 0, to: shares.count, by: Self.sliceCount) {
+            described += try await environment.driver.read { state -> [Share] in
+                let offline = environment.downPeers(in: state)
+                return shares[start...].prefix(Self.sliceCount).map { share in
+                    guard let record = state.shard(share.shard) else { return share }
+                    var share = share
+                    share.number = record.uses.first { $0.upload == pin.upload }?.number ?? 0
+                    share.peers = ShardSources(record, in: state, localPeer: environment.peer).peers
+                        .sorted()
+                    share.isAvailable = state.strength(of: record, offline: offline) > 0
+                    return share
+                }
+            }
+        }
+        return described.sorted { $0.number < $1.number }
+    }
+
+    private func unreadableShards(of upload: UploadID, offline: Set<PeerID>) async throws -> [CID:
+        ShardSources]
+    {
+        var unreadable: [CID: ShardSources] = [:]
+        for start in stride(from: 0, to: Int.max, by: Self.sliceCount) {
+            let (found, count) = try await environment.driver.read {
+                state -> ([ShardSources], Int) in
+                let slice = state.shards(ofUpload: upload, from: start, limit: Self.sliceCount)
+                let lost = slice.filter { state.strength(of: $0, offline: offline) <= 0 }
+                return (
+                    lost.map { ShardSources($0, in: state, localPeer: environment.peer) },
+                    slice.count
+                )
+            }
+            for sources in found { unreadable[sources.description.cid] = sources }
+            if count < Self.sliceCount { break }
+        }
+        return unreadable
+    }
+
+    /// Probes the peers, because the state lists a failed one as up until its lease expires.
+    private func unreachablePeers() async throws -> Set<PeerID> {
+        guard let network = environment.network else { return [] }
+        let members = try await environment.driver.read { $0.members }
+        return await withTaskGroup(of: PeerID?.self) { group in
+            for member in members where member.peer != environment.peer {
+                group.addTask {
+                    if environment.isDown(member) { return member.peer }
+                    // A peer that fails this request fails reads too, whatever the cause.
+                    let response = try? await withTimeout(Self.probeTimeout) {
+                        try await network.read(
+                            PeerReadRequest.ranges([]).encoded, limit: 64, from: member)
+                    }
+                    return response == nil ? member.peer : nil
+                }
+            }
+            var unreachable: Set<PeerID> = []
+            for await case let peer? in group { unreachable.insert(peer) }
+            return unreachable
+        }
+    }
+}

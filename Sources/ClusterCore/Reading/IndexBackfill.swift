@@ -1,0 +1,125 @@
+import AsyncSupport
+import DatasetIndex
+import Logging
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// Builds the indexes of roots that have none, or whose index has no intact replica left.
+package struct IndexBackfill: BackgroundWorker {
+    /// Stores an index and attaches it to a layout of a root.
+    package typealias Publish =
+        @Sendable (IndexReader, _ layout: UploadID) async throws -> Void
+
+    private static let pageCount = 256
+
+    package let monitor = WorkerMonitor(name: "index")
+    private let shards: ShardReader
+    private let budget: RepairBudget
+    private let timers: Timers
+    private let publish: Publish
+
+    package init(
+        reader: BlockReader, budget: RepairBudget, timers: Timers, publish: @escaping Publish
+    ) {
+        shards = reader.shards
+        self.budget = budget
+        self.timers = timers
+        self.publish = publish
+    }
+
+    private var environment: ReadEnvironment { shards.environment }
+
+    package func run() async throws {
+        var schedule = BackfillSchedule(retryDelay: timers.repairRetry)
+        let start = ContinuousClock.now
+        while true {
+            try await Task.sleep(for: timers.repair)
+            guard environment.driver.isLogReachable else { continue }
+            let assigned = try await assignedLayouts()
+            var backlog = assigned.count
+            monitor.setBacklog(backlog)
+            for layout in schedule.due(of: assigned, at: start.duration(to: .now)) {
+                let isBuilt = try await monitor.attempt(
+                    "cannot build a dataset index", log: environment.log
+                ) {
+                    try await build(layout)
+                }
+                if isBuilt {
+                    backlog -= 1
+                } else {
+                    schedule.postpone(layout, at: start.duration(to: .now))
+                }
+                monitor.setBacklog(backlog)
+            }
+        }
+    }
+
+    private func assignedLayouts() async throws -> [UploadID] {
+        var assigned: [UploadID] = []
+        var cursor: UploadID?
+        repeat {
+            let (own, last) = try await environment.driver.read {
+                [cursor] state -> ([UploadID], UploadID?) in
+                guard state.clusterVersion >= PeerReadRequest.requiredVersion else {
+                    return ([], nil)
+                }
+                let page = state.layoutsNeedingIndex(
+                    after: cursor, lost: environment.downPeers(in: state), limit: Self.pageCount
+                ).map(\.layout)
+                return (
+                    page.filter { Self.builder(of: $0, in: state) == environment.peer }, page.last
+                )
+            }
+            assigned += own
+            cursor = last
+        } while cursor != nil
+        return assigned
+    }
+
+    /// A holder of the first shard, which spreads the work and keeps some of it local.
+    private static func builder(of layout: UploadID, in state: PinsetState) -> PeerID? {
+        let copies = state.shard(ofUpload: layout, number: 0)?.copies ?? []
+        return copies.first { state.peer($0.peer)?.status == .up }?.peer ?? state.firstPeerUp
+    }
+
+    private func build(_ layout: UploadID) async throws {
+        guard let pin = try await environment.driver.read({ $0.savedPin(using: layout)?.record })
+        else { return }
+        monitor.setProgress("indexing \(pin.root)")
+        let index = try await IndexDerivation(
+            root: pin.root, layout: layout, shards: shards, budget: budget
+        ).complete()
+        try await publish(index, layout)
+        environment.log.info(
+            "built a dataset index",
+            metadata: ["root": "\(pin.root)", "blocks": "\(index.entryCount)"])
+        monitor.recordSuccess()
+    }
+}
+
+/// Decides when to build each missing index.
+struct BackfillSchedule {
+    private let retryDelay: Duration
+    private var pending: [UploadID: (due: Duration, backoff: Backoff)] = [:]
+
+    init(retryDelay: Duration) {
+        self.retryDelay = retryDelay
+    }
+
+    /// A layout is not due the first time it is listed: its upload may be about to attach the index.
+    mutating func due(of layouts: [UploadID], at now: Duration) -> [UploadID] {
+        let previous = pending
+        pending = [:]
+        for layout in layouts {
+            pending[layout] =
+                previous[layout] ?? (now, Backoff(first: retryDelay, limit: retryDelay * 16))
+        }
+        return layouts.filter { layout in previous[layout].map { $0.due <= now } ?? false }
+    }
+
+    mutating func postpone(_ layout: UploadID, at now: Duration) {
+        guard let delay = pending[layout]?.backoff.next() else { return }
+        pending[layout]?.due = now + delay
+    }
+}

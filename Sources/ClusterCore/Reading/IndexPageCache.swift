@@ -1,0 +1,143 @@
+import DatasetIndex
+import ShardPlanner
+import Spill
+import Synchronization
+
+/// Runs index queries on cached pages, and fetches the missing pages of many queries together.
+final class IndexPageCache: Sendable {
+    fileprivate struct Key: Hashable {
+        let index: UploadID
+        let page: Int
+    }
+
+    /// A remote index up to this size is fetched whole, so that later lookups need no round trip.
+    private static let smallIndexPageCount = 240
+    /// Neighbouring nodes are usually read together.
+    private static let skeletonClusterPageCount = 8
+
+    private let shards: ShardReader
+    /// 24 MiB, shared by all reads.
+    private let pages = Mutex(RecentValues<Key, [UInt8]>(capacity: 3072))
+    private let fetching = ReadBudget(limit: 16 << 20)
+
+    init(shards: ShardReader) {
+        self.shards = shards
+    }
+
+    /// Returns `query` for each input. A query is repeated until it finds all its pages.
+    func run<Input, Output>(
+        _ inputs: [Input], on index: StoredIndex, _ query: (IndexReader, Input) throws -> Output
+    ) async throws -> [Output] {
+        let view = PageView(cache: self, index: index.upload)
+        var outputs = [Output?](repeating: nil, count: inputs.count)
+        var reservation: ReadBudget.Reservation?
+        defer { withExtendedLifetime(reservation) {} }
+        while true {
+            var missing: Set<Int> = []
+            let reader = try Self.collecting(&missing) {
+                try IndexReader(view, byteCount: index.byteCount, root: index.root)
+            }
+            if let reader {
+                for number in inputs.indices where outputs[number] == nil {
+                    outputs[number] = try Self.collecting(&missing) {
+                        try query(reader, inputs[number])
+                    }
+                }
+            }
+            if missing.isEmpty { return outputs.compactMap { $0 } }
+            let numbers = pagesToFetch(
+                for: missing, of: index, skeletonOffset: reader?.skeletonOffset)
+            if reservation == nil {
+                reservation = try await fetching.reserve(
+                    2 * max(numbers.count, inputs.count) * IndexPage.contentByteCount)
+            }
+            for (number, page) in zip(numbers, try await index.pages(numbers, from: shards)) {
+                if missing.contains(number) { view.pin(try page.get().content, as: number) }
+                guard case .success(let found) = page else { continue }
+                pages.withLock {
+                    $0.insert(found.content, for: Key(index: index.upload, page: number))
+                }
+            }
+        }
+    }
+
+    func removeAll() {
+        pages.withLock { $0.removeAll() }
+    }
+
+    fileprivate func page(_ key: Key) -> [UInt8]? { pages.withLock { $0.value(for: key) } }
+
+    private static func collecting<Value>(_ missing: inout Set<Int>, _ body: () throws -> Value)
+        throws -> Value?
+    {
+        do {
+            return .some(try body())
+        } catch let error as PageView.Missing {
+            missing.formUnion(error.pages)
+            return .none
+        }
+    }
+
+    private func pagesToFetch(for missing: Set<Int>, of index: StoredIndex, skeletonOffset: Int?)
+        -> [Int]
+    {
+        guard !index.isLocal else { return missing.sorted() }
+        if index.pageCount <= Self.smallIndexPageCount { return Array(0..<index.pageCount) }
+        var numbers = missing
+        let firstSkeletonPage = (skeletonOffset ?? index.byteCount) / IndexPage.contentByteCount
+        for page in missing
+        where page >= firstSkeletonPage && numbers.count < Self.smallIndexPageCount {
+            let start = page - page % Self.skeletonClusterPageCount
+            numbers.formUnion(start..<min(start + Self.skeletonClusterPageCount, index.pageCount))
+        }
+        return numbers.sorted()
+    }
+}
+
+/// The pages of one index that are in memory. It pins those it uses, so that eviction cannot make
+/// a query repeat forever.
+private final class PageView: PositionedReader, Sendable {
+    struct Missing: Error {
+        let pages: [Int]
+    }
+
+    private let cache: IndexPageCache
+    private let index: UploadID
+    /// Uncontended: `IndexReader` requires a `Sendable` source.
+    private let pinned = Mutex<[Int: [UInt8]]>([:])
+
+    init(cache: IndexPageCache, index: UploadID) {
+        self.cache = cache
+        self.index = index
+    }
+
+    func pin(_ page: [UInt8], as number: Int) { pinned.withLock { $0[number] = page } }
+
+    func read(at offset: UInt64, into bytes: UnsafeMutableRawBufferPointer) throws {
+        var missing: [Int] = []
+        var done = 0
+        while done < bytes.count {
+            let (number, start) = (Int(offset) + done).quotientAndRemainder(
+                dividingBy: IndexPage.contentByteCount)
+            let count = min(IndexPage.contentByteCount - start, bytes.count - done)
+            if let page = page(number) {
+                page[start..<start + count].withUnsafeBytes {
+                    UnsafeMutableRawBufferPointer(rebasing: bytes[done...]).copyMemory(from: $0)
+                }
+            } else {
+                missing.append(number)
+            }
+            done += count
+        }
+        guard missing.isEmpty else { throw Missing(pages: missing) }
+    }
+
+    private func page(_ number: Int) -> [UInt8]? {
+        if let page = pinned.withLock({ $0[number] }) { return page }
+        guard let page = cache.page(IndexPageCache.Key(index: index, page: number)) else {
+            return nil
+        }
+        pin(page, as: number)
+        return page
+    }
+}

@@ -1,0 +1,134 @@
+import AsyncSupport
+import Importer
+import Logging
+import Multiformats
+import NIOCore
+import Pinset
+import PosixIO
+
+/// Requests a block by CID from other peers, for when no index says where it is.
+struct PeerSearch: Sendable {
+    private enum Response: Sendable {
+        case block(ByteBuffer)
+        case hint(SearchResponse)
+        case absent, corrupt, unreachable
+    }
+
+    private static let concurrency = 12
+    /// A guess that takes longer gives way to the parallel search.
+    private static let guessTimeout = Duration.seconds(2)
+
+    private let cid: CID
+    private let environment: ReadEnvironment
+    private let others: [PeerRecord]
+    private let applied: LogIndex
+    private let supportsHints: Bool
+
+    init(_ cid: CID, _ environment: ReadEnvironment) async throws {
+        let (members, applied, version) = try await environment.driver.read {
+            ($0.members, $0.appliedIndex, $0.clusterVersion)
+        }
+        self.cid = cid
+        self.environment = environment
+        self.applied = applied
+        others = environment.network == nil ? [] : members.filter { $0.peer != environment.peer }
+        supportsHints = version >= PeerReadRequest.requiredVersion
+    }
+
+    /// The verified block from one peer's replicas.
+    func block(from peer: PeerID) async throws -> ByteBuffer {
+        guard let member = others.first(where: { $0.peer == peer }) else {
+            throw BlockReadError.notFound(cid)
+        }
+        switch try await request(from: member, hintOnly: false) {
+        case .block(let bytes): return bytes
+        case .absent, .hint: throw BlockReadError.notFound(cid)
+        case .corrupt: throw BlockDamaged(block: cid, peers: [peer])
+        case .unreachable: throw BlockUnavailable(block: cid, unreachable: [peer])
+        }
+    }
+
+    /// The verified block, if the peer that probably has it supplies it promptly.
+    func guess(_ peer: PeerID) async throws -> ByteBuffer? {
+        guard let member = others.first(where: { $0.peer == peer }), !environment.isDown(member),
+            environment.network?.isSilent(peer) == false
+        else { return nil }
+        let response = try await withTimeout(Self.guessTimeout) {
+            try await request(from: member, hintOnly: false)
+        }
+        guard case .block(let bytes)? = response else { return nil }
+        return bytes
+    }
+
+    /// Queries all peers concurrently until one response leads to the block.
+    ///
+    /// - Parameters:
+    ///   - readUnder: Tries the indexes of the roots that a peer named.
+    ///   - found: Receives the peer, if one supplied the block itself.
+    func run(
+        readUnder: ([CID]) async throws -> ByteBuffer?, found: (PeerID) -> Void
+    ) async throws -> (ByteBuffer?, ReadFailure) {
+        try await withThrowingTaskGroup(of: (PeerRecord, Response).self) { group in
+            defer { group.cancelAll() }
+            var failure = ReadFailure(
+                unreachable: Set(others.filter(environment.isDown).map(\.peer)))
+            var waiting = others.filter { !failure.unreachable.contains($0.peer) }[...]
+            var pendingCount = 0
+            while true {
+                while pendingCount < Self.concurrency, let member = waiting.popFirst() {
+                    group.addTask {
+                        (member, try await request(from: member, hintOnly: supportsHints))
+                    }
+                    pendingCount += 1
+                }
+                guard let (member, first) = try await group.next() else { return (nil, failure) }
+                pendingCount -= 1
+                var response = first
+                if case .hint(let hint) = first {
+                    if let bytes = try await readUnder(hint.roots) { return (bytes, failure) }
+                    if hint.hasBlock { response = try await request(from: member, hintOnly: false) }
+                }
+                switch response {
+                case .block(let bytes):
+                    found(member.peer)
+                    return (bytes, failure)
+                case .corrupt: failure.corrupt.insert(member.peer)
+                case .unreachable: failure.unreachable.insert(member.peer)
+                case .absent, .hint: break
+                }
+            }
+        }
+    }
+
+    private func request(from member: PeerRecord, hintOnly: Bool) async throws -> Response {
+        guard let network = environment.network else { return .absent }
+        do {
+            if hintOnly {
+                let query = PeerReadRequest.search(cid, minimumIndex: applied).encoded
+                let response = try await network.read(query, limit: 4096, from: member)
+                return .hint(try SearchResponse(decoding: response))
+            }
+            let bytes = try await network.block(
+                cid, minimumIndex: applied, limit: ReadingLimits.maximumBlockByteCount, from: member
+            )
+            guard let bytes else { return .absent }
+            let isIntact = try await environment.storage.hashers.run {
+                try bytes.withUnsafeReadableBytes { try BlockVerifier().verify(cid, $0) }
+            }
+            if isIntact { return .block(bytes) }
+            environment.log.error(
+                "a peer sent a corrupt block",
+                metadata: ["peer": "\(member.peer)", "block": "\(cid)"])
+            return .corrupt
+        } catch PeerError.corrupt(_, let message) {
+            environment.log.error(
+                "a peer has a corrupt block",
+                metadata: ["peer": "\(member.peer)", "block": "\(cid)", "error": "\(message)"])
+            return .corrupt
+        } catch let error where error is PeerError || error is InvalidReadMessage {
+            environment.log.info(
+                "cannot request a block from a peer", metadata: ["error": "\(error)"])
+            return .unreachable
+        }
+    }
+}

@@ -1,0 +1,80 @@
+import AsyncSupport
+import Synchronization
+
+/// Bounds the bytes that all readers together have fetched and not yet sent.
+///
+/// Read-ahead gets memory only while little is in use. Bytes that a reader needs now wait their turn.
+final class ReadBudget: Sendable {
+    /// Memory that returns to the budget with the last reference.
+    final class Reservation: Sendable {
+        let byteCount: Int
+        private let budget: ReadBudget
+
+        fileprivate init(_ byteCount: Int, of budget: ReadBudget) {
+            self.byteCount = byteCount
+            self.budget = budget
+        }
+
+        deinit { budget.release(byteCount) }
+    }
+
+    private typealias Grant = OneShot<Reservation, CancellationError>
+
+    private struct State {
+        var usedByteCount = 0
+        var waiting: [(byteCount: Int, grant: Grant)] = []
+    }
+
+    /// Smaller reads cost no more than their connection, and never wait behind stalled downloads.
+    private static let exemptByteCount = 64 << 10
+
+    private let limit: Int
+    private let readAheadLimit: Int
+    /// A lock, because reservations are released synchronously.
+    private let state = Mutex(State())
+
+    init(limit: Int, readAheadLimit: Int = 0) {
+        self.limit = limit
+        self.readAheadLimit = readAheadLimit
+    }
+
+    var usedByteCount: Int { state.withLock { $0.usedByteCount } }
+    var isUnderPressure: Bool { usedByteCount > readAheadLimit }
+
+    func reserveAhead(_ byteCount: Int) -> Reservation? {
+        let isGranted = state.withLock { state in
+            guard state.usedByteCount + byteCount <= readAheadLimit else { return false }
+            state.usedByteCount += byteCount
+            return true
+        }
+        return isGranted ? Reservation(byteCount, of: self) : nil
+    }
+
+    /// Waits for memory. To avoid deadlock, the caller may hold only read-ahead meanwhile.
+    func reserve(_ byteCount: Int) async throws -> Reservation {
+        guard byteCount > Self.exemptByteCount else { return Reservation(0, of: self) }
+        let grant = Grant()
+        state.withLock { $0.waiting.append((min(byteCount, limit - readAheadLimit), grant)) }
+        release(0)
+        return try await grant.value(ifCancelled: CancellationError())
+    }
+
+    private func release(_ byteCount: Int) {
+        let granted = state.withLock { state in
+            state.usedByteCount -= byteCount
+            var granted: [(byteCount: Int, grant: Grant)] = []
+            while let next = state.waiting.first {
+                if !next.grant.isDone {
+                    guard state.usedByteCount + next.byteCount <= limit else { break }
+                    state.usedByteCount += next.byteCount
+                    granted.append(next)
+                }
+                state.waiting.removeFirst()
+            }
+            return granted
+        }
+        for (byteCount, grant) in granted {
+            grant.resolve(.success(Reservation(byteCount, of: self)))
+        }
+    }
+}

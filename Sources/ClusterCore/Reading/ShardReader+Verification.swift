@@ -1,0 +1,144 @@
+import Importer
+import Multiformats
+import NIOCore
+import PosixIO
+import ShardStorage
+
+/// A block and the position of its bytes in a shard file.
+package struct LocatedBlock: Equatable, Sendable {
+    package let cid: CID
+    package let shard: CID
+    package let offset: Int
+    package let byteCount: Int
+
+    package init(cid: CID, shard: CID, offset: Int, byteCount: Int) {
+        self.cid = cid
+        self.shard = shard
+        self.offset = offset
+        self.byteCount = byteCount
+    }
+
+    var range: Range<Int> { offset..<offset + byteCount }
+}
+
+/// Reads that check their bytes and try other files after a mismatch.
+extension ShardReader {
+    /// Runs on a hashing thread and returns which ranges are intact. `number` identifies the range.
+    typealias Check = @Sendable ([(number: Int, fetched: Fetched)]) throws -> [Bool]
+    typealias Verified = Result<ByteBuffer, ReadFailure>
+
+    /// Reads blocks and verifies them against their CIDs. A batch of about 2 MiB is efficient.
+    package func blocks(_ wanted: [LocatedBlock]) async throws -> [ByteBuffer] {
+        try zip(wanted, await outcomes(of: wanted)).map { block, outcome in
+            try outcome.mapError { $0.error(for: block.cid) }.get()
+        }
+    }
+
+    func outcomes(of wanted: [LocatedBlock]) async throws -> [Verified] {
+        if let large = wanted.first(where: { $0.byteCount > ReadingLimits.maximumBlockByteCount }) {
+            throw BlockReadError.tooLarge(large.cid, byteCount: large.byteCount)
+        }
+        let (outcomes, masked) = try await read(
+            wanted.map { ShardRange(shard: $0.shard, range: $0.range) }
+        ) {
+            try Self.verify($0.map { (wanted[$0.number], $0.fetched) })
+        }
+        for block in masked.map({ wanted[$0] }) {
+            environment.whenDamaged(BlockReadError.corrupt(block.cid, shard: block.shard))
+        }
+        return outcomes
+    }
+
+    /// - Returns: The outcomes, and which ranges are corrupt locally but were read elsewhere.
+    func read(
+        _ ranges: [ShardRange], check: @escaping Check
+    ) async throws -> (outcomes: [Verified], masked: [Int]) {
+        guard !ranges.isEmpty else { return ([], []) }
+        var placement = try await placement(of: Set(ranges.map(\.shard)))
+        var outcomes = [Verified](repeating: .failure(ReadFailure()), count: ranges.count)
+        let wrong = try await attempt(
+            Array(ranges.indices), of: ranges, at: placement, check, &outcomes
+        ).wrong
+        var masked: [Int] = []
+        var suspects: Set<StoredFile> = []
+        for var pending in Dictionary(grouping: wrong.keys, by: { ranges[$0].shard }).values {
+            var search = SuspectSearch()
+            while !pending.isEmpty, let excluded = search.next() {
+                placement.conditions.excluded = excluded
+                let retry = try await attempt(pending, of: ranges, at: placement, check, &outcomes)
+                for files in retry.wrong.values {
+                    search.suspect(files)
+                    if files.count == 1 { suspects.formUnion(files) }
+                }
+                guard !retry.intact.isEmpty else { continue }
+                suspects.formUnion(excluded)
+                if excluded.contains(where: { $0.peer == environment.peer }) {
+                    masked += retry.intact
+                }
+                pending.removeAll(where: retry.intact.contains)
+            }
+            for number in pending { suspects.formUnion(wrong[number] ?? []) }
+        }
+        for file in suspects {
+            await files.requestInspection(of: file, on: placement.members[file.peer])
+        }
+        return (outcomes, masked)
+    }
+
+    private func attempt(
+        _ numbers: [Int], of ranges: [ShardRange], at placement: Placement,
+        _ check: @escaping Check,
+        _ outcomes: inout [Verified]
+    ) async throws -> (intact: [Int], wrong: [Int: Set<StoredFile>]) {
+        var candidates: [(number: Int, fetched: Fetched)] = []
+        for (number, outcome) in zip(
+            numbers, try await fetch(numbers.map { ranges[$0] }, at: placement))
+        {
+            switch outcome {
+            case .success(let fetched): candidates.append((number, fetched))
+            case .failure(let failure): outcomes[number] = .failure(failure)
+            }
+        }
+        let verdicts = try await environment.storage.hashers.run { [candidates] in
+            try check(candidates)
+        }
+        var intact: [Int] = []
+        var wrong: [Int: Set<StoredFile>] = [:]
+        for ((number, fetched), isIntact) in zip(candidates, verdicts) {
+            if isIntact {
+                outcomes[number] = .success(fetched.bytes)
+                intact.append(number)
+            } else {
+                outcomes[number] = .failure(ReadFailure(corrupt: Set(fetched.files.map(\.peer))))
+                wrong[number] = Set(fetched.files)
+            }
+        }
+        return (intact, wrong)
+    }
+
+    private static func verify(_ blocks: [(block: LocatedBlock, fetched: Fetched)]) throws -> [Bool]
+    {
+        var verdicts = blocks.map {
+            $0.fetched.cached?.isVerified($0.block.cid, at: $0.block.range) == true
+        }
+        let unknown = blocks.indices.filter { !verdicts[$0] }
+        let batched = unknown.filter { blocks[$0].block.cid.hashFunction == .sha2_256 }
+        let digests = batched.map { blocks[$0].fetched.bytes }.withReadableBytes {
+            BatchSHA256.digests(of: $0)
+        }
+        for (number, digest) in zip(batched, digests) {
+            verdicts[number] = blocks[number].block.cid.withDigest { $0.elementsEqual(digest) }
+        }
+        let verifier = BlockVerifier()
+        for number in unknown {
+            let (block, fetched) = blocks[number]
+            if block.cid.hashFunction != .sha2_256 {
+                verdicts[number] = try fetched.bytes.withUnsafeReadableBytes {
+                    try verifier.verify(block.cid, $0)
+                }
+            }
+            fetched.cached?.record(block.cid, at: block.range, isIntact: verdicts[number])
+        }
+        return verdicts
+    }
+}

@@ -1,0 +1,164 @@
+import Multiformats
+import NIOCore
+import Pinset
+import PosixIO
+import ShardStorage
+
+/// A range of a shard file.
+struct ShardRange: Sendable {
+    let shard: CID
+    let range: Range<Int>
+}
+
+/// Reads ranges of shards from local or remote replicas or fragments, with failover and hedging.
+package struct ShardReader: Sendable {
+    /// Unverified bytes and the files that they came from.
+    struct Fetched: Sendable {
+        let bytes: ByteBuffer
+        let files: [StoredFile]
+        let cached: CachedRead?
+    }
+
+    /// Where some shards were stored when a read began.
+    struct Placement: Sendable {
+        var shards: [CID: ShardSources] = [:]
+        var members: [PeerID: PeerRecord] = [:]
+        var conditions = ShardSources.Conditions()
+
+        var routes: [CID: ShardRoute] { shards.compactMapValues { $0.route(under: conditions) } }
+    }
+
+    typealias Outcome = Result<Fetched, ReadFailure>
+
+    /// The parts of one range, before they are joined.
+    private struct Gathered: Sendable {
+        let route: ShardRoute
+        let files: [StoredFile]
+        var parts: [ByteBuffer] = []
+        var cached: CachedRead?
+    }
+
+    var environment: ReadEnvironment
+    private let latencies = PeerLatencies()
+
+    init(_ environment: ReadEnvironment) {
+        self.environment = environment
+    }
+
+    var files: FileRangeReader { FileRangeReader(environment: environment, latencies: latencies) }
+
+    func placement(of shards: Set<CID>) async throws -> Placement {
+        try await environment.driver.read { state in
+            var placement = Placement()
+            for record in shards.compactMap({ state.shard($0) }) {
+                let sources = ShardSources(record, in: state, localPeer: environment.peer)
+                placement.shards[record.description.cid] = sources
+                for peer in sources.peers where peer != environment.peer {
+                    if let member = state.peer(peer), !environment.isDown(member),
+                        state.clusterVersion >= PeerReadRequest.requiredVersion
+                    {
+                        placement.members[peer] = member
+                    } else {
+                        placement.conditions.unreachable.insert(peer)
+                    }
+                }
+            }
+            return placement
+        }
+    }
+
+    /// Reads the ranges. If a peer is overdue and can be avoided, a second read races the first.
+    func fetch(_ ranges: [ShardRange], at placement: Placement) async throws -> [Outcome] {
+        guard !placement.members.isEmpty else { return try await fetchOnce(ranges, at: placement) }
+        return try await fetchHedged(ranges, at: avoidingSlowPeers(placement), hedgesLeft: 2)
+    }
+
+    private func fetchHedged(
+        _ ranges: [ShardRange], at placement: Placement, hedgesLeft: Int
+    ) async throws -> [Outcome] {
+        guard hedgesLeft > 0 else { return try await fetchOnce(ranges, at: placement) }
+        return try await withThrowingTaskGroup(of: [Outcome].self) { group in
+            group.addTask { try await fetchOnce(ranges, at: placement) }
+            group.addTask {
+                let other = try await waitForBetterRoutes(than: placement)
+                return try await fetchHedged(ranges, at: other, hedgesLeft: hedgesLeft - 1)
+            }
+            defer { group.cancelAll() }
+            // Each read fails over to every usable file, so the first result is final.
+            return try await group.next() ?? []
+        }
+    }
+
+    private func waitForBetterRoutes(than placement: Placement) async throws -> Placement {
+        try await Task.sleep(for: latencies.hedgeDelay)
+        while true {
+            let other = avoidingSlowPeers(placement)
+            if other.routes != placement.routes { return other }
+            try await Task.sleep(for: latencies.hedgeDelay / 4)
+        }
+    }
+
+    private func avoidingSlowPeers(_ placement: Placement) -> Placement {
+        var placement = placement
+        let timedOut = placement.members.keys.filter { environment.network?.isSilent($0) == true }
+        placement.conditions.slow = latencies.slowPeers.union(timedOut)
+        return placement
+    }
+
+    private func fetchOnce(_ ranges: [ShardRange], at placement: Placement) async throws
+        -> [Outcome]
+    {
+        var placement = placement
+        var gathered = [Gathered?](repeating: nil, count: ranges.count)
+        while try await gather(ranges, into: &gathered, at: &placement) {}
+        let assemble: @Sendable () throws -> [Outcome] = { [gathered, placement] in
+            try zip(ranges, gathered).map { wanted, found in
+                guard let found else {
+                    let sources = placement.shards[wanted.shard]
+                    return .failure(sources?.failure(under: placement.conditions) ?? ReadFailure())
+                }
+                let bytes = try found.route.assemble(wanted.range, from: found.parts)
+                return .success(Fetched(bytes: bytes, files: found.files, cached: found.cached))
+            }
+        }
+        guard gathered.contains(where: { ($0?.parts.count ?? 0) > 1 }) else {
+            return try assemble()
+        }
+        return try await environment.storage.hashers.run(assemble)
+    }
+
+    /// Reads the ranges that are still missing, and rules out the peers and files that fail.
+    ///
+    /// - Returns: Whether any failed, so that other routes are worth trying.
+    private func gather(
+        _ ranges: [ShardRange], into gathered: inout [Gathered?], at placement: inout Placement
+    ) async throws -> Bool {
+        let routes = placement.routes
+        var parts: [FileRange] = []
+        var owners: [Int] = []
+        for (number, wanted) in ranges.enumerated() where gathered[number] == nil {
+            guard let route = routes[wanted.shard], let needed = route.parts(of: wanted.range)
+            else {
+                continue
+            }
+            gathered[number] = Gathered(route: route, files: needed.map(\.file))
+            parts += needed
+            owners += repeatElement(number, count: needed.count)
+        }
+        var hasFailures = false
+        for (part, outcome) in try await files.read(parts, from: placement.members).enumerated() {
+            let number = owners[part]
+            switch outcome {
+            case .read(let bytes, let cached):
+                gathered[number]?.parts.append(bytes)
+                if case .replica? = gathered[number]?.route { gathered[number]?.cached = cached }
+                continue
+            case .unreadable: placement.conditions.excluded.insert(parts[part].file)
+            case .unreachable: placement.conditions.unreachable.insert(parts[part].file.peer)
+            }
+            gathered[number] = nil
+            hasFailures = true
+        }
+        return hasFailures
+    }
+}

@@ -1,0 +1,151 @@
+import Importer
+import Multiformats
+import NIOCore
+import Spill
+
+/// What a path in a dataset names.
+package enum PathKind: String, Sendable {
+    case file, directory, symlink
+    /// Its top block is neither readable nor indexed.
+    case unknown
+}
+
+/// Visits the files below a CID and the locations of their blocks, without reading file data.
+final class SkeletonWalk {
+    /// Why a path cannot be read.
+    struct Damage {
+        var shards: Set<CID> = []
+        /// Some blocks could not be located or listed.
+        var isIncomplete = false
+
+        var isEmpty: Bool { shards.isEmpty && !isIncomplete }
+    }
+
+    struct Summary {
+        var kind: PathKind
+        var fileCount = 0
+        var isDamaged = false
+    }
+
+    /// Called for each block, possibly more than once. Returns whether the block is unavailable.
+    typealias Visit = (IndexedBlock) throws -> Bool
+    typealias Report = (TreePath, CID, PathKind, Damage) async throws -> Void
+
+    private let cursor: IndexCursor
+    private let scratch: any ScratchSpace
+    private let visit: Visit
+    private let report: Report
+    private let seed: UInt64
+    private let keys: CIDKeys
+    /// The file counts of undamaged directories, so that a repeated subtree is walked once.
+    private let finished: SpillTable
+
+    init(
+        _ index: IndexHandle, shards: ShardReader, visit: @escaping Visit, report: @escaping Report
+    ) {
+        let seed = UInt64.random(in: 0...UInt64.max)
+        self.seed = seed
+        self.visit = visit
+        self.report = report
+        cursor = IndexCursor(index, shards: shards, locatesLeaves: true)
+        scratch = shards.environment.storage.scratch
+        keys = CIDKeys(seed: seed)
+        finished = SpillTable(scratch: scratch, seed: seed)
+    }
+
+    /// - Parameter inherited: The damage of the directories above, which also cuts this path off.
+    func run(
+        _ cid: CID, at path: TreePath, inherited: Damage = Damage(),
+        upcoming: IndexCursor.Lookahead = { _ in [] }
+    ) async throws -> Summary {
+        var damage = inherited
+        var kind = PathKind.file
+        if let bytes = try await node(cid, &damage, upcoming: upcoming) {
+            // A block that is not UnixFS counts as a file, with everything below it.
+            let node = try? bytes.withUnsafeReadableBytes { try UnixFSNode(cid: cid, block: $0) }
+            if node?.isDirectory == true {
+                return try await directory(cid, bytes, at: path, damage)
+            }
+            if node?.type == .symlink { kind = .symlink }
+            try await visitBlocks(below: cid, bytes, &damage)
+        } else if damage.isIncomplete, cid.codec != .raw {
+            kind = .unknown
+        }
+        if !damage.isEmpty { try await report(path, cid, kind, damage) }
+        return Summary(kind: kind, fileCount: kind == .file ? 1 : 0, isDamaged: !damage.isEmpty)
+    }
+
+    private func directory(
+        _ cid: CID, _ top: ByteBuffer, at path: TreePath, _ inherited: Damage
+    ) async throws -> Summary {
+        let key = SpillKey(keys.key(of: cid))
+        if inherited.isEmpty, let count = try finished.lookup(key) {
+            return Summary(kind: .directory, fileCount: Int(count))
+        }
+        var summary = Summary(kind: .directory)
+        var damage = inherited
+        var walk = DirectoryWalk(root: cid)
+        while true {
+            switch try walk.next() {
+            case .needBlock(let part):
+                let bytes =
+                    part == cid
+                    ? top : try await node(part, &damage, upcoming: { walk.upcomingLinks($0) })
+                if let bytes {
+                    try bytes.withUnsafeReadableBytes { try walk.supply($0, for: part) }
+                } else {
+                    walk.skipBlock()
+                }
+            case .entry(let entry):
+                let child = try await run(
+                    entry.cid, at: path.appending(entry, directoryByteCount: top.readableBytes),
+                    inherited: Damage(shards: damage.shards), upcoming: { walk.upcomingLinks($0) })
+                summary.fileCount = min(summary.fileCount + child.fileCount, Int.max / 2)
+                summary.isDamaged = summary.isDamaged || child.isDamaged
+            case .done:
+                if !damage.isEmpty {
+                    summary.isDamaged = true
+                    try await report(path, cid, .directory, damage)
+                }
+                if !summary.isDamaged { try finished.insert(key, UInt64(summary.fileCount)) }
+                return summary
+            }
+        }
+    }
+
+    private func visitBlocks(below root: CID, _ top: ByteBuffer, _ damage: inout Damage)
+        async throws
+    {
+        var walk = DAGWalk(
+            terminal: root, scope: .all, listsDuplicates: false, scratch: scratch, seed: seed)
+        while let (cid, _, mustSupply) = try walk.next().block {
+            let bytes =
+                cid == root ? top : try await node(cid, &damage, upcoming: { walk.lookahead($0) })
+            if mustSupply, let bytes {
+                try bytes.withUnsafeReadableBytes { try walk.supply($0, for: cid) }
+            } else {
+                walk.skipLinks()
+            }
+        }
+    }
+
+    /// Visits a block. Returns its bytes unless it is a leaf or cannot be read.
+    private func node(
+        _ cid: CID, _ damage: inout Damage, upcoming: IndexCursor.Lookahead
+    ) async throws -> ByteBuffer? {
+        if let data = cid.identityData { return ByteBuffer(bytes: data) }
+        guard let block = try await cursor.locate(cid, upcoming: upcoming) else {
+            damage.isIncomplete = true
+            return nil
+        }
+        if try visit(block) { damage.shards.insert(block.location.shard) }
+        do {
+            return try await cursor.find(cid, upcoming: upcoming)?.bytes
+        } catch let error
+            where !block.entry.hasNode && (error is BlockUnavailable || error is BlockDamaged)
+        {
+            damage.isIncomplete = true
+            return nil
+        }
+    }
+}

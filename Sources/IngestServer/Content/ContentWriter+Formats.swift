@@ -1,0 +1,91 @@
+import ClusterCore
+import Importer
+import IngestAPI
+import Multiformats
+import NIOCore
+
+/// Files, CARs and directory listings, from verified blocks.
+extension ContentWriter {
+    /// Writes a UnixFS file, or a range of it.
+    ///
+    /// - Parameter blocks: Continues with the blocks below `root`.
+    func writeFile(
+        _ root: CID, block: ByteBuffer, range: Range<Int>? = nil, from blocks: BlockStream
+    ) async throws {
+        var walk = try FileWalk(root: root, range: range)
+        // The walk requests a dag-pb leaf first, and then announces it.
+        var supplied = (cid: root, bytes: block)
+        while true {
+            switch try walk.next() {
+            case .needBlock(let cid):
+                if cid != root { supplied = (cid, try await blocks.take(cid)) }
+                try supplied.bytes.withUnsafeReadableBytes { try walk.supply($0, for: cid) }
+            case .leaf(let leaf):
+                var bytes =
+                    leaf.cid == supplied.cid ? supplied.bytes : try await blocks.take(leaf.cid)
+                // A slice keeps its whole batch in memory.
+                supplied = (root, block)
+                let wanted = try bytes.withUnsafeReadableBytes { try leaf.wantedRange(in: $0) }
+                bytes.moveWriterIndex(to: bytes.readerIndex + wanted.upperBound)
+                bytes.moveReaderIndex(forwardBy: wanted.lowerBound)
+                try await write(bytes)
+            case .inlineData(let bytes):
+                try await write(bytes)
+            case .done:
+                return
+            }
+        }
+    }
+
+    /// Writes a CARv1.
+    func writeArchive(root: CID, from blocks: BlockStream) async throws {
+        try await write(CARHeader(roots: [root]).encoded)
+        var head: [UInt8] = []
+        while let (cid, bytes) = try await blocks.next() {
+            head.removeAll(keepingCapacity: true)
+            CARWriter.appendSectionHead(cid, blockByteCount: bytes.readableBytes, to: &head)
+            try await write(head)
+            try await write(bytes)
+        }
+    }
+
+    /// Writes one JSON line per directory entry: name, CID and cumulative size.
+    func writeListing(_ root: CID, block: ByteBuffer, from blocks: BlockStream) async throws {
+        var line: [UInt8] = []
+        try await blocks.forEachEntry(of: root, block: block) { entry in
+            line.removeAll(keepingCapacity: true)
+            AddedOutput.appendLine(name: entry.name, cid: entry.cid, size: entry.tsize, to: &line)
+            try await write(line)
+        }
+    }
+}
+
+extension BlockStream {
+    /// Lists a directory whose remaining blocks come next in the stream.
+    func forEachEntry(
+        of root: CID, block: ByteBuffer, _ body: (DirectoryEntry) async throws -> Void
+    ) async throws {
+        var walk = DirectoryWalk(root: root)
+        while true {
+            switch try walk.next() {
+            case .needBlock(let cid):
+                let bytes = cid == root ? block : try await take(cid)
+                try bytes.withUnsafeReadableBytes { try walk.supply($0, for: cid) }
+            case .entry(let entry): try await body(entry)
+            case .done: return
+            }
+        }
+    }
+}
+
+extension UnixFSNode {
+    /// Decodes a block that a client requested as a file or directory.
+    init(requested cid: CID, block: ByteBuffer) throws {
+        do {
+            self = try block.withUnsafeReadableBytes { try UnixFSNode(cid: cid, block: $0) }
+        } catch {
+            throw Problem(
+                .badRequest, "\(cid) is not UnixFS (\(error)); request it with format=raw")
+        }
+    }
+}

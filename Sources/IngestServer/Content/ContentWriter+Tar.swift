@@ -1,0 +1,52 @@
+import ClusterCore
+import Importer
+import IngestAPI
+import Multiformats
+import NIOCore
+
+extension ContentWriter {
+    /// Writes a file or directory tree as a tar archive with one top-level entry.
+    ///
+    /// - Parameter blocks: Everything below `root`, with duplicates.
+    func writeTar(_ root: CID, block: ByteBuffer, named name: [UInt8], from blocks: BlockStream)
+        async throws
+    {
+        try await writeTarEntry(root, block: block, at: TreePath([name]), from: blocks)
+        try await write(TarHeader.endOfArchive)
+    }
+
+    private func writeTarEntry(
+        _ cid: CID, block: ByteBuffer, at path: TreePath, from blocks: BlockStream
+    ) async throws {
+        let node = try UnixFSNode(requested: cid, block: block)
+        func header(_ kind: TarHeader.Kind) -> [UInt8] {
+            TarHeader(path: path.bytes, kind: kind, mode: node.mode, mtime: node.mtime).encoded
+        }
+        if node.isFile {
+            try await write(header(.file(byteCount: node.fileByteCount)))
+            try await writeFile(cid, block: block, from: blocks)
+            return try await write(TarHeader.padding(after: node.fileByteCount))
+        }
+        if node.type == .symlink {
+            let target = block.withUnsafeReadableBytes { Array($0[node.payload]) }
+            return try await write(header(.symlink(target: target)))
+        }
+        // A symlink followed by a directory of the same name would redirect the extraction.
+        guard Set(node.links.map(\.name)).count == node.links.count else {
+            throw Problem(
+                .badRequest, "directory \(cid) has duplicate names; request it with format=car")
+        }
+        try await write(header(.directory))
+        try await blocks.forEachEntry(of: cid, block: block) { entry in
+            guard entry.isPathComponent else {
+                throw Problem(
+                    .badRequest,
+                    "directory \(cid) has a name that is unsafe to extract; request it with format=car"
+                )
+            }
+            let child = try path.appending(entry, directoryByteCount: block.readableBytes)
+            try await writeTarEntry(
+                entry.cid, block: blocks.take(entry.cid), at: child, from: blocks)
+        }
+    }
+}

@@ -1,0 +1,74 @@
+import ClusterCore
+import Hummingbird
+import NIOCore
+import Telemetry
+
+/// Writes a response body. It joins small pieces and passes large ones on without copying them.
+final class ContentWriter {
+    private static let bufferByteCount = 256 << 10
+    private static let largePieceByteCount = 128 << 10
+
+    private var writer: any ResponseBodyWriter
+    private let reader: BlockReader
+    private let metrics: DaemonMetrics
+    private var buffer = ByteBuffer()
+
+    private init(_ writer: any ResponseBodyWriter, reader: BlockReader, metrics: DaemonMetrics) {
+        self.writer = writer
+        self.reader = reader
+        self.metrics = metrics
+    }
+
+    /// A body that `produce` writes. An error aborts the connection, so that the client cannot
+    /// mistake a partial response for a complete one.
+    static func body(
+        byteCount: Int? = nil, reader: BlockReader, metrics: DaemonMetrics,
+        _ produce: @escaping @Sendable (ContentWriter) async throws -> Void
+    ) -> ResponseBody {
+        ResponseBody(contentLength: byteCount) { writer in
+            let output = ContentWriter(writer, reader: reader, metrics: metrics)
+            do {
+                try await produce(output)
+            } catch {
+                if case BlockReadError.corrupt = error { metrics.foundCorruptBlock() }
+                // The client can use the bytes before the failure. The first error is the one to report.
+                try? await output.flush()
+                throw error
+            }
+            try await output.flush()
+            try await output.writer.finish(nil)
+        }
+    }
+
+    func write(_ bytes: [UInt8]) async throws {
+        if isFull(before: bytes.count) { try await flush(reserving: Self.bufferByteCount) }
+        buffer.writeBytes(bytes)
+    }
+
+    func write(_ piece: ByteBuffer) async throws {
+        guard piece.readableBytes < Self.largePieceByteCount else {
+            try await flush()
+            return try await send(piece)
+        }
+        if isFull(before: piece.readableBytes) { try await flush(reserving: Self.bufferByteCount) }
+        buffer.writeImmutableBuffer(piece)
+    }
+
+    private func isFull(before byteCount: Int) -> Bool {
+        buffer.readableBytes + byteCount > Self.bufferByteCount
+    }
+
+    private func flush(reserving capacity: Int = 0) async throws {
+        guard buffer.readableBytes > 0 else { return }
+        let piece = buffer
+        buffer = ByteBufferAllocator().buffer(capacity: capacity)
+        try await send(piece)
+    }
+
+    private func send(_ piece: ByteBuffer) async throws {
+        metrics.sent(piece.readableBytes)
+        try await writer.write(piece)
+        // This waits for the connection to drain, so the piece counts against the budget until then.
+        if reader.isShortOfMemory { try await writer.write(ByteBuffer()) }
+    }
+}

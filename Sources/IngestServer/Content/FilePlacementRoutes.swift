@@ -1,0 +1,101 @@
+import ClusterCore
+import HTTPTypes
+import Hummingbird
+import Importer
+import IngestAPI
+import Multiformats
+import NIOCore
+import Pinset
+
+/// Reports where the files of a root are stored, and which of them are unavailable.
+struct FilePlacementRoutes: Sendable {
+    /// The file or subtree that a request names.
+    private struct Subject {
+        let survey: FileSurvey
+        let path: TreePath
+        let cid: CID
+    }
+
+    let reader: BlockReader
+    let driver: any ReplicatedState
+    let versions: VersionGate
+
+    var routes: [Route] {
+        [
+            Route(.get, "/pins/{root}/placement", scopes: [.read]) { try await placement($0) },
+            Route(.get, "/pins/{root}/unavailable", scopes: [.read]) { try await unavailable($0) },
+        ]
+    }
+
+    private func placement(_ call: APICall) async throws -> Response {
+        let subject = try await subject(of: call, accepting: ["path", "owner"])
+        let placement = try await subject.survey.placement(of: subject.cid)
+        let shards = placement.shares.map {
+            FilePlacement.Shard(
+                number: $0.number, cid: $0.shard.description, blocks: $0.blockCount,
+                bytes: UInt64($0.byteCount),
+                peers: $0.peers.map(\.description), available: $0.isAvailable)
+        }
+        return try .json(
+            FilePlacement(
+                root: call.argument, path: String(decoding: subject.path.bytes, as: UTF8.self),
+                cid: subject.cid.description, type: placement.kind.rawValue,
+                files: placement.fileCount,
+                complete: placement.isComplete, shards: shards))
+    }
+
+    private func unavailable(_ call: APICall) async throws -> Response {
+        let subject = try await subject(of: call, accepting: ["path", "owner", "without"])
+        let without = try await peers(in: call.query().filter { $0.name == "without" })
+        let body = ResponseBody { writer in
+            var output = writer
+            try await subject.survey.forEachUnavailable(
+                below: subject.cid, at: subject.path, without: without
+            ) {
+                let file = UnavailableFile(
+                    path: String(decoding: $0.path, as: UTF8.self), cid: $0.cid.description,
+                    type: $0.kind.rawValue, shards: $0.shards.map(\.description))
+                try await output.write(
+                    ByteBuffer(bytes: JSONBody.encode(file) + [UInt8(ascii: "\n")]))
+            }
+            try await writer.finish(nil)
+        }
+        return Response(status: .ok, headers: [.contentType: "application/x-ndjson"], body: body)
+    }
+
+    private func subject(of call: APICall, accepting parameters: [String]) async throws -> Subject {
+        let (root, query) = (try call.cid(), try call.query())
+        if let unknown = query.first(where: { !parameters.contains($0.name) }) {
+            throw Problem(
+                .badParameter,
+                "unknown parameter '\(unknown.name.prefix(40))'; use \(parameters.joined(separator: ", "))"
+            )
+        }
+        // Released peers serve no ranges, so their shards cannot be indexed.
+        try await versions.require(version: 2, for: "placement by file")
+        guard let pin = try await driver.read({ $0.root(root) }) else {
+            throw Problem(.pinNotFound, "\(root) is not pinned")
+        }
+        let text = query.last { $0.name == "path" }?.value ?? ""
+        let names = text.utf8.split(separator: UInt8(ascii: "/")).map { Array($0) }
+        let cid = try await reader.open(root).resolve(names, below: root).terminal
+        return Subject(survey: FileSurvey(pin, reader: reader), path: TreePath(names), cid: cid)
+    }
+
+    private func peers(in items: [QueryItem]) async throws -> Set<PeerID> {
+        let members = try await driver.read { $0.members }
+        var peers: Set<PeerID> = []
+        for text in items.flatMap({ ($0.value ?? "").split(separator: ",") }) {
+            let matches = members.filter { $0.peer.description == text || $0.name == text }
+            guard matches.count == 1 else {
+                let cause =
+                    matches.isEmpty ? "is not a peer of this cluster" : "names several peers"
+                throw Problem(
+                    .badParameter,
+                    "without: '\(text.prefix(100))' \(cause); use an ID from `ingest-cli peers ls`")
+            }
+            peers.insert(matches[0].peer)
+        }
+        return peers
+    }
+}
