@@ -79,8 +79,8 @@ let package = Package(
         .target(
             name: "ClusterCore",
             dependencies: [
-                "AsyncSupport", "ErasureCoding", "Importer", "Multiformats", "Pinset", "PosixIO",
-                "ShardPlanner", "ShardStorage",
+                "AsyncSupport", "DatasetIndex", "ErasureCoding", "Importer", "Multiformats",
+                "Pinset", "PosixIO", "ShardPlanner", "ShardStorage", "Spill",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "Logging", package: "swift-log"),
