@@ -118,14 +118,14 @@ final class GzipInflater {
 }
 
 /// Why a compressed body was refused. Counts are of compressed bytes taken before it was noticed.
-enum GzipError: Error, Equatable, CustomStringConvertible {
+package enum GzipError: Error, Equatable, CustomStringConvertible {
     case notGzip
     case cut(inputByteCount: UInt64)
     case wrongChecksum(inputByteCount: UInt64)
     case textAfterEnd(inputByteCount: UInt64)
     case damaged(reason: String, inputByteCount: UInt64)
 
-    var description: String {
+    package var description: String {
         switch self {
         case .notGzip:
             "Content-Encoding is gzip, but the body is not gzip data"

@@ -6,7 +6,7 @@ import PosixIO
 import ShardPlanner
 
 /// The uploads of this peer that are resources.
-actor OpenUploads {
+package actor OpenUploads {
     /// Uploads that are kept in memory although nobody uses them now.
     private static let idleLimit = 8
     private static let idlePatience = Duration.seconds(60)
@@ -14,7 +14,8 @@ actor OpenUploads {
     private let maker: UploadMaker
     /// How long nobody needs to touch an upload before it is aborted.
     private let lease: Duration
-    private let metrics: DaemonMetrics
+    private let sweepInterval: Duration
+    private let onAbandoned: @Sendable () -> Void
     private var resources: [UploadID: UploadResource] = [:]
     /// Uploads that the state may know already, and `resources` does not.
     private var opening: Set<UploadID> = []
@@ -32,17 +33,23 @@ actor OpenUploads {
     private var clockLead: Duration?
     private let start = ContinuousClock.now
 
-    init(maker: UploadMaker, lease: Duration, metrics: DaemonMetrics) {
+    package init(
+        maker: UploadMaker, lease: Duration, sweepInterval: Duration,
+        onAbandoned: @escaping @Sendable () -> Void
+    ) {
         self.maker = maker
         self.lease = lease
-        self.metrics = metrics
+        self.sweepInterval = sweepInterval
+        self.onAbandoned = onAbandoned
     }
 
     /// Opens an upload.
     ///
     /// - Parameter id: One that the state does not have.
-    func open(_ opening: UploadOpening, as id: UploadID) async throws -> UploadID {
-        guard resources[id] == nil, userCounts[id] == nil else { throw Self.isOpening(id) }
+    package func open(_ opening: UploadOpening, as id: UploadID) async throws -> UploadID {
+        guard resources[id] == nil, userCounts[id] == nil else {
+            throw UploadServiceError.stillOpening(id)
+        }
         // In use: its journal is there before the state knows of it.
         enter(id)
         self.opening.insert(id)
@@ -57,10 +64,10 @@ actor OpenUploads {
     }
 
     /// Uses an upload of this peer; whether there is one, its use tells.
-    func using<Result: Sendable>(
+    package func using<Result: Sendable>(
         _ id: UploadID, _ body: (UploadResource) async throws -> Result
     ) async throws -> Result {
-        guard !opening.contains(id) else { throw Self.isOpening(id) }
+        guard !opening.contains(id) else { throw UploadServiceError.stillOpening(id) }
         let resource = resources[id] ?? UploadResource(id: id, maker: maker)
         resources[id] = resource
         enter(id)
@@ -69,14 +76,8 @@ actor OpenUploads {
         return try await body(resource)
     }
 
-    private static func isOpening(_ id: UploadID) -> Problem {
-        Problem(
-            .unavailable, "upload \(id) is still being opened; retry shortly",
-            retryAfterSeconds: 1)
-    }
-
     /// Bytes of an upload that are acknowledged; `nil` for those of other peers and for single requests.
-    func offset(of id: UploadID) async -> Int? {
+    package func offset(of id: UploadID) async -> Int? {
         if let known = await resources[id]?.offset ?? offsets[id] { return known }
         let turn = turn
         // A journal that is damaged says nothing; whoever goes on with the upload is told.
@@ -100,14 +101,14 @@ actor OpenUploads {
     }
 
     /// Seconds after which uploads are aborted unless they are touched.
-    nonisolated var leaseSeconds: Int64 { lease.components.seconds }
+    package nonisolated var leaseSeconds: Int64 { lease.components.seconds }
 
     /// The same for one that may have said less.
-    nonisolated func leaseSeconds(_ opening: UploadOpening) -> Int64 {
+    package nonisolated func leaseSeconds(_ opening: UploadOpening) -> Int64 {
         min(opening.lease ?? .max, leaseSeconds)
     }
 
-    func leaseSeconds(of id: UploadID) async -> Int64 {
+    package func leaseSeconds(of id: UploadID) async -> Int64 {
         if let known = leases[id] { return known }
         // A journal that is damaged says nothing; whoever goes on with the upload is told.
         let lease = (try? await maker.opening(of: id)).map(leaseSeconds) ?? leaseSeconds
@@ -116,12 +117,12 @@ actor OpenUploads {
     }
 
     /// Frees memory, and aborts uploads that nobody has touched for long, until the task is cancelled.
-    func sweep() async throws {
+    package func sweep() async throws {
         while true {
             renewIfClockWasSet()
             await forgetUnused()
             await lookAtJournals()
-            try await Task.sleep(for: maker.peer.settings.timers.housekeeping)
+            try await Task.sleep(for: sweepInterval)
         }
     }
 
@@ -177,7 +178,7 @@ actor OpenUploads {
                     try await using(id) {
                         try await $0.abort(reason: "no data received for \(lease) s")
                     }
-                    metrics.uploadAbandoned()
+                    onAbandoned()
                 case .ended where maker.peer.claims.isLive(id):
                     // Completed by a command of a former process, which came into the log late.
                     await resources[id]?.unload()

@@ -12,6 +12,8 @@ struct BodyReading: Codable {
     var archive: CARReader.State?
     /// Bytes of the whole upload, if the client has said that.
     var length: Int?
+    /// `UploadBase.checksum`, for an upload with a base.
+    var reuseChecksum: UInt64?
 }
 
 /// What the body of an upload holds, when the upload can go on in another process.

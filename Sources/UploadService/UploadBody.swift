@@ -1,13 +1,9 @@
-import Hummingbird
 import ImportPipeline
 import NIOCore
 
 /// The body of an upload in pieces of bounded length, unpacked if it came compressed.
-final class UploadBody {
-    private let body: RequestBody
-    /// Made when the first piece is asked for: a request gives its body once, and one that is refused
-    /// before may still be passed on to another peer.
-    private var source: RequestBody.AsyncIterator?
+package final class UploadBody {
+    private let receive: () async throws -> ByteBuffer?
     private var inflater: GzipInflater?
     /// What was received and not handed out yet.
     private var received = ByteBuffer()
@@ -15,14 +11,21 @@ final class UploadBody {
     private var isEnded = false
 
     /// - Parameter count: Told how many bytes each receive brought.
-    init(_ body: RequestBody, isCompressed: Bool, count: @escaping (Int) -> Void) {
-        self.body = body
+    package init<Body: AsyncSequence & Sendable>(
+        _ body: Body, isCompressed: Bool, count: @escaping (Int) -> Void
+    ) where Body.Element == ByteBuffer {
+        // Created on first use: a request yields its body once, and may still be forwarded.
+        var source: Body.AsyncIterator?
+        receive = {
+            if source == nil { source = body.makeAsyncIterator() }
+            return try await source?.next()
+        }
         inflater = isCompressed ? GzipInflater() : nil
         self.count = count
     }
 
     /// The next piece, at most `ImportPipeline.maximumRunByteCount` long; `nil` at the end.
-    func next() async throws -> ByteBuffer? {
+    package func next() async throws -> ByteBuffer? {
         while true {
             if received.readableBytes == 0, !mayHoldMore, !isEnded {
                 if let buffer = try await receive() {
@@ -43,11 +46,6 @@ final class UploadBody {
                 length: min(received.readableBytes, ImportPipeline.maximumRunByteCount))
             if let piece, piece.readableBytes > 0 { return piece }
         }
-    }
-
-    private func receive() async throws -> ByteBuffer? {
-        if source == nil { source = body.makeAsyncIterator() }
-        return try await source?.next()
     }
 
     private static let inflatedByteCount = 256 << 10

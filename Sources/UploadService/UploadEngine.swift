@@ -1,6 +1,5 @@
 import ClusterCore
 import Foundation
-import Hummingbird
 import ImportPipeline
 import Importer
 import IngestAPI
@@ -10,36 +9,6 @@ import NIOCore
 import PosixIO
 import ShardStorage
 import Synchronization
-
-/// What opened an upload, as its journal keeps it.
-struct UploadOpening: Codable, Sendable {
-    /// Tells of the format only whether it is a CAR.
-    var query: String
-    var filename: String
-    /// The boundary of the form, if there is one.
-    var boundary: String?
-    /// What durations in the query count from.
-    var openedAt: WallTime
-    /// Bytes of the whole upload, if the client has said that.
-    var length: Int?
-    /// `Upload-Metadata` of tus, as it came.
-    var metadata: String?
-    /// What its client has said of the lease, in seconds.
-    var lease: Int64?
-
-    /// Whether another request may be this one again: a span of time has come to mean another end since, and only the
-    /// peer that a client asks knows its token.
-    func isSame(as other: UploadOpening) -> Bool {
-        func query(_ opening: UploadOpening) -> [Substring] {
-            opening.query.split(separator: "&").filter { item in
-                !["expire-at=", "meta-\(TokenQuota.metadataKey)="].contains(where: item.hasPrefix)
-            }
-        }
-        return query(self) == query(other) && filename == other.filename
-            && boundary == other.boundary
-            && (length == nil || other.length == nil || length == other.length)
-    }
-}
 
 /// An upload that is taken in here, with a journal from which another process can go on.
 ///
@@ -90,7 +59,7 @@ final class UploadEngine: @unchecked Sendable {
         }
         guard let last else { return }
         let reading = try JSONDecoder().decode(BodyReading.self, from: Data(last.reader))
-        try await session.resume(rest: last.rest)
+        try await session.resume(rest: last.rest, reuseChecksum: reading.reuseChecksum)
         try await content.resume(
             reading, tail: last.tail, contentByteCount: last.contentByteCount)
         length = reading.length
@@ -99,18 +68,13 @@ final class UploadEngine: @unchecked Sendable {
         acknowledged.store(last.offset, ordering: .relaxed)
     }
 
-    /// - Throws: A `Problem` when the client has said another length before, or sent more already.
+    /// - Throws: When the client has said another length before, or sent more already.
     func announce(length: Int) throws {
         guard length >= offset else {
-            throw Problem(
-                .lengthMismatch,
-                "the declared upload length \(length) is less than the \(offset) bytes already received"
-            )
+            throw UploadServiceError.lengthBelowOffset(length: length, offset: offset)
         }
         guard self.length == nil || self.length == length else {
-            throw Problem(
-                .lengthMismatch,
-                "the declared upload length changed from \(self.length ?? 0) to \(length) bytes")
+            throw UploadServiceError.lengthChanged(from: self.length ?? 0, to: length)
         }
         self.length = length
     }
@@ -137,8 +101,7 @@ final class UploadEngine: @unchecked Sendable {
             }
             takenByteCount += piece.readableBytes
             if let length, takenByteCount > length {
-                throw Problem(
-                    .lengthMismatch, "the upload exceeds its declared length of \(length) bytes")
+                throw UploadServiceError.lengthExceeded(length: length)
             }
             try await content.prepare()
             try await content.take(piece)
@@ -163,15 +126,13 @@ final class UploadEngine: @unchecked Sendable {
     ///
     /// - Parameter wanted: What the client has found; anything else is not made visible.
     /// - Throws: `UploadInterrupted` when fewer bytes are here than were said to come.
-    func finish(expecting wanted: CID? = nil) async throws -> ImportedEntry {
+    func finish(expecting wanted: CID? = nil) async throws -> UploadResult {
         // A client whose source breaks off may end its body as if that were all, as curl does.
         if let length, offset < length {
             throw UploadInterrupted(
                 offset: offset, cause: "the declared length is \(length) bytes")
         }
-        let root = try await content.finish()
-        try Self.check(root.cid, is: wanted)
-        try await session.commit(root: root.cid, of: content)
+        let result = try await session.commit(content, expecting: wanted)
         do {
             try await workers.run { [journal, offset] in try journal.close(offset: offset) }
         } catch {
@@ -180,16 +141,7 @@ final class UploadEngine: @unchecked Sendable {
                 "cannot truncate the journal of a completed upload",
                 metadata: ["upload": "\(session.id)", "error": "\(error)"])
         }
-        return root
-    }
-
-    /// - Throws: When the client has found another root than what came makes.
-    static func check(_ root: CID, is wanted: CID?) throws {
-        guard let wanted, wanted.asV1 != root.asV1 else { return }
-        throw Problem(
-            .contentChanged,
-            "the received data has root \(root), but \(wanted) was expected; it changed in transit, "
-                + "or the source changed between attempts")
+        return result
     }
 
     /// Leaves the upload to another engine.
@@ -209,6 +161,7 @@ final class UploadEngine: @unchecked Sendable {
         let rest = try await session.checkpoint()
         var reading = content.reading
         reading.length = length
+        reading.reuseChecksum = session.reuseChecksum
         let checkpoint = UploadCheckpoint(
             offset: takenByteCount, contentByteCount: Int(content.contentByteCount),
             records: imported.records, reader: Array(try JSONEncoder().encode(reading)),
@@ -220,11 +173,11 @@ final class UploadEngine: @unchecked Sendable {
 }
 
 /// The body of a request for an upload did not come whole. The upload goes on from what came.
-struct UploadInterrupted: Error, CustomStringConvertible {
+package struct UploadInterrupted: Error, CustomStringConvertible {
     let offset: Int
     let cause: String
 
-    var description: String {
+    package var description: String {
         "the request body was truncated (\(cause)); resume the upload from byte \(offset)"
     }
 }

@@ -1,3 +1,4 @@
+import AsyncSupport
 import ClusterCore
 import Foundation
 import ImportPipeline
@@ -13,12 +14,14 @@ import ShardStorage
 /// One upload that is taken in by this peer, request after request.
 ///
 /// A request ends the one before it, which its client has given up: connections break without a word.
-actor UploadResource {
-    let id: UploadID
+package actor UploadResource {
+    package nonisolated let id: UploadID
     private let maker: UploadMaker
     private var engine: UploadEngine?
-    private var isBusy = false
-    private var waiting: [CheckedContinuation<Void, Never>] = []
+    private let lock = AsyncLock()
+    /// Requests that hold the lock or wait for it.
+    private var userCount = 0
+    private var isBusy: Bool { userCount > 0 }
     /// Ends what is under way.
     private var interrupt: (@Sendable () -> Void)?
     private(set) var lastUse = ContinuousClock.now
@@ -30,15 +33,21 @@ actor UploadResource {
     }
 
     /// Where the upload stands.
-    struct Progress: Sendable {
-        var offset: Int
-        var length: Int?
+    package struct Progress: Sendable {
+        package var offset: Int
+        package var length: Int?
         /// What its client has said of it.
-        var metadata: String?
+        package var metadata: String?
+
+        package init(offset: Int, length: Int?, metadata: String?) {
+            self.offset = offset
+            self.length = length
+            self.metadata = metadata
+        }
     }
 
     /// What a request that appends is to this peer, besides its body.
-    struct Sender: Sendable {
+    package struct Sender: Sendable {
         /// Takes a place among the uploads under way.
         let admit: @Sendable () throws -> UploadSlot?
         /// The body is wanted.
@@ -49,15 +58,28 @@ actor UploadResource {
         let acknowledged: @Sendable (Int) -> Void
         /// Ends the body.
         let interrupt: @Sendable () -> Void
+
+        package init(
+            admit: @escaping @Sendable () throws -> UploadSlot?,
+            accept: @escaping @Sendable () -> Void, wasWhole: @escaping @Sendable () async -> Bool,
+            acknowledged: @escaping @Sendable (Int) -> Void,
+            interrupt: @escaping @Sendable () -> Void
+        ) {
+            self.admit = admit
+            self.accept = accept
+            self.wasWhole = wasWhole
+            self.acknowledged = acknowledged
+            self.interrupt = interrupt
+        }
     }
 
     /// Waits for its turn; an append under way is ended first, and what it got is acknowledged.
     ///
     /// - Parameter endsAtLength: An upload whose bytes are all here is complete: nobody will say so.
     /// - Returns: Where the upload stands, and its root if it has become complete.
-    func progress(
+    package func progress(
         endsAtLength: Bool
-    ) async throws -> (progress: Progress, root: ImportedEntry?) {
+    ) async throws -> (progress: Progress, root: UploadResult?) {
         try await exclusively {
             // Whoever only asks needs nothing of what is there to go on.
             if engine == nil, let told = try? await maker.progress(of: id),
@@ -88,30 +110,28 @@ actor UploadResource {
     ///   - endsAtLength: So it is when all bytes are here.
     ///   - wantedRoot: What has to come out of them; nothing else is made visible.
     /// - Returns: Where the upload stands now, and its root if it is complete.
-    func append(
+    package func append(
         _ body: UploadBody, at offset: Int, byteCount: Int?, length: Int?, isLast: Bool,
         endsAtLength: Bool, wantedRoot: CID?, from sender: Sender
-    ) async throws -> (progress: Progress, root: ImportedEntry?) {
+    ) async throws -> (progress: Progress, root: UploadResult?) {
         try await exclusively {
             // The request before has given its own back.
             let slot = try sender.admit()
             defer { withExtendedLifetime(slot) {} }
             let engine = try await loaded()
             guard engine.offset == offset else {
-                throw Problem(.offsetMismatch, at: engine.offset, insteadOf: offset)
+                throw UploadServiceError.offsetMismatch(expected: engine.offset, provided: offset)
             }
             // Of a body that says how long it is, nothing is taken; any other ends the upload when it is too long.
             if let length = length ?? engine.length, byteCount ?? 0 > length - offset {
-                throw Problem(
-                    .lengthMismatch,
-                    "the declared upload length is \(length) bytes, but \(offset) were already received "
-                        + "and this request adds \(byteCount ?? 0)")
+                throw UploadServiceError.requestTooLong(
+                    length: length, offset: offset, byteCount: byteCount ?? 0)
             }
             if let length { try engine.announce(length: length) }
             sender.accept()
             interrupt = sender.interrupt
             // Those who came before there was anything to end.
-            if !waiting.isEmpty { sender.interrupt() }
+            if userCount > 1 { sender.interrupt() }
             nonisolated(unsafe) let body = body
             let task = Task {
                 defer { bodyEnded() }
@@ -137,9 +157,9 @@ actor UploadResource {
     /// - Parameter end: Ends it early, when the daemon does not wait any more.
     /// - Returns: The root, if there is one now; the engine is of no more use then.
     private func root(
-        of task: Task<ImportedEntry?, any Error>,
+        of task: Task<UploadResult?, any Error>,
         ifCancelled end: @escaping @Sendable () -> Void = {}
-    ) async throws -> ImportedEntry? {
+    ) async throws -> UploadResult? {
         do {
             let root = try await withTaskCancellationHandler {
                 try await task.value
@@ -155,7 +175,7 @@ actor UploadResource {
     }
 
     /// Aborts the upload.
-    func abort(reason: String) async throws {
+    package func abort(reason: String) async throws {
         try await exclusively {
             if let engine {
                 await engine.abort(reason: reason)
@@ -169,10 +189,12 @@ actor UploadResource {
 
     /// Frees the memory of an upload that nobody uses now.
     func unload() async {
-        guard !isBusy, let engine else { return }
-        isBusy = true
+        guard !isBusy else { return }
+        userCount += 1
+        await lock.lockIgnoringCancellation()
+        let engine = engine
         self.engine = nil
-        await engine.suspend()
+        await engine?.suspend()
         leave()
     }
 
@@ -184,12 +206,6 @@ actor UploadResource {
         isBusy || engine == nil ? nil : lastUse.duration(to: .now)
     }
 
-    private static let lastingFaults: Set<ErrorCode> = [
-        .badMultipart, .badCAR, .badPath, .severalRoots, .emptyUpload, .blockTooLarge,
-        .pathConflict, .lengthMismatch, .contentChanged, .pinnedLonger, .badParameter,
-        .uploadGone, .upgradeRequired,
-    ]
-
     var isInMemory: Bool { isBusy || engine != nil }
 
     // MARK: - Turns
@@ -197,39 +213,37 @@ actor UploadResource {
     private func exclusively<Result: Sendable>(
         _ body: () async throws -> Result
     ) async throws -> Result {
-        while isBusy {
-            interrupt?()
-            await withCheckedContinuation { waiting.append($0) }
-        }
-        isBusy = true
+        interrupt?()
+        userCount += 1
+        await lock.lockIgnoringCancellation()
         defer { leave() }
         return try await body()
     }
 
     private func leave() {
-        isBusy = false
+        userCount -= 1
         lastUse = .now
-        if !waiting.isEmpty { waiting.removeFirst().resume() }
+        lock.unlock()
     }
 
     private func loaded() async throws -> UploadEngine {
         if let engine { return engine }
         do {
             return try await load()
-        } catch  where Self.isLost(after: error) {
+        } catch  where Resumability.isDataLost(after: error) {
             // Unless this peer's state only is behind.
             try await maker.checkLog()
         }
         do {
             return try await load()
-        } catch  where Self.isLost(after: error) {
-            let reason = "the data needed to resume is lost: \(Problem(error).message)"
+        } catch  where Resumability.isDataLost(after: error) {
+            let reason = "the data needed to resume is lost: \(error)"
             maker.log.error(
                 "cannot resume upload; aborting it",
                 metadata: ["upload": "\(id)", "error": "\(reason)"])
             try await maker.abort(id, reason: reason)
             try await maker.forget(id)
-            throw Problem(.uploadGone, "\(reason); restart the upload")
+            throw UploadServiceError.resumeDataLost(reason: reason)
         }
     }
 
@@ -239,24 +253,14 @@ actor UploadResource {
         return engine
     }
 
-    /// Whether no attempt can ever come to where the journal ends.
-    private static func isLost(after error: any Error) -> Bool {
-        switch error {
-        case UploadJournalError.damaged, is ImportRecordError, is UploadSessionError: true
-        case let error as PosixIO.IOError: error.isNotFound
-        default: false
-        }
-    }
-
     /// What is wrong with the bytes stays wrong, and what was lost of them is; after anything else the upload goes on from
     /// its journal.
     private func giveUp(after error: any Error) async {
         guard let engine else { return }
         if error is UploadInterrupted { return }
         self.engine = nil
-        let problem = Problem(error)
-        guard Self.lastingFaults.contains(problem.code) else { return await engine.suspend() }
-        await engine.abort(reason: problem.message)
+        guard Resumability.isPermanent(error) else { return await engine.suspend() }
+        await engine.abort(reason: "\(error)")
         do {
             try await maker.forget(id)
         } catch {

@@ -2,8 +2,8 @@ import ShardPlanner
 import Synchronization
 
 /// Bounds how many uploads are under way, and with them the memory for buffers.
-final class UploadSlots: Sendable {
-    let limit: Int
+package final class UploadSlots: Sendable {
+    package let limit: Int
     private let taken = Mutex(Taken())
 
     private struct Taken {
@@ -12,18 +12,20 @@ final class UploadSlots: Sendable {
         var received: [UploadID: Int] = [:]
     }
 
-    init(limit: Int) {
+    package init(limit: Int) {
         self.limit = limit
     }
 
-    var takenCount: Int { taken.withLock { $0.count } }
+    package var takenCount: Int { taken.withLock { $0.count } }
 
     /// Bytes that have come of an upload which is one request; `nil` where none is under way here.
-    func receivedByteCount(of upload: UploadID) -> Int? { taken.withLock { $0.received[upload] } }
+    package func receivedByteCount(of upload: UploadID) -> Int? {
+        taken.withLock { $0.received[upload] }
+    }
 
     /// - Parameter upload: One that is a single request.
-    /// - Throws: A `Problem` with the limit when all are taken.
-    func take(for upload: UploadID? = nil) throws -> UploadSlot {
+    /// - Throws: `tooManyInProgress` when all are taken.
+    package func take(for upload: UploadID? = nil) throws -> UploadSlot {
         let isGranted = taken.withLock { taken in
             guard taken.count < limit else { return false }
             taken.count += 1
@@ -31,10 +33,7 @@ final class UploadSlots: Sendable {
             return true
         }
         guard isGranted else {
-            throw Problem(
-                .tooManyUploads,
-                "\(limit) uploads are in progress, which is the limit; retry later or raise "
-                    + "api.max-uploads", retryAfterSeconds: 5)
+            throw UploadServiceError.tooManyInProgress(limit: limit)
         }
         return UploadSlot(slots: self, upload: upload)
     }
@@ -52,7 +51,7 @@ final class UploadSlots: Sendable {
 }
 
 /// One of the uploads that may be under way; given back when nothing refers to it any more.
-final class UploadSlot: Sendable {
+package final class UploadSlot: Sendable {
     private let slots: UploadSlots
     private let upload: UploadID?
 
@@ -62,7 +61,7 @@ final class UploadSlot: Sendable {
     }
 
     /// More has come of an upload that is one request.
-    func receive(_ byteCount: Int) {
+    package func receive(_ byteCount: Int) {
         if let upload { slots.receive(byteCount, of: upload) }
     }
 

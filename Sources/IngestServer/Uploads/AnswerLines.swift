@@ -2,12 +2,7 @@ import Importer
 import IngestAPI
 import Multiformats
 import NIOCore
-
-/// Whose shape the answer of an add has.
-enum AnswerDialect: Sendable {
-    case cluster
-    case kubo
-}
+import UploadService
 
 /// Collects the lines of the answer of an add: one per finished entry, the root last.
 ///
@@ -74,11 +69,12 @@ final class AnswerLines {
     }
 
     /// The upload is committed.
-    func closeWith(_ root: ImportedEntry) {
+    func closeWith(_ result: UploadResult) {
+        let root = result.entry
         if let held, held.entry.cid != root.cid || held.entry.path != root.path {
             append(held.entry, held.allocations)
         }
-        append(root, held?.allocations ?? [])
+        append(root, held?.allocations ?? [], reuse: result.reuse)
         held = nil
         endArray()
     }
@@ -104,41 +100,22 @@ final class AnswerLines {
         if !streams { bytes += Array("]\n".utf8) }
     }
 
-    private func append(_ entry: ImportedEntry, _ allocations: [PeerID]) {
+    private func append(
+        _ entry: ImportedEntry, _ allocations: [PeerID], reuse: AddedOutput.Reuse? = nil
+    ) {
         separate()
         let cid = reportsCIDv1 ? entry.cid.asV1 : entry.cid
         switch dialect {
         case .cluster:
             AddedOutput.appendLine(
                 name: entry.path, cid: cid, size: entry.cumulativeByteCount,
-                allocations: allocations, to: &bytes)
+                allocations: allocations, reuse: reuse, to: &bytes)
         case .kubo:
             // Kubo names a file without a name by its CID, and the directory around all not at all.
             let isNameless = entry.path.isEmpty && entry.kind != .directory
             let name = isNameless ? Array(cid.description.utf8) : entry.path
             KuboAddedOutput.appendLine(
                 name: name, cid: cid, size: entry.cumulativeByteCount, to: &bytes)
-        }
-    }
-}
-
-extension Problem {
-    /// The JSON of this error, without a line feed.
-    func body(dialect: AnswerDialect, instance: String?, requestID: String?) -> [UInt8] {
-        let message = Redaction.redact(self.message)
-        do {
-            switch dialect {
-            case .cluster:
-                var document = ErrorDocument(
-                    code, message, instance: instance, requestID: requestID)
-                document.expectedOffset = uploadOffsets?.expected
-                document.providedOffset = uploadOffsets?.provided
-                return try JSONBody.encode(document)
-            case .kubo:
-                return try JSONBody.encode(KuboErrorDocument(code, message))
-            }
-        } catch {
-            preconditionFailure("an error is strings and numbers, which JSON can hold: \(error)")
         }
     }
 }

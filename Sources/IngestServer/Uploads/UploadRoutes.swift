@@ -17,7 +17,7 @@ struct UploadRoutes: Sendable {
 
     private var driver: any ReplicatedState { maker.peer.driver }
 
-    var routes: [Route] { singleRequestRoutes + resumableRoutes }
+    var routes: [Route] { singleRequestRoutes + resumableRoutes + BaseRoutes(maker: maker).routes }
 
     private var singleRequestRoutes: [Route] {
         let add = AddRoute(maker: maker, slots: slots, metrics: metrics)
@@ -39,7 +39,7 @@ struct UploadRoutes: Sendable {
             Route(.post, "/plans", scopes: [.read, .ingest], freshness: .local) { call in
                 let body = try await call.body()
                 try await maker.checkLog()
-                return try await plan(body, call.query(), copyCount: maker.copyCount)
+                return try await plan(body, call.query())
             },
         ]
     }
@@ -102,7 +102,8 @@ struct UploadRoutes: Sendable {
 
     private func openUploads() async throws -> [UploadStatus] {
         let found = try await driver.read { state in
-            state.allOpenUploads.map { ($0, state.progress(of: $0.id)) }
+            state.allOpenUploads.filter { ![.index, .compaction].contains($0.options.purpose) }.map
+            { ($0, state.progress(of: $0.id)) }
         }
         var answers: [UploadStatus] = []
         for (record, progress) in found { answers.append(await status(record, progress)) }
@@ -121,6 +122,7 @@ struct UploadRoutes: Sendable {
             reservedBytes: UInt64(progress?.reservedByteCount ?? 0))
         switch record.phase {
         case .open: break
+        case .completed: status.state = .committed
         case .committed(let root, _):
             status.state = .committed
             status.root = root.description
@@ -136,7 +138,7 @@ struct UploadRoutes: Sendable {
 
     /// Where shards would go, decided as for an upload but without reserving anything.
     private func plan(
-        _ body: [UInt8], _ query: [QueryItem], copyCount: Int
+        _ body: [UInt8], _ query: [QueryItem]
     ) async throws -> Response {
         let request = try JSONBody.decode(PlanRequest.self, from: body)
         let sizes = request.fileBytes.map { Int(clamping: $0) }
@@ -145,8 +147,7 @@ struct UploadRoutes: Sendable {
                 .badParameter,
                 "file_bytes must list at most \(Self.plannedShardLimit) sizes, each at least 1")
         }
-        let policy = try AllocationPolicy(
-            PinParameters(parsing: query, now: .now), copyCount: copyCount)
+        let policy = try await maker.policy(for: PinParameters(parsing: query, now: .now))
         // The log does not wait for it, nor does who has hung up.
         var plan = try await driver.read { $0.planner }
         let upload = UploadID.random()

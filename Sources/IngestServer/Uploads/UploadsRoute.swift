@@ -6,6 +6,7 @@ import IngestAPI
 import Multiformats
 import Pinset
 import ShardPlanner
+import Telemetry
 import UploadService
 
 /// `/uploads`: uploads that are sent in pieces, by either protocol of `UploadDialect`.
@@ -70,11 +71,12 @@ struct UploadsRoute: Sendable {
                 try await append(
                     request, context, to: $0, at: 0, isLast: isLast, dialect, admit: { slot })
             } orIfComplete: { upload in
-                try UploadEngine.check(upload.root, is: try Self.root(request))
+                try upload.root.checkIsExpected(try Self.root(request))
                 return completed(upload, dialect)
             }
             return Self.opened(id, response)
-        } catch var problem as Problem where problem.code == .offsetMismatch {
+        } catch let error as UploadServiceError where error.offsets != nil {
+            var problem = Problem(error)
             problem.upload = id
             throw problem
         } catch {
@@ -158,7 +160,7 @@ struct UploadsRoute: Sendable {
             } orIfComplete: { upload in
                 guard offset == upload.length else { return nil }
                 try await Self.expectNothing(of: request, context, behind: upload)
-                try UploadEngine.check(upload.root, is: try Self.root(request))
+                try upload.root.checkIsExpected(try Self.root(request))
                 return completed(upload, dialect)
             }
         }
@@ -175,9 +177,9 @@ struct UploadsRoute: Sendable {
         }
         do {
             return try await uploads.using(id, body)
-        } catch let problem as Problem where problem.code == .uploadComplete {
+        } catch let error as UploadServiceError where error.errorCode == .uploadComplete {
             guard let upload = try await maker.completed(id), let result = try await answer(upload)
-            else { throw problem }
+            else { throw error }
             return result
         }
     }
@@ -224,7 +226,7 @@ struct UploadsRoute: Sendable {
         try await using(id) {
             let (progress, root) = try await $0.progress(endsAtLength: endsAtLength)
             guard let root else { return try await fields(id, progress, dialect) }
-            return dialect.fields(CompleteUpload(progress, root.cid))
+            return dialect.fields(CompleteUpload(progress, root.entry.cid))
         } orIfComplete: {
             dialect.fields($0)
         }
@@ -318,9 +320,10 @@ struct UploadsRoute: Sendable {
         }
         var line: [UInt8] = []
         AddedOutput.appendLine(
-            name: root.path, cid: root.cid, size: root.cumulativeByteCount, to: &line)
+            name: root.entry.path, cid: root.entry.cid, size: root.entry.cumulativeByteCount,
+            reuse: root.reuse, to: &line)
         return dialect.response(
-            CompleteUpload(progress, root.cid), line: line)
+            CompleteUpload(progress, root.entry.cid), line: line)
     }
 
     /// An upload was complete before: the answer did not reach the client.

@@ -1,0 +1,18 @@
+import Logging
+import Multiformats
+import ShardStorage
+
+/// The parts of a peer that writing and committing shards uses.
+package struct CommitEnvironment: Sendable {
+    package let id: PeerID
+    package let driver: any ReplicatedState
+    package let storage: LocalStorage
+    package let claims: ReplicaClaims
+    package let versions: VersionGate
+    let capacity: CapacityLedger
+    let clock: ClusterClock
+    let recorder: RootRecorder
+    let transfers: TransferEnvironment
+    let gracePeriod: Duration
+    package let log: Logger
+}

@@ -1,0 +1,44 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// Why `CommitMachine` cannot continue an upload.
+package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
+    case aborted(UploadID)
+    case notReserved(shard: Int)
+    case contentChanged(shard: Int)
+    case quotaExceeded(QuotaAllowance)
+    case holdersLost(shard: Int)
+    case belowRedundancy(shardCount: Int)
+    case expiryPassed
+    /// `until` is `nil` for a permanent pin.
+    case pinnedLonger(CID, until: LogTime?)
+    case tooManyShards(count: Int)
+
+    package var description: String {
+        switch self {
+        case .aborted(let upload): "upload \(upload) was aborted during the transfer"
+        case .notReserved(let shard):
+            "shard \(shard) is in the upload journal but not in the cluster state"
+        case .contentChanged(let shard):
+            "the resent data differs from the data sent earlier: shard \(shard) has a different CID"
+        case .quotaExceeded(let allowance):
+            "token quota of \(ByteCountText.text(allowance.quotaByteCount)) exceeded: its pins and "
+                + "open uploads leave \(ByteCountText.text(allowance.byteCount)) for this upload; "
+                + "remove pins (ingest-cli pin ls), abort uploads (ingest-cli uploads) or request "
+                + "a larger quota"
+        case .holdersLost(let shard):
+            "all peers that hold shard \(shard) of this upload are lost; start one of them, or "
+                + "repeat the upload"
+        case .belowRedundancy(let count):
+            "\(count) reused shards do not have the requested redundancy yet, and repair is not "
+                + "making progress; check `ingest-cli health` and retry, or upload without a base"
+        case .expiryPassed:
+            "expire-at has passed during the upload; repeat it with a later time, or with "
+                + "expire-in, which counts from the end of the upload"
+        case .pinnedLonger(let root, _): "\(root) is already pinned for longer"
+        case .tooManyShards(let count):
+            "\(count) shards do not fit in a cluster DAG; use a larger shard size"
+        }
+    }
+}

@@ -1,0 +1,105 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+/// Checks a sealed upload against the cluster and an existing pin, and makes its root visible.
+extension CommitMachine {
+    mutating func beginCommit(
+        _ content: Content, in state: PinsetState, at now: LogTime
+    ) throws(CommitError) -> [Action] {
+        precondition(openShard == nil && deliveries.isEmpty, "a commit follows `seal`")
+        // Other uploads may have used the quota since the last shard began.
+        updateAllowance(in: state)
+        try allowance.check(content.storedByteCount + reusedQuotaByteCount)
+        try checkHolders(in: state, at: now)
+        var commit = UploadCommit(
+            root: content.root, clusterDAG: try clusterDAG().root, shardCount: shards.count,
+            contentByteCount: content.contentByteCount)
+        commit.intent = plan.intent
+        commit.intent?.hasOnlyReachableBlocks = !content.hasUnreachableBlocks
+        if plan.options.base != nil {
+            commit.liveByteCount = content.storedByteCount + content.reusedByteCount
+        }
+        guard state.clusterVersion < 2 else { return prepareExpiryCheck(commit) }
+        // Another peer may have just pinned the same root.
+        phase = .checkingVersion(commit)
+        return [.catchUp]
+    }
+
+    /// Version 1 replaces an existing pin, which is acceptable only if the pin loses nothing.
+    mutating func adaptToVersion(_ commit: UploadCommit, in state: PinsetState) -> [Action] {
+        let losses = state.lossesWithoutMerge(plan.upload, commit)
+        guard losses.isEmpty else {
+            let feature =
+                "\(commit.root) is already pinned and was left unchanged: adding it again "
+                + "without losing its \(losses.joined(separator: ", "))"
+            return [.requireVersion(2, feature: feature)] + prepareExpiryCheck(commit)
+        }
+        var compatible = commit
+        compatible.intent = nil
+        return prepareExpiryCheck(compatible)
+    }
+
+    func publish(
+        _ commit: UploadCommit, in state: PinsetState, at now: LogTime
+    ) throws(CommitError) -> [Action] {
+        let options = plan.options.pinned(at: now)
+        if let end = options.expireAt {
+            guard end > now else { throw .expiryPassed }
+            if let pin = state.root(commit.root), pin.options.expireAt.map({ $0 > end }) ?? true {
+                throw .pinnedLonger(commit.root, until: pin.options.expireAt)
+            }
+        }
+        let sealed = state.shards(ofUpload: plan.upload).map { shard in
+            RootRecordFile.Shard(
+                shard.description, generation: shard.copy(on: options.coordinator)?.generation ?? 0)
+        }
+        var actions: [Action] = []
+        // An upload that has ended gets no record. The refusal of its commit gives the reason.
+        if state.upload(plan.upload)?.isOpen == true, sealed.count == shards.count {
+            let record = RootRecordFile(
+                upload: plan.upload, options: options, commit: commit,
+                clusterNodes: try clusterDAG().nodes, shards: sealed)
+            actions.append(.writeRootRecord(record))
+        }
+        actions.append(.settle(.commitUpload(plan.upload, commit)))
+        let replicas = sealed.map {
+            ShardCopyID(shard: $0.description.cid, generation: $0.generation)
+        }
+        let steps: [CleanUp] =
+            [.recordRoot(commit.root), .makeReadable(replicas)] + Self.completion
+        return actions + steps.map(Action.cleanUp)
+    }
+
+    private mutating func prepareExpiryCheck(_ commit: UploadCommit) -> [Action] {
+        phase = .checkingExpiry(commit)
+        let expires = plan.options.expireAt != nil || plan.options.lifetime != nil
+        return expires ? [.synchronizeClock, .catchUp] : [.synchronizeClock]
+    }
+
+    private func checkHolders(in state: PinsetState, at now: LogTime) throws(CommitError) {
+        let grace = UInt64(gracePeriod / .milliseconds(1))
+        let members = state.members.filter { member in
+            guard case .down(let since) = member.status else { return false }
+            return now.millisecondsSinceEpoch >= since.millisecondsSinceEpoch + grace
+        }
+        guard !members.isEmpty else { return }
+        let lost = Set(members.map(\.peer))
+        let stranded = state.shards(ofUpload: plan.upload).firstIndex {
+            state.strength(of: $0, offline: lost) == 0
+        }
+        if let stranded { throw .holdersLost(shard: stranded) }
+    }
+
+    private func clusterDAG() throws(CommitError) -> (root: CID, nodes: [ListNodeBlock]) {
+        let builder = ListNodeBuilder()
+        do {
+            let leaves = try shards.compactMap { try builder.append($0) }
+            let list = builder.finish()
+            return (list.root, leaves + list.blocks)
+        } catch {
+            throw .tooManyShards(count: shards.count)
+        }
+    }
+}

@@ -1,0 +1,111 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+extension CommitMachine {
+    /// The inputs that are fixed for the life of an upload.
+    package struct Plan: Sendable {
+        package let upload: UploadID
+        package let options: UploadOptions
+        /// How the upload merges with an existing pin of its root.
+        package var intent: AddIntent?
+        /// Block bytes that the upload's token may store in total.
+        package var quotaByteCount: Int?
+        /// Whether another process may have to continue the upload.
+        package var isResumable = false
+
+        package init(upload: UploadID, options: UploadOptions) {
+            self.upload = upload
+            self.options = options
+        }
+    }
+
+    /// The result of an import.
+    package struct Content: Equatable, Sendable {
+        package var root: CID
+        /// Bytes of file content.
+        package var contentByteCount: Int
+        /// Bytes of the blocks in new shards.
+        package var storedByteCount: Int
+        /// Bytes of the root's blocks in shards of the base.
+        package var reusedByteCount = 0
+        package var hasUnreachableBlocks = false
+        package var fileCount: Int?
+
+        package init(root: CID, contentByteCount: Int, storedByteCount: Int) {
+            self.root = root
+            self.contentByteCount = contentByteCount
+            self.storedByteCount = storedByteCount
+        }
+    }
+
+    /// Every event except `done` is a request, which is valid only while `isBusy` is false.
+    package enum Event: Equatable, Sendable {
+        /// Opens a new upload. A resumed upload starts with replayed shards instead.
+        case open
+        /// - Parameter isReplay: The journal says that the shard's first block is already written.
+        case beginShard(storedByteCount: Int, isReplay: Bool)
+        /// The journal is replayed, and new blocks follow.
+        case resume
+        /// The open shard's file is about to exceed `OpenShard.writableByteCount`.
+        case grow(fileByteCount: Int)
+        case closeShard(CID)
+        /// Waits until all closed shards are sealed. Precedes `reuse`, `commit` and `finish`.
+        case seal
+        /// Appends existing shards, and waits until they have the upload's redundancy.
+        case reuse([CID], storedByteCount: Int)
+        case commit(Content)
+        /// Completes an upload that creates no pin, with the command that ends it.
+        case finish(Command)
+        /// All actions of the previous step succeeded.
+        case done
+    }
+
+    package enum WriterMode: Equatable, Sendable {
+        case create
+        /// Discards the unacknowledged file of an earlier session first.
+        case replace
+        /// Only counts blocks, which are already in the file or in the sealed shard.
+        case replay
+    }
+
+    package enum Action: Equatable, Sendable {
+        /// Keeps the reconciler from aborting the upload.
+        case register
+        case perform(Command)
+        /// Like `perform`, but retries until the outcome is known.
+        case settle(Command)
+        /// Applies the log if it is reachable. A timeout is not a failure.
+        case catchUp
+        case requireVersion(Int, feature: String)
+        case synchronizeClock
+        case wait(Duration)
+
+        case startWriter(number: Int, WriterMode)
+        /// Raises the local disk space held for a file that no reservation on this peer covers.
+        case reserveSpool(number: Int, byteCount: Int)
+        /// Starts to complete and sync the open shard's file, unless it is already installed here.
+        case closeFile(number: Int, shard: CID)
+        /// Starts the delivery of a closed file in the background.
+        case deliver(number: Int)
+        /// Waits until a delivery has sealed its shard, and takes over its claim.
+        case awaitDelivery(number: Int)
+        case writeRootRecord(RootRecordFile)
+        case cleanUp(CleanUp)
+    }
+
+    /// Steps after the outcome is decided. A failure is logged, and background workers retry.
+    package enum CleanUp: Equatable, Sendable {
+        case recordRoot(CID)
+        case makeReadable([ShardCopyID])
+        /// Abandons the open file, cancels the deliveries and collects their claims.
+        case stopWriting
+        case recordAbort(reason: String)
+        case releaseClaims
+        /// Hands the claims to the reconciler, which releases them once the upload has ended.
+        case leaveClaims
+        case removeStaging
+        case unregister
+    }
+}

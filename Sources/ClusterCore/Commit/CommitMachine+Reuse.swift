@@ -1,0 +1,45 @@
+import Multiformats
+import Pinset
+
+/// References shards of a base instead of storing their blocks again (RFC 0020).
+extension CommitMachine {
+    private static let pollInterval = Duration.milliseconds(200)
+    private static let stallTimeout = Duration.seconds(60)
+
+    mutating func reuse(
+        _ reused: [CID], storedByteCount: Int, in state: PinsetState
+    ) throws(CommitError) -> [Action] {
+        guard !reused.isEmpty else { return [] }
+        if plan.quotaByteCount != nil, let token {
+            reusedQuotaByteCount += state.unchargedByteCount(of: reused, token: token)
+            updateAllowance(in: state)
+            try allowance.check(storedByteCount + reusedQuotaByteCount)
+        }
+        let commands = Command.reusing(reused, in: plan.upload, from: shards.count)
+        shards += reused
+        phase = .awaitingRedundancy(shardCount: .max, stalledFor: .zero)
+        return commands.map(Action.perform)
+    }
+
+    /// Repair raises the redundancy of reused shards. The upload waits while it makes progress.
+    mutating func awaitRedundancy(
+        previousCount: Int, stalledFor: Duration, in state: PinsetState
+    ) throws(CommitError) -> [Action] {
+        let count = state.shardCountBelowRedundancy(of: plan.upload)
+        guard count > 0 else { return [] }
+        let stalled = count < previousCount ? .zero : stalledFor + Self.pollInterval
+        guard stalled < Self.stallTimeout else { throw .belowRedundancy(shardCount: count) }
+        phase = .awaitingRedundancy(shardCount: count, stalledFor: stalled)
+        return [.wait(Self.pollInterval)]
+    }
+}
+
+extension Command {
+    /// The commands that append existing shards to an upload, starting at shard `number`.
+    static func reusing(_ shards: [CID], in upload: UploadID, from number: Int) -> [Command] {
+        stride(from: 0, to: shards.count, by: PinsetState.sliceLimit).map { start in
+            let slice = Array(shards[start...].prefix(PinsetState.sliceLimit))
+            return .reuseShards(upload, from: number + start, shards: slice)
+        }
+    }
+}

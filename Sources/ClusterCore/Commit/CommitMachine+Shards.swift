@@ -1,0 +1,143 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// Reserves space before a shard's first byte, and bounds the deliveries in progress.
+extension CommitMachine {
+    /// Shards that are delivered while the next one fills.
+    private static let deliveryLimit = 2
+    private static let extensionByteCount = 8 << 20
+    /// Covers the framing of a full shard of large blocks.
+    private static let framingByteCount = 1 << 20
+
+    mutating func beginShard(
+        storedByteCount: Int, isReplay: Bool, in state: PinsetState
+    ) throws(CommitError) -> [Action] {
+        let number = shards.count
+        if !isReplay { updateAllowance(in: state) }
+        // An earlier session may have got further than its last acknowledged offset.
+        if let sealed = state.sealedShard(plan.upload, number: number) {
+            openShard = OpenShard(
+                number: number, peers: sealed.copies.map(\.peer), isSealed: true,
+                reservedByteCount: 0)
+            return [.startWriter(number: number, .replay)]
+        }
+        if let reservation = state.reservation(plan.upload, number: number) {
+            open(on: reservation.peers, fileByteCount: fileByteCount(coveredBy: reservation))
+            return [.startWriter(number: number, isReplay ? .replay : .replace)]
+        }
+        guard !isReplay else { throw .notReserved(shard: number) }
+        let fileByteCount = firstReservation(after: storedByteCount)
+        phase = .reserving(fileByteCount: fileByteCount)
+        let byteCount = byteCountPerPeer(forFile: fileByteCount)
+        return [.perform(.reserveShard(plan.upload, number: number, byteCount: byteCount))]
+    }
+
+    mutating func startReservedShard(
+        _ fileByteCount: Int, in state: PinsetState
+    ) throws(CommitError) -> [Action] {
+        guard let reservation = state.reservation(plan.upload, number: shards.count) else {
+            throw .aborted(plan.upload)
+        }
+        open(on: reservation.peers, fileByteCount: fileByteCount)
+        return [.startWriter(number: shards.count, .create)]
+    }
+
+    mutating func grow(to needed: Int) -> [Action] {
+        guard let shard = openShard else { preconditionFailure("no shard is open") }
+        let isExtended = needed > shard.reservedByteCount
+        let target = isExtended ? extendedReservation(atLeast: needed) : shard.reservedByteCount
+        var actions: [Action] = []
+        // The spool comes first, because a reservation in the state cannot be lowered again.
+        if needsSpool(shard.peers) {
+            actions.append(.reserveSpool(number: shard.number, byteCount: target))
+        }
+        if isExtended {
+            let byteCount = byteCountPerPeer(forFile: target)
+            actions.append(
+                .perform(
+                    .extendReservation(plan.upload, number: shard.number, byteCount: byteCount)))
+        }
+        openShard?.reservedByteCount = target
+        openShard?.writableByteCount = target
+        return actions
+    }
+
+    mutating func closeShard(_ cid: CID, in state: PinsetState) throws(CommitError) -> [Action] {
+        guard let shard = openShard else { preconditionFailure("no shard is open") }
+        openShard = nil
+        shards.append(cid)
+        if shard.isSealed {
+            let sealed = state.sealedShard(plan.upload, number: shard.number)
+            guard sealed?.description.cid == cid else { throw .contentChanged(shard: shard.number) }
+            return []
+        }
+        var actions: [Action] = [.closeFile(number: shard.number, shard: cid)]
+        if deliveries.count >= Self.deliveryLimit {
+            actions.append(.awaitDelivery(number: deliveries.removeFirst()))
+        }
+        deliveries.append(shard.number)
+        return actions + [.deliver(number: shard.number)]
+    }
+
+    private mutating func open(on peers: [PeerID], fileByteCount: Int) {
+        openShard = OpenShard(
+            number: shards.count, peers: peers, isSealed: false, reservedByteCount: fileByteCount,
+            writableByteCount: needsSpool(peers) ? 0 : fileByteCount)
+    }
+
+    private func needsSpool(_ peers: [PeerID]) -> Bool {
+        plan.options.policy.erasure != nil || !peers.contains(plan.options.coordinator)
+    }
+
+    // MARK: Sizes
+
+    /// With a base, the length of the request says nothing about the amount of new data.
+    private var reservesGradually: Bool {
+        plan.options.base != nil && plan.options.expectedByteCount == nil
+    }
+
+    private var fullShardByteCount: Int? {
+        plan.options.shardLimitByteCount.map { min($0, 1 << 40) + Self.framingByteCount }
+    }
+
+    /// Enough for a full shard, or for all the data that can still arrive.
+    private func firstReservation(after storedByteCount: Int) -> Int {
+        // Data that the quota would reject must not take space from other uploads.
+        let total = min(plan.options.expectedByteCount ?? .max, allowance.byteCount)
+        var bounds = fullShardByteCount.map { [$0] } ?? []
+        if total < .max { bounds.append(max(0, min(total, 1 << 60) - storedByteCount) + 65_536) }
+        if reservesGradually, shards.isEmpty { bounds.append(Self.framingByteCount) }
+        return bounds.min() ?? ReservationSteps.smallestStepByteCount
+    }
+
+    private func extendedReservation(atLeast needed: Int) -> Int {
+        let usual =
+            fullShardByteCount == nil
+            ? ReservationSteps.byteCount(atLeast: needed) : needed + Self.extensionByteCount
+        return reservesGradually ? min(usual, needed + needed / 2) : usual
+    }
+
+    private func byteCountPerPeer(forFile byteCount: Int) -> Int {
+        guard let scheme = plan.options.policy.erasure else { return byteCount }
+        let layout = FragmentLayout(
+            dataCount: scheme.dataCount, parityCount: scheme.parityCount, shardByteCount: byteCount)
+        // A shard that stays small is replicated instead.
+        return max(layout.fileByteCount, min(byteCount, ErasureScheme.smallestShardByteCount))
+    }
+
+    /// The inverse of `byteCountPerPeer`.
+    private func fileByteCount(coveredBy reservation: Reservation) -> Int {
+        var low = reservation.byteCount
+        var high = low * (plan.options.policy.erasure?.dataCount ?? 1)
+        while low < high {
+            let middle = (low + high + 1) / 2
+            if byteCountPerPeer(forFile: middle) <= reservation.byteCount {
+                low = middle
+            } else {
+                high = middle - 1
+            }
+        }
+        return low
+    }
+}

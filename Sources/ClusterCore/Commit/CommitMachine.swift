@@ -1,0 +1,117 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// Decides how one upload is opened, how its shards are reserved and sealed, and when it commits.
+///
+/// A driver sends a request, runs the actions in order and, while `isBusy`, sends `done`. After a
+/// failed action or a thrown error it skips the remaining actions and calls `abort` or `suspend`.
+package struct CommitMachine: Sendable {
+    /// The shard that receives the next block.
+    package struct OpenShard: Equatable, Sendable {
+        package let number: Int
+        package let peers: [PeerID]
+        /// An earlier session sealed it, so its blocks are only compared.
+        package let isSealed: Bool
+        /// The file length that the reservation covers.
+        package var reservedByteCount: Int
+        /// The file length that is covered both by the reservation and on the local disk.
+        package var writableByteCount = 0
+    }
+
+    /// What the next `done` continues.
+    enum Phase: Equatable, Sendable {
+        case idle
+        case opening
+        case reserving(fileByteCount: Int)
+        case awaitingRedundancy(shardCount: Int, stalledFor: Duration)
+        case checkingVersion(UploadCommit)
+        case checkingExpiry(UploadCommit)
+    }
+
+    package let plan: Plan
+    /// How long a peer is down before its replicas count as lost.
+    let gracePeriod: Duration
+    var phase = Phase.idle
+    package internal(set) var openShard: OpenShard?
+    /// Closed and reused shards, by number.
+    package internal(set) var shards: [CID] = []
+    /// Numbers of the shards in delivery, oldest first.
+    var deliveries: [Int] = []
+    /// The part of the quota that is left for this upload, as of its newest shard.
+    package private(set) var allowance = QuotaAllowance.unlimited
+    /// Bytes of reused shards that were not yet charged to the upload's token.
+    var reusedQuotaByteCount = 0
+
+    package init(_ plan: Plan, gracePeriod: Duration) {
+        self.plan = plan
+        self.gracePeriod = gracePeriod
+    }
+
+    package var isBusy: Bool { phase != .idle }
+
+    var token: String? { plan.options.metadata[PinMetadata.ownerKey] }
+
+    /// - Parameter state: Includes the commands of all earlier actions.
+    package mutating func step(
+        _ event: Event, in state: PinsetState, at now: LogTime
+    ) throws(CommitError) -> [Action] {
+        switch event {
+        case .open:
+            phase = .opening
+            return [.register, .perform(.openUpload(plan.upload, plan.options))]
+        case .beginShard(let storedByteCount, let isReplay):
+            return try beginShard(storedByteCount: storedByteCount, isReplay: isReplay, in: state)
+        case .resume:
+            updateAllowance(in: state)
+            return []
+        case .grow(let fileByteCount): return grow(to: fileByteCount)
+        case .closeShard(let cid): return try closeShard(cid, in: state)
+        case .seal:
+            defer { deliveries = [] }
+            return deliveries.map { .awaitDelivery(number: $0) }
+        case .reuse(let reused, let storedByteCount):
+            return try reuse(reused, storedByteCount: storedByteCount, in: state)
+        case .commit(let content): return try beginCommit(content, in: state, at: now)
+        case .finish(let command): return [.settle(command)] + Self.completion.map(Action.cleanUp)
+        case .done: return try proceed(in: state, at: now)
+        }
+    }
+
+    /// Releases what a completed upload holds on this peer.
+    package static let completion: [CleanUp] = [.releaseClaims, .removeStaging, .unregister]
+
+    /// Removes the upload from the state and from the disk.
+    package func abort(reason: String) -> [CleanUp] {
+        // If the command reaches the log after all, the reconciler aborts the orphan.
+        if phase == .opening { return [.unregister] }
+        // Staging goes first: on a full disk, the state needs that space to record the abort.
+        return [
+            .stopWriting, .removeStaging, .recordAbort(reason: reason), .leaveClaims, .unregister,
+        ]
+    }
+
+    /// Leaves the upload open for a later session.
+    package func suspend() -> [CleanUp] { [.stopWriting, .leaveClaims] }
+
+    mutating func updateAllowance(in state: PinsetState) {
+        guard let quota = plan.quotaByteCount, let token else { return }
+        let used = state.chargedByteCount(ofToken: token, besides: plan.upload)
+        allowance = QuotaAllowance(quotaByteCount: quota, byteCount: max(0, quota - used))
+    }
+
+    private mutating func proceed(
+        in state: PinsetState, at now: LogTime
+    ) throws(CommitError) -> [Action] {
+        let completed = phase
+        phase = .idle
+        switch completed {
+        case .idle, .opening: return []
+        case .reserving(let byteCount): return try startReservedShard(byteCount, in: state)
+        case .awaitingRedundancy(let count, let stalled):
+            return try awaitRedundancy(previousCount: count, stalledFor: stalled, in: state)
+        case .checkingVersion(let commit): return adaptToVersion(commit, in: state)
+        case .checkingExpiry(let commit): return try publish(commit, in: state, at: now)
+        }
+    }
+}

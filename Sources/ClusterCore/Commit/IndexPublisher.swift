@@ -1,0 +1,46 @@
+import DatasetIndex
+import Pinset
+import PosixIO
+import ShardPlanner
+import ShardStorage
+
+/// Stores a dataset index in shard files and attaches it to its layout.
+package struct IndexPublisher: Sendable {
+    private static let batchPageCount = 128
+
+    private let peer: CommitEnvironment
+
+    package init(_ environment: CommitEnvironment) {
+        peer = environment
+    }
+
+    /// Requires cluster version 2. A failure leaves nothing behind.
+    ///
+    /// - Parameter layout: A layout of a pinned or restorable root, or an open upload.
+    package func publish(_ index: IndexReader, for layout: UploadID) async throws {
+        let policy = try await peer.driver.read { state in
+            (state.savedPin(using: layout)?.record.options ?? state.upload(layout)?.options)?.policy
+        }
+        guard let policy else { throw CommandRefused(refusal: .unknownUpload(layout)) }
+        var options = UploadOptions(
+            name: "", policy: policy.forIndex, shardLimitByteCount: IndexPage.shardLimitByteCount,
+            coordinator: peer.id, expectedByteCount: index.byteCount + index.byteCount / 32)
+        options.purpose = .index
+        let upload = UploadID.random()
+        let writer = ShardedWriter(.init(upload: upload, options: options), in: peer, log: peer.log)
+        try await writer.open()
+        do {
+            for start in stride(from: 0, to: index.pageCount, by: Self.batchPageCount) {
+                let numbers = start..<min(start + Self.batchPageCount, index.pageCount)
+                let pages = try await peer.storage.workers.run { try index.pages(numbers) }
+                for page in pages { try await writer.append(page.cid, page.bytes) }
+            }
+            let count = try await writer.seal().count
+            try await writer.finish(
+                with: .attachIndex(upload, layout: layout, shardCount: count, descriptor: []))
+        } catch {
+            await writer.abort(reason: "\(error)")
+            throw error
+        }
+    }
+}

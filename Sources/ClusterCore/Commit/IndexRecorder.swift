@@ -1,0 +1,61 @@
+import DatasetIndex
+import Multiformats
+import PosixIO
+import ShardStorage
+
+/// Builds the index of a layout whose blocks are partly in new and partly in existing shards.
+package final class IndexRecorder {
+    package enum Shard: Hashable, Sendable {
+        /// A shard that is still being written, by its number.
+        case new(Int)
+        case existing(CID)
+    }
+
+    private let builder: IndexBuilder
+    private let workers: WorkerPool
+    /// The index's shard table, in order of first use.
+    private var table: [Shard] = []
+    private var slots: [Shard: Int] = [:]
+    private var failure: (any Error)?
+
+    package init(storage: LocalStorage) {
+        builder = IndexBuilder(scratch: storage.scratch)
+        workers = storage.workers
+    }
+
+    /// Errors are deferred to `finish`, because an upload continues without its index.
+    ///
+    /// - Parameter node: The block's bytes if they belong in the skeleton.
+    package func add(
+        key: Key32, codec: Codec, in shard: Shard, at extent: BlockExtent,
+        node: UnsafeRawBufferPointer?
+    ) {
+        guard failure == nil else { return }
+        var extent = extent
+        extent.shard = slot(of: shard)
+        do {
+            try builder.add(key: key, codec: codec, at: extent, node: node)
+        } catch {
+            failure = error
+        }
+    }
+
+    package func finish(root: CID, newShards: [CID]) async throws -> IndexReader {
+        if let failure { throw failure }
+        let shards = table.map { shard -> CID in
+            switch shard {
+            case .new(let number): newShards[number]
+            case .existing(let cid): cid
+            }
+        }
+        return try await workers.run { [builder] in try builder.finish(root: root, shards: shards) }
+    }
+
+    private func slot(of shard: Shard) -> Int {
+        if table.last == shard { return table.count - 1 }
+        if let slot = slots[shard] { return slot }
+        slots[shard] = table.count
+        table.append(shard)
+        return table.count - 1
+    }
+}

@@ -1,0 +1,197 @@
+import Multiformats
+import PosixIO
+import ShardPlanner
+import ShardStorage
+
+/// The local shard files of one upload, from their first byte until the state lists them.
+///
+/// One task uses it. Closed files are synced and delivered by unstructured tasks, because a task
+/// group would have to span several requests. `awaitDelivery` or `stop` awaits each of them.
+final class UploadFiles {
+    private struct OpenFile {
+        let number: Int
+        let writer: ShardWriter
+        let delivery: ShardDelivery
+        var spool: SpoolSpace?
+    }
+
+    private struct ClosedFile: Sendable {
+        let staging: Task<StagedShard, any Error>
+        let delivery: ShardDelivery
+        let spool: SpoolSpace?
+        /// The replica that an earlier session installed, claimed.
+        let installed: ShardCopyID?
+        var result: Task<ShardCopyID?, any Error>?
+    }
+
+    private let upload: UploadID
+    private let isResumable: Bool
+    private let peer: CommitEnvironment
+    private var open: OpenFile?
+    private var closed: [Int: ClosedFile] = [:]
+    private var claims: [Int: ShardCopyID] = [:]
+    private var hasUnsyncedNames = false
+    /// The list nodes that end the open file.
+    var closingNodes: [ListNodeBlock] = []
+
+    init(_ plan: CommitMachine.Plan, in environment: CommitEnvironment) {
+        upload = plan.upload
+        isResumable = plan.isResumable
+        peer = environment
+    }
+
+    private var store: ShardStore { peer.storage.store }
+    private var workers: WorkerPool { peer.storage.workers }
+
+    private var current: OpenFile {
+        guard let open else { preconditionFailure("no shard is open") }
+        return open
+    }
+
+    var writer: ShardWriter { current.writer }
+
+    func start(number: Int, mode: CommitMachine.WriterMode) async throws {
+        let (staging, name) = (store.staging, upload.description)
+        let delivery = ShardDelivery(
+            upload: upload, number: number, isResumable: isResumable, in: peer.transfers)
+        if mode == .replay {
+            let writer = try await staging.makeRepeatingWriter(upload: name, number: number)
+            open = OpenFile(number: number, writer: writer, delivery: delivery)
+            return
+        }
+        if mode == .replace {
+            try await workers.run { try staging.remove(upload: name, number: number) }
+        }
+        let writer = try await staging.makeWriter(upload: name, number: number)
+        open = OpenFile(number: number, writer: writer, delivery: delivery)
+        hasUnsyncedNames = true
+        try await delivery.stream(from: writer)
+    }
+
+    func reserveSpool(byteCount: Int) async throws {
+        if let spool = current.spool { return try await peer.capacity.raise(spool, to: byteCount) }
+        let spool = try await peer.capacity.spoolSpace(
+            for: upload, number: current.number, byteCount: byteCount)
+        open?.spool = spool
+    }
+
+    func close(as shard: CID) async throws {
+        let file = current
+        open = nil
+        // A replayed file was closed before, so it is complete: in staging, or already installed.
+        var installed: ShardCopyID?
+        if file.writer.isRepeating {
+            if peer.storage.received.copy(of: upload, number: file.number)?.shard == shard {
+                installed = store.claimNewest(of: shard)
+            }
+            if installed == nil { try await file.writer.resume(rest: nil) }
+        }
+        let staging: Task<StagedShard, any Error>
+        if let installed {
+            staging = Task { [store, workers, contents = file.writer.contents] in
+                try await workers.run { try store.describe(installed, contents) }
+            }
+        } else {
+            let job = SealJob(writer: file.writer, listNodes: closingNodes)
+            staging = Task { try await job.run() }
+        }
+        closed[file.number] = ClosedFile(
+            staging: staging, delivery: file.delivery, spool: file.spool, installed: installed)
+    }
+
+    func deliver(number: Int) {
+        guard let file = closed[number] else { preconditionFailure("the file is not closed") }
+        closed[number]?.result = Task { [peer, upload] in
+            defer { file.spool?.release() }
+            let staged: StagedShard
+            do {
+                staged = try await file.staging.value
+            } catch {
+                if let own = file.installed { peer.claims.leave(own, of: upload, number: number) }
+                throw error
+            }
+            file.spool?.end(at: staged.fileByteCount)
+            return try await file.delivery.run(staged, own: file.installed)
+        }
+    }
+
+    func awaitDelivery(number: Int) async throws {
+        guard let result = closed[number]?.result else { preconditionFailure("no delivery") }
+        claims[number] = try await withTaskCancellationHandler {
+            try await result.value
+        } onCancel: {
+            result.cancel()
+        }
+        closed[number] = nil
+    }
+
+    /// Makes everything durable except the last bytes of the open file, and returns those.
+    func checkpoint() async throws -> [UInt8] {
+        for file in closed.values { _ = try await file.staging.value }
+        var rest: [UInt8] = []
+        if let open, !open.writer.isRepeating { rest = try await open.writer.flush() }
+        if hasUnsyncedNames {
+            try await workers.run { [store, upload] in
+                try store.staging.synchronize(upload: upload.description)
+            }
+            hasUnsyncedNames = false
+        }
+        return rest
+    }
+
+    /// Reopens the replayed file for writing.
+    func resume(rest: [UInt8]) async throws {
+        let (number, byteCount) = (current.number, writer.payloadEnd)
+        // If the earlier session got further, it may have installed the file already.
+        if let installed = peer.storage.received.copy(of: upload, number: number) {
+            try await workers.run { [store, upload] in
+                try store.stage(
+                    installed, upload: upload.description, number: number, byteCount: byteCount)
+            }
+        }
+        try await writer.resume(rest: rest)
+    }
+
+    /// Returns once no task touches the files.
+    func stop() async {
+        await open?.writer.abandon()
+        open = nil
+        for file in closed.values {
+            file.result?.cancel()
+            file.delivery.cancel()
+        }
+        // The upload has already failed or been suspended. A failed delivery holds no claim.
+        for (number, file) in closed {
+            _ = try? await file.staging.value
+            if let result = file.result {
+                claims[number] = try? await result.value
+            } else {
+                claims[number] = file.installed
+            }
+        }
+        closed = [:]
+    }
+
+    /// The claimed local replicas by shard number. The caller must release them.
+    func takeClaims() -> [Int: ShardCopyID] {
+        defer { claims = [:] }
+        return claims
+    }
+}
+
+/// Completes one shard file: list nodes, index, header and fsync.
+///
+/// `@unchecked Sendable`: the writer's previous owner never touches it again.
+private struct SealJob: @unchecked Sendable {
+    let writer: ShardWriter
+    let listNodes: [ListNodeBlock]
+
+    func run() async throws -> StagedShard {
+        do {
+            return try await writer.seal(listNodes: listNodes)
+        } catch {
+            await writer.abandon()
+            throw error
+        }
+    }
+}

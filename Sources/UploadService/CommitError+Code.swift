@@ -1,0 +1,18 @@
+import ClusterCore
+import IngestAPI
+
+extension CommitError: CodedError {
+    package var errorCode: ErrorCode {
+        switch self {
+        case .aborted: .uploadGone
+        case .notReserved: .internalError
+        case .contentChanged: .contentChanged
+        case .quotaExceeded: .quotaExceeded
+        case .holdersLost, .belowRedundancy: .unavailable
+        case .expiryPassed, .tooManyShards: .badParameter
+        case .pinnedLonger: .pinnedLonger
+        }
+    }
+
+    package var retryAfterSeconds: Int? { errorCode == .unavailable ? 30 : nil }
+}

@@ -1,0 +1,52 @@
+import ClusterCore
+import ImportPipeline
+import Importer
+import IngestAPI
+import Multiformats
+import Pinset
+import PosixIO
+import ShardPlanner
+import ShardStorage
+
+/// Decides whether a resumable upload survives an error.
+enum Resumability {
+    private static let permanentCodes: Set<ErrorCode> = [
+        .badMultipart, .badCAR, .badPath, .emptyUpload, .lengthMismatch, .contentChanged,
+        .pinnedLonger, .badParameter, .uploadGone, .baseBlockMissing,
+    ]
+
+    /// Whether sending the same bytes again would fail in the same way.
+    static func isPermanent(_ error: any Error) -> Bool {
+        switch error {
+        case ImportError.scratch(let cause), ImportError.output(let cause),
+            CARImportError.scratch(let cause):
+            isPermanent(cause)
+        case is ImportError, is CARImportError, is CARError, is ArchiveContentError,
+            is PackingError, is ImportPipelineError, is HashError, is ListNodeError,
+            is ShardContentError, is UpgradeRequired:
+            true
+        case let error as CommandRefused: isPermanent(refusal: error.refusal)
+        case let error as any CodedError: permanentCodes.contains(error.errorCode)
+        default: false
+        }
+    }
+
+    /// Whether no replay can reach the end of the journal.
+    static func isDataLost(after error: any Error) -> Bool {
+        switch error {
+        case UploadJournalError.damaged, is ImportRecordError, CommitError.notReserved,
+            CommitError.contentChanged, BaseError.changed:
+            true
+        case let error as PosixIO.IOError: error.isNotFound
+        default: false
+        }
+    }
+
+    private static func isPermanent(refusal: Refusal) -> Bool {
+        switch refusal {
+        case .badArgument, .uploadEnded(_, committed: false), .shardNotReusable: true
+        case .tooFewCopies(_, let found, _): found == 0
+        default: false
+        }
+    }
+}

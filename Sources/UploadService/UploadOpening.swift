@@ -1,0 +1,52 @@
+import IngestAPI
+import Pinset
+
+/// What opened an upload, as its journal keeps it.
+package struct UploadOpening: Codable, Sendable {
+    /// Tells of the format only whether it is a CAR.
+    var query: String
+    var filename: String
+    /// The boundary of the form, if there is one.
+    var boundary: String?
+    /// What durations in the query count from.
+    var openedAt: WallTime
+    /// Bytes of the whole upload, if the client has said that.
+    package var length: Int?
+    /// `Upload-Metadata` of tus, as it came.
+    package var metadata: String?
+    /// What its client has said of the lease, in seconds.
+    var lease: Int64?
+    /// Set when the upload opens at cluster version 2, whose journals allow building the index.
+    var isIndexed: Bool?
+    var base: BaseSelection?
+
+    package init(
+        query: String, filename: String, boundary: String? = nil, openedAt: WallTime,
+        length: Int? = nil, metadata: String? = nil, lease: Int64? = nil
+    ) {
+        self.query = query
+        self.filename = filename
+        self.boundary = boundary
+        self.openedAt = openedAt
+        self.length = length
+        self.metadata = metadata
+        self.lease = lease
+    }
+
+    func parameters() throws -> AddParameters {
+        try AddParameters(parsing: QueryString.parse(query), now: openedAt)
+    }
+
+    /// Whether another request may be this one again: a span of time has come to mean another end since, and only the
+    /// peer that a client asks knows its token.
+    func isSame(as other: UploadOpening) -> Bool {
+        func query(_ opening: UploadOpening) -> [Substring] {
+            opening.query.split(separator: "&").filter { item in
+                !["expire-at=", "meta-\(PinMetadata.ownerKey)="].contains(where: item.hasPrefix)
+            }
+        }
+        return query(self) == query(other) && filename == other.filename
+            && boundary == other.boundary
+            && (length == nil || other.length == nil || length == other.length)
+    }
+}

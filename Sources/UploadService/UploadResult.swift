@@ -1,0 +1,32 @@
+import Importer
+import IngestAPI
+import Multiformats
+
+/// What the request that commits an upload reports.
+package struct UploadResult: Sendable {
+    package let entry: ImportedEntry
+    /// `nil` without a base.
+    package let reuse: AddedOutput.Reuse?
+}
+
+/// What later requests learn about a committed resumable upload.
+package struct CompleteUpload: Sendable {
+    package let root: CID
+    /// Bytes of its body.
+    package let length: Int
+    /// The client's `Upload-Metadata`.
+    package let metadata: String?
+
+    package init(root: CID, length: Int, metadata: String?) {
+        self.root = root
+        self.length = length
+        self.metadata = metadata
+    }
+}
+
+extension CID {
+    /// - Parameter expected: The root that the client computed, if it sent one.
+    package func checkIsExpected(_ expected: CID?) throws(UploadServiceError) {
+        if let expected, expected.asV1 != asV1 { throw .unexpectedRoot(self, expected: expected) }
+    }
+}

@@ -1,0 +1,107 @@
+import IngestAPI
+import Multiformats
+import ShardPlanner
+
+/// Why a request cannot open, continue or complete an upload.
+package enum UploadServiceError: CodedError, Equatable {
+    case logUnreachable
+    case readOnly
+    case erasureUnavailable(reason: String)
+    case tooManyOpen(count: Int)
+    case tooManyInProgress(limit: Int)
+
+    case notFound(UploadID)
+    case stillOpening(UploadID)
+    case complete(UploadID, root: CID)
+    case aborted(UploadID, reason: String)
+    case resumeDataLost(reason: String)
+    case notResumable(UploadID)
+    case otherCoordinator(UploadID, PeerID)
+    case keyInUse(UploadID)
+
+    case offsetMismatch(expected: Int, provided: Int)
+    case lengthBelowOffset(length: Int, offset: Int)
+    case lengthChanged(from: Int, to: Int)
+    case lengthExceeded(length: Int)
+    case requestTooLong(length: Int, offset: Int, byteCount: Int)
+    case unexpectedRoot(CID, expected: CID)
+    case pinnedLonger(CID, until: WallTime?)
+
+    package var errorCode: ErrorCode {
+        switch self {
+        case .logUnreachable, .stillOpening, .otherCoordinator: .unavailable
+        case .readOnly: .readOnly
+        case .erasureUnavailable: .erasureUnavailable
+        case .pinnedLonger: .pinnedLonger
+        case .tooManyOpen, .tooManyInProgress: .tooManyUploads
+        case .notFound: .uploadNotFound
+        case .complete: .uploadComplete
+        case .aborted, .resumeDataLost: .uploadGone
+        case .notResumable, .keyInUse: .conflict
+        case .offsetMismatch: .offsetMismatch
+        case .lengthBelowOffset, .lengthChanged, .lengthExceeded, .requestTooLong: .lengthMismatch
+        case .unexpectedRoot: .contentChanged
+        }
+    }
+
+    package var retryAfterSeconds: Int? {
+        switch self {
+        case .stillOpening: 1
+        case .logUnreachable, .tooManyInProgress: 5
+        case .readOnly, .tooManyOpen: 60
+        default: nil
+        }
+    }
+
+    package var offsets: (expected: Int, provided: Int)? {
+        guard case .offsetMismatch(let expected, let provided) = self else { return nil }
+        return (expected, provided)
+    }
+
+    package var description: String {
+        switch self {
+        case .logUnreachable:
+            "this peer cannot accept writes: the replicated log (etcd) is unreachable or has no "
+                + "quorum; reads still work; retry later or use another peer"
+        case .readOnly:
+            "the cluster is read-only; retry after the operator runs `ingest-cli read-only off`"
+        case .erasureUnavailable(let reason): reason
+        case .pinnedLonger(let root, let end):
+            "\(root) is already pinned \(end.map { "until \($0)" } ?? "permanently"), and an add "
+                + "never shortens a lifetime; omit the expiry, or change it with "
+                + "`ingest-cli pin update`"
+        case .tooManyOpen(let count):
+            "\(count) uploads are open, which is the limit; abort unused uploads or wait until "
+                + "they expire"
+        case .tooManyInProgress(let limit):
+            "\(limit) uploads are in progress, which is the limit; retry later or raise "
+                + "api.max-uploads"
+        case .notFound(let id): "upload \(id) was not found; its record may have expired"
+        case .stillOpening(let id): "upload \(id) is still being opened; retry shortly"
+        case .complete(let id, let root): "upload \(id) is complete; its root is \(root)"
+        case .aborted(let id, let reason): "upload \(id) was aborted: \(reason)"
+        case .resumeDataLost(let reason): "\(reason); restart the upload"
+        case .notResumable(let id):
+            "upload \(id) is a single request and cannot be resumed; use GET for its status"
+        case .otherCoordinator(let id, let peer):
+            "peer \(peer) coordinates upload \(id); send the request to that peer"
+        case .keyInUse(let id):
+            "this Idempotency-Key belongs to upload \(id), which has a different name, length, "
+                + "boundary or options; use a unique key for each upload"
+        case .offsetMismatch(let expected, let provided):
+            "the upload offset is \(expected), not \(provided); resume from that offset"
+        case .lengthBelowOffset(let length, let offset):
+            "the declared upload length \(length) is less than the \(offset) bytes already received"
+        case .lengthChanged(let old, let new):
+            "the declared upload length changed from \(old) to \(new) bytes"
+        case .lengthExceeded(let length):
+            "the upload exceeds its declared length of \(length) bytes"
+        case .requestTooLong(let length, let offset, let byteCount):
+            "the declared upload length is \(length) bytes, but \(offset) were already received "
+                + "and this request adds \(byteCount)"
+        case .unexpectedRoot(let root, let expected):
+            "the received data has root \(root), but \(expected) was expected; it changed in "
+                + "transit, or the source changed between attempts"
+        }
+    }
+}
