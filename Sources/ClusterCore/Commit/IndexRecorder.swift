@@ -4,7 +4,9 @@ import PosixIO
 import ShardStorage
 
 /// Builds the index of a layout whose blocks are partly in new and partly in existing shards.
-package final class IndexRecorder {
+///
+/// `@unchecked Sendable`: one task owns it, and waits whenever it passes it to a worker.
+package final class IndexRecorder: @unchecked Sendable {
     package enum Shard: Hashable, Sendable {
         /// A shard that is still being written, by its number.
         case new(Int)

@@ -1,0 +1,86 @@
+import DatasetIndex
+import Multiformats
+import Spill
+
+/// Which blocks of some shards are live, and where their copies are. Calls may block.
+///
+/// `@unchecked Sendable`: one task owns it, and waits whenever it passes it to a worker.
+final class BlockRelocation: @unchecked Sendable {
+    private static let offsetBitCount = 44
+
+    private let positions: [CID: Int]
+    /// Keyed by shard and offset.
+    private let live: SpillTable
+    /// From multihash key to new shard number and offset.
+    private let moved: SpillTable
+    private(set) var usages: [CompactionMachine.Usage]
+
+    init(shards: [CID], scratch: any ScratchSpace) {
+        positions = Dictionary(zip(shards, 0...)) { first, _ in first }
+        usages = Array(repeating: CompactionMachine.Usage(), count: shards.count)
+        let seed = UInt64.random(in: 0...UInt64.max)
+        live = SpillTable(scratch: scratch, memoryEntryLimit: 1 << 16, seed: seed)
+        moved = SpillTable(scratch: scratch, memoryEntryLimit: 1 << 16, seed: seed)
+    }
+
+    /// - Throws: If the index lists less than the layout was committed with.
+    func markLive(_ index: IndexReader, of layout: CompactionMachine.Layout) throws {
+        let table = try index.shards().map { positions[$0] }
+        var byteCount = 0
+        try index.forEachEntry { entry in
+            let extent = entry.extent
+            byteCount += extent.byteCount
+            guard let position = table[extent.shard],
+                try live.insertIfAbsent(Self.key(entry.key, position, extent.offset), 0) == nil
+            else { return }
+            usages[position].liveByteCount += extent.byteCount
+            usages[position].largestBlockByteCount = max(
+                usages[position].largestBlockByteCount, extent.byteCount)
+        }
+        guard byteCount >= layout.liveByteCount else {
+            throw CompactionError.inconsistentIndex(layout.root)
+        }
+    }
+
+    func isLive(_ block: LocatedBlock) throws -> Bool {
+        guard let position = positions[block.shard] else { return false }
+        return try live.lookup(Self.key(block.cid.multihashKey32, position, block.offset)) != nil
+    }
+
+    func isMoved(_ cid: CID) throws -> Bool {
+        try moved.lookup(SpillKey(cid.multihashKey32)) != nil
+    }
+
+    func recordMove(of cid: CID, to extent: BlockExtent) throws {
+        let value = UInt64(extent.shard) << Self.offsetBitCount | UInt64(extent.offset)
+        try moved.insert(SpillKey(cid.multihashKey32), value)
+    }
+
+    /// Adds the entries of an index to `recorder`, with new positions for the rewritten shards.
+    func relocate(
+        _ index: IndexReader, of root: CID, rewritten: Set<CID>, written: [CID],
+        into recorder: IndexRecorder
+    ) throws {
+        let table = try index.shards()
+        try index.forEachEntry { entry in
+            var (shard, extent) = (table[entry.extent.shard], entry.extent)
+            if rewritten.contains(shard) {
+                guard let value = try moved.lookup(SpillKey(entry.key)) else {
+                    throw CompactionError.inconsistentIndex(root)
+                }
+                shard = written[Int(value >> Self.offsetBitCount)]
+                extent.offset = Int(value % (1 << Self.offsetBitCount))
+            }
+            try (index.node(of: entry) ?? []).withUnsafeBytes { node in
+                recorder.add(
+                    key: entry.key, codec: entry.codec, in: .existing(shard), at: extent,
+                    node: entry.hasNode ? node : nil)
+            }
+        }
+    }
+
+    /// Starts with bits of the hash, because the table expects evenly distributed keys.
+    private static func key(_ hash: Key32, _ position: Int, _ offset: Int) -> SpillKey {
+        SpillKey(Key32(hash.word0, hash.word1, UInt64(position), UInt64(offset)))
+    }
+}

@@ -1,0 +1,19 @@
+import Multiformats
+
+/// Why shards are not compacted.
+package enum CompactionError: Error, CustomStringConvertible {
+    case inconsistentIndex(CID)
+    case alreadyRunning
+    case readOnly
+
+    package var description: String {
+        switch self {
+        case .inconsistentIndex(let root):
+            "the index of \(root) does not match its shards, so they were left unchanged; add the "
+                + "dataset again without a base"
+        case .readOnly: "the cluster is read-only; run `ingest-cli read-only off` first"
+        case .alreadyRunning:
+            "a compaction with other options is in progress on this peer; retry when it completes"
+        }
+    }
+}

@@ -1,0 +1,162 @@
+import AsyncSupport
+import Logging
+import Multiformats
+import Pinset
+import Synchronization
+
+/// Reclaims the space of blocks that no version uses, in the background and on request.
+package final class Compactor: BackgroundWorker {
+    /// The latest pass that an operator requested on this peer.
+    package struct Job: Sendable {
+        package let request: CompactionMachine.Request
+        package var totals = CompactionMachine.Totals()
+        package var isRunning = true
+        package var failure: String?
+    }
+
+    /// A requested pass is repeated if it loses a race with an upload, a removal or another peer.
+    private static let attemptLimit = 3
+    private static let intervalsAfterFailure = 20
+
+    package let monitor = WorkerMonitor(name: "compaction")
+    private let peer: CommitEnvironment
+    private let reader: BlockReader
+    private let budget: RepairBudget
+    private let interval: Duration
+    /// Background and requested passes would otherwise invalidate each other's rounds.
+    private let passLock = AsyncLock()
+    /// Requests read it while the worker writes it.
+    private let latestJob = Mutex<Job?>(nil)
+    private let requests = AsyncStream<CompactionMachine.Request>.makeStream()
+
+    /// - Parameter interval: The minimum time between background passes.
+    package init(
+        _ environment: CommitEnvironment, reader: BlockReader, budget: RepairBudget,
+        interval: Duration
+    ) {
+        self.reader = reader
+        self.budget = budget
+        self.interval = interval
+        peer = environment
+    }
+
+    package var job: Job? { latestJob.withLock { $0 } }
+
+    /// Starts a pass, unless an equal one is in progress.
+    package func start(_ request: CompactionMachine.Request) async throws {
+        try await peer.versions.require(version: 2, for: "compaction")
+        let isReadOnly = try await peer.driver.read { $0.modes.contains(.readOnly) }
+        guard request.isDryRun || !isReadOnly else { throw CompactionError.readOnly }
+        try latestJob.withLock { job in
+            if let running = job, running.isRunning {
+                guard running.request == request else { throw CompactionError.alreadyRunning }
+                return
+            }
+            job = Job(request: request)
+            requests.continuation.yield(request)
+        }
+    }
+
+    package func run() async throws {
+        try await withThrowingDiscardingTaskGroup { group in
+            if budget.bytesPerSecond != nil { group.addTask { try await self.followChanges() } }
+            for await request in requests.stream { try await runJob(request) }
+        }
+    }
+
+    private func followChanges() async throws {
+        let machine = MachineCell(CompactionMachine(coordinator: peer.id))
+        var hasMissedChanges = false
+        for await hints in await peer.driver.effects() {
+            if hints.isIncomplete { hasMissedChanges = true }
+            while true {
+                let isResponsible = try await peer.driver.read { [id = peer.id] in
+                    CompactionMachine.isResponsible(id, in: $0)
+                }
+                let changed = hasMissedChanges ? nil : hints.changes.shards
+                hasMissedChanges = !isResponsible
+                guard isResponsible, try await pass(.init(changedShards: changed), machine) != nil
+                else { break }
+                try await Task.sleep(for: interval * Self.intervalsAfterFailure)
+            }
+            try await Task.sleep(for: interval)
+        }
+    }
+
+    private func runJob(_ request: CompactionMachine.Request) async throws {
+        let machine = MachineCell(CompactionMachine(coordinator: peer.id))
+        var failure: (any Error)?
+        for _ in 0..<(request.isDryRun ? 1 : Self.attemptLimit) {
+            let earlier = job?.totals ?? CompactionMachine.Totals()
+            failure = try await pass(request, machine) { totals in
+                self.latestJob.withLock { $0?.totals = totals.following(earlier) }
+            }
+            if failure == nil { break }
+        }
+        let message = failure.map { "\($0)" }
+        latestJob.withLock { job in
+            job?.isRunning = false
+            job?.failure = message
+        }
+    }
+
+    /// - Returns: The error of the last failed round. Other rounds are not affected by it.
+    private func pass(
+        _ request: CompactionMachine.Request, _ machine: MachineCell<CompactionMachine>,
+        progress: (CompactionMachine.Totals) -> Void = { _ in }
+    ) async throws -> (any Error)? {
+        try await passLock.lock()
+        defer { passLock.unlock() }
+        var event = CompactionMachine.Event.start(request)
+        var round: CompactionRound?
+        var failure: (any Error)?
+        while true {
+            let actions = try await machine.step(on: peer.driver) { [event] in
+                $0.step(event, in: $1)
+            }
+            monitor.setBacklog(machine.read(\.backlog))
+            progress(machine.read(\.totals))
+            guard let action = actions.first else { break }
+            if case .measure(let shards, _) = action {
+                try Task.checkCancellation()
+                monitor.setProgress("examining \(shards.count) shards")
+                round = CompactionRound(shards: shards, in: peer, reader: reader, budget: budget)
+            }
+            guard let round else { preconditionFailure("a round starts with `measure`") }
+            do {
+                event = try await round.perform(action)
+            } catch {
+                (event, failure) = (.failed, error)
+            }
+        }
+        try Task.checkCancellation()
+        report(request.isDryRun ? CompactionMachine.Totals() : machine.read(\.totals), failure)
+        return failure
+    }
+
+    private func report(_ totals: CompactionMachine.Totals, _ failure: (any Error)?) {
+        monitor.setProgress(nil)
+        monitor.recordSuccess(count: totals.shardCount)
+        if totals.shardCount > 0 {
+            peer.log.notice(
+                "compacted shards",
+                metadata: [
+                    "shards": "\(totals.shardCount)", "reclaimed": "\(totals.reclaimedByteCount)",
+                ])
+        }
+        guard let failure else { return }
+        monitor.recordFailure(failure)
+        peer.log.warning("cannot compact shards", metadata: ["error": "\(failure)"])
+    }
+}
+
+extension CompactionMachine.Totals {
+    /// Includes the work of an earlier attempt.
+    fileprivate func following(_ earlier: Self) -> Self {
+        var sum = self
+        sum.shardCount += earlier.shardCount
+        sum.copiedByteCount += earlier.copiedByteCount
+        sum.reclaimedByteCount += earlier.reclaimedByteCount
+        return sum
+    }
+}
