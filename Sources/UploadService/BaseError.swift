@@ -12,7 +12,7 @@ package enum BaseError: CodedError, Equatable {
 
     package var errorCode: ErrorCode {
         switch self {
-        case .notFound: .baseNotFound
+        case .notFound: .pinNotFound
         case .forbidden: .forbidden
         case .severalOwners: .conflict
         case .blockMissing: .baseBlockMissing

@@ -21,7 +21,10 @@ extension CommitMachine {
         if plan.options.base != nil {
             commit.liveByteCount = content.storedByteCount + content.reusedByteCount
         }
-        guard state.clusterVersion < 2 else { return prepareExpiryCheck(commit) }
+        if state.clusterVersion >= 2 {
+            commit.fileCount = content.fileCount
+            return prepareExpiryCheck(commit)
+        }
         // Another peer may have just pinned the same root.
         phase = .checkingVersion(commit)
         return [.catchUp]

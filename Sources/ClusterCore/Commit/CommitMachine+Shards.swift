@@ -119,11 +119,7 @@ extension CommitMachine {
     }
 
     private func byteCountPerPeer(forFile byteCount: Int) -> Int {
-        guard let scheme = plan.options.policy.erasure else { return byteCount }
-        let layout = FragmentLayout(
-            dataCount: scheme.dataCount, parityCount: scheme.parityCount, shardByteCount: byteCount)
-        // A shard that stays small is replicated instead.
-        return max(layout.fileByteCount, min(byteCount, ErasureScheme.smallestShardByteCount))
+        plan.options.policy.reservedByteCount(forShard: byteCount)
     }
 
     /// The inverse of `byteCountPerPeer`.
