@@ -5,7 +5,7 @@ import Spill
 import Testing
 
 @testable import IngestServer
-@testable import ingestd
+@testable import UploadService
 
 /// What of an answer waits in memory, and what elsewhere.
 struct AnswerLinesTests {
@@ -36,7 +36,7 @@ struct AnswerLinesTests {
                 try lines.add(entry(number, pathByteCount: 10_000), allocations: [])
                 if number.isMultiple(of: interval) { try drain(spool, into: &output) }
             }
-            lines.closeWith(entry(0, pathByteCount: 1))
+            lines.closeWith(UploadResult(entry: entry(0, pathByteCount: 1), reuse: nil))
             try drain(spool, into: &output)
             #expect(lines.tail.readableBytes < 64 << 10)
             output.writeImmutableBuffer(lines.tail)

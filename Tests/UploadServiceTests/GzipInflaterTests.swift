@@ -2,7 +2,6 @@ import CZlib
 import Testing
 
 @testable import UploadService
-@testable import ingestd
 
 /// Compresses with zlib as one gzip member.
 private func gzip(_ bytes: [UInt8]) -> [UInt8] {

@@ -3,7 +3,6 @@ import Multiformats
 import Testing
 
 @testable import UploadService
-@testable import ingestd
 
 /// What the daemon puts into the journals of uploads.
 struct JournalTests {
