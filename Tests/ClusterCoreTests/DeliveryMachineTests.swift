@@ -16,8 +16,7 @@ struct DeliveryMachineTests {
         var sends: [DeliveryMachine.Send] = []
 
         init(
-            peerCount: Int, _ redundancy: Redundancy, fileByteCount: Int = 500,
-            reserving byteCount: Int = 1 << 20
+            peerCount: Int, _ redundancy: Redundancy, fileByteCount: Int = 500
         ) throws {
             let peers = try (0...peerCount).map {
                 try PeerID(publicKey: [UInt8](repeating: UInt8($0), count: 32))
@@ -36,7 +35,7 @@ struct DeliveryMachineTests {
                 name: "", policy: try AllocationPolicy(redundancy), shardLimitByteCount: nil,
                 coordinator: coordinator)
             apply(.openUpload(upload, options))
-            apply(.reserveShard(upload, number: 0, byteCount: byteCount))
+            apply(.reserveShard(upload, number: 0, byteCount: 1 << 20))
             allocated = try #require(state.reservation(upload, number: 0)).peers
         }
 
@@ -137,7 +136,7 @@ struct DeliveryMachineTests {
 
     @Test func aSmallShardOfACodedUploadGetsReplicas() throws {
         let scheme = try ErasureScheme(dataCount: 2, parityCount: 1)
-        var cluster = try Cluster(peerCount: 3, .erasure(scheme), reserving: 300)
+        var cluster = try Cluster(peerCount: 3, .erasure(scheme))
         let failed = cluster.allocated[0]
         #expect(try cluster.deliver { $0.target.peer == failed })
         #expect(cluster.holders == Set(cluster.allocated.dropFirst()))

@@ -7,7 +7,7 @@ import ShardPlanner
 /// It works in rounds: store the missing files, then either reallocate or propose the receipts.
 package struct DeliveryMachine: Sendable {
     private enum Phase {
-        case planning, storing, avoidingUnreachable, replacingFailed, sealing
+        case storing, avoidingUnreachable, replacingFailed, sealing
     }
 
     private static let roundLimit = 13
@@ -19,7 +19,7 @@ package struct DeliveryMachine: Sendable {
     private let coordinator: PeerID
     /// Each stream gets one attempt. Later attempts read the spool.
     private var streams: Set<Target>
-    private var phase = Phase.planning
+    private var phase = Phase.storing
     private var roundCount = 0
     private var targets: [Target] = []
     private var pending: [PeerID: Target] = [:]
@@ -90,11 +90,6 @@ package struct DeliveryMachine: Sendable {
         targets = Self.allTargets(of: reservation)
         if fragments.isEmpty, let scheme = state.upload(upload)?.options.policy.erasure {
             // The shard was reserved as fragments but turned out too small for coding.
-            guard reservation.byteCount >= shard.fileByteCount else {
-                phase = .planning
-                let byteCount = shard.fileByteCount
-                return [.perform(.extendReservation(upload, number: number, byteCount: byteCount))]
-            }
             let avoided = failed.union(unreachable)
             let peers =
                 reservation.peers.filter { !avoided.contains($0) }
@@ -204,7 +199,9 @@ package struct DeliveryMachine: Sendable {
         targets.filter { target in
             guard receipts[target] == nil else { return false }
             if target.peer == coordinator { return true }
-            let isHeld = state.shard(file(of: target).cid)?.hasGoodCopy(on: target.peer) == true
+            // The state does not combine new fragments with stored ones, so all of them are sent.
+            let isHeld =
+                fragments.isEmpty && state.shard(shard.cid)?.hasGoodCopy(on: target.peer) == true
             return state.peer(target.peer) != nil && !(skipsHolders && isHeld)
         }
     }
