@@ -76,15 +76,15 @@ extension PinsetState {
     package func savedPin(using upload: UploadID) -> SavedPin? {
         guard let cid = manifests[upload]?.root else { return nil }
         if let pinned = roots[cid], pinned.uploads.contains(upload) { return SavedPin(pinned) }
-        let removed =
-            removedRoots[upload]
-            ?? removedRoots.values.first { $0.record.uploads.contains(upload) }
+        let removed = removals(of: cid).compactMap { removedRoots[$0] }.first {
+            $0.record.uploads.contains(upload)
+        }
         return removed.map { SavedPin($0.record, removedUntil: $0.end) }
     }
 
     /// The uploads whose shards a root uses, whether it is pinned or restorable.
     package func contentUploads(of cid: CID) -> [UploadID] {
-        let removed = removedRoots.values.filter { $0.record.root == cid }
+        let removed = removals(of: cid).compactMap { removedRoots[$0] }
         return (root(cid)?.uploads ?? []) + removed.flatMap(\.record.uploads).sorted()
     }
 }

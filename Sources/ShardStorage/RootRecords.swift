@@ -36,6 +36,8 @@ package final class RootRecords: Sendable {
     /// The uploads that have a record.
     package var uploads: Set<UploadID> { known.withLock { $0 } }
 
+    package func contains(_ upload: UploadID) -> Bool { known.withLock { $0.contains(upload) } }
+
     /// Uploads with a record that a state has never heard of, nor of some of their shards: it is older than what is on
     /// the disk, and by it those would be removed. What a state lets go it names until it is gone.
     ///

@@ -25,7 +25,8 @@ struct RecordingPeer {
             path: fixture.directory + "/state.sqlite", log: SoloLog(), logger: Logger(label: "test")
         )
         roots = try RootRecords(dataDirectory: fixture.directory, workers: fixture.workers)
-        recorder = RootRecorder(peer: join.peer, driver: driver, roots: roots)
+        recorder = RootRecorder(
+            peer: join.peer, driver: driver, roots: roots, log: Logger(label: "test"))
     }
 
     static func run(version: Int = 2, _ body: (RecordingPeer) async throws -> Void) async throws {

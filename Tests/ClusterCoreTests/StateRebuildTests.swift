@@ -2,6 +2,7 @@ import Multiformats
 import Pinset
 import PosixIO
 import ShardPlanner
+import ShardStorage
 import Testing
 
 @testable import ClusterCore
@@ -33,10 +34,12 @@ struct StateRebuildTests {
     @Test func recordsKeepTheirFormatUntilVersionTwoIsActive() async throws {
         try await RecordingPeer.run(version: 1) { peer in
             try await peer.add("a")
+            peer.recorder.note(nil)
             try await peer.recorder.refresh()
             let before = try await peer.rebuilt()
             #expect(before.clusterVersion == 1 && before.rootCount == 1)
             try await peer.activate()
+            peer.recorder.note(nil)
             try await peer.recorder.refresh()
             let saved = try peer.roots.loadAll().compactMap { $0.file.sequenced?.pin }
             let state = try await peer.state()

@@ -8,5 +8,6 @@ package final class LiveUploads: Sendable {
     func insert(_ upload: UploadID) { uploads.withLock { _ = $0.insert(upload) } }
     func remove(_ upload: UploadID) { uploads.withLock { _ = $0.remove(upload) } }
     var isEmpty: Bool { uploads.withLock { $0.isEmpty } }
+    var all: Set<UploadID> { uploads.withLock { $0 } }
     func contains(_ upload: UploadID) -> Bool { uploads.withLock { $0.contains(upload) } }
 }

@@ -1,0 +1,28 @@
+import Logging
+import Pinset
+import ShardStorage
+
+extension ReconcileWorkflow.Action {
+    /// Logs the actions that indicate an earlier failure.
+    func log(to log: Logger) {
+        switch self {
+        case .rename(let copy, _):
+            log.warning(
+                "replica file is missing; using another generation of the same shard",
+                metadata: ["shard": "\(copy.shard)", "generation": "\(copy.generation)"])
+        case .reportKept(let copy):
+            log.warning(
+                "keeping an unlisted replica because its shard is under-replicated",
+                metadata: ["shard": "\(copy.shard)"])
+        case .removeUnknown(let copy):
+            log.notice("removing an unreferenced shard file", metadata: ["shard": "\(copy.shard)"])
+        case .propose(.markDamaged(_, let shard, let generation)):
+            log.error(
+                "a replica assigned to this peer is missing from disk",
+                metadata: ["shard": "\(shard)", "generation": "\(generation)"])
+        case .propose(.abortUpload(let upload, _)):
+            log.notice("aborting an orphaned upload", metadata: ["upload": "\(upload)"])
+        default: break
+        }
+    }
+}

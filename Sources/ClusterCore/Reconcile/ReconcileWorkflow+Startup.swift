@@ -1,0 +1,45 @@
+import Multiformats
+import Pinset
+import ShardStorage
+
+extension ReconcileWorkflow {
+    /// Compares all files with the state: deletes leftovers and reports missing replicas.
+    mutating func sweep(
+        _ files: [ShardCopyID], claimed: Set<ShardCopyID>, at time: LogTime, in state: PinsetState
+    ) -> [Action] {
+        var unlisted = Set(files)
+        var missing: [CID: Int] = [:]
+        var actions: [Action] = []
+        for held in state.holdings(of: peer).copies {
+            let copy = ShardCopyID(shard: held.shard, generation: held.generation)
+            let isPresent = unlisted.remove(copy) != nil
+            if !held.isGood {
+                actions.append(.suspect(copy))
+            } else if !isPresent {
+                missing[held.shard] = held.generation
+            }
+        }
+        for copy in unlisted.subtracting(claimed).inFileOrder {
+            // The pending drop deletes it, so that the drop is confirmed.
+            if state.isDropPending(of: copy.shard, on: peer, above: copy.generation) { continue }
+            if let generation = missing.removeValue(forKey: copy.shard) {
+                actions.append(.rename(copy, generation: generation))
+            } else if state.lacksCopy(of: copy.shard, on: peer) {
+                kept[copy.shard, default: []].insert(copy.generation)
+                actions.append(.reportKept(copy))
+            } else {
+                actions.append(.removeUnknown(copy))
+            }
+        }
+        return actions + report(missing, at: max(state.logTime, time))
+    }
+
+    /// Marks the peer as down first, so that no upload relies on a replica not yet reported.
+    private func report(_ missing: [CID: Int], at time: LogTime) -> [Action] {
+        if missing.isEmpty { return [] }
+        let marks = missing.sorted { $0.key < $1.key }.map {
+            Action.propose(.markDamaged(peer, shard: $0.key, generation: $0.value))
+        }
+        return [.propose(.setPeerStatus(peer, .down(since: time)))] + marks
+    }
+}
