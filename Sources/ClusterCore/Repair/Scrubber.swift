@@ -10,15 +10,26 @@ import Synchronization
 /// damaged or gone. What a reader or a repair has met is looked at first.
 ///
 /// It never removes anything: a damaged copy stays until others have made it good (RFC 0012).
-package final class Scrubber: Sendable {
+package final class Scrubber: BackgroundWorker {
     /// While uploads are under way, it reads this many times more slowly.
     private static let deference = 4.0
     /// Time between two looks for what somebody has met.
     private static let interval = Duration.seconds(1)
     /// Least time between two notes of where it stands. What takes less is read again after a restart.
     private static let noteInterval = Duration.seconds(60)
+    /// Pause after each file of a scheduled round. Without it, tiny shards would occupy a core.
+    private static let filePause = Duration.milliseconds(50)
+    /// Holdings fetched in one read of the state.
+    private static let sliceCount = 256
 
-    private let peer: LocalPeer
+    package let monitor = WorkerMonitor(name: "scrub")
+    private let peer: PeerID
+    private let driver: any ReplicatedState
+    private let store: ShardStore
+    private let claims: ReplicaClaims
+    private let log: Logger
+    /// An operator is waiting for the current round.
+    private let isRequested = Mutex(false)
     private let bytesPerSecond: Int?
     private let period: Duration
     private let path: String
@@ -30,13 +41,18 @@ package final class Scrubber: Sendable {
     ///   - bytesPerSecond: At least 1; `nil` when it looks only at what others have met.
     ///   - period: Time from the beginning of one round to that of the next.
     package init(
-        peer: LocalPeer, dataDirectory: String, bytesPerSecond: Int?, period: Duration
+        peer: PeerID, driver: any ReplicatedState, store: ShardStore, claims: ReplicaClaims,
+        bytesPerSecond: Int?, period: Duration, log: Logger
     ) throws {
         precondition(bytesPerSecond ?? 1 >= 1, "without a budget nothing is read")
         self.peer = peer
+        self.driver = driver
+        self.store = store
+        self.claims = claims
+        self.log = log
         self.bytesPerSecond = bytesPerSecond
         self.period = period
-        let path = Self.noteFile(in: dataDirectory)
+        let path = Self.noteFile(in: store.dataDirectory)
         self.path = path
         workers = try WorkerPool(name: "scrub", threadCount: 1, niceness: 19)
         let known = try FileSystem.loadStatus(path).map { _ in try FileSystem.loadFile(path) }
@@ -58,8 +74,13 @@ package final class Scrubber: Sendable {
     /// - Returns: `false` when this peer makes none.
     package func begin() -> Bool {
         guard bytesPerSecond != nil else { return false }
-        round.withLock { if $0.isOver { $0 = ScrubRound(beganAt: Date()) } }
+        isRequested.withLock { $0 = true }
+        beginRound()
         return true
+    }
+
+    private func beginRound() {
+        round.withLock { if $0.isOver { $0 = ScrubRound(beganAt: Date()) } }
     }
 
     /// Reads until the task is cancelled.
@@ -82,13 +103,13 @@ package final class Scrubber: Sendable {
     func inspect(
         _ copy: ShardCopyID, whenRead: (Int) async throws -> Void = { _ in }
     ) async throws -> Finding {
-        let (record, isGood) = try await peer.driver.read { [id = peer.id] state in
+        let (record, isGood) = try await driver.read { [id = peer] state in
             let listed = state.shard(copy.shard)?.copy(on: id)
             let record = listed?.generation == copy.generation ? state.shard(copy.shard) : nil
             return (record, listed?.isGood == true)
         }
         guard let description = record?.description else { return .none }
-        let lastClaim = peer.storage.store.lastClaim(on: copy)
+        let lastClaim = store.lastClaim(on: copy)
         do {
             guard try await read(copy, description, whenRead) else { return .none }
         } catch is ShardFileError {
@@ -96,33 +117,45 @@ package final class Scrubber: Sendable {
             do {
                 guard try await read(copy, description, whenRead) else { return .none }
             } catch let error as ShardFileError {
-                guard peer.storage.store.condemn(copy, lastClaim: lastClaim) else { return .none }
-                peer.log.error("local replica is corrupt", metadata: ["error": "\(error)"])
+                guard store.condemn(copy, lastClaim: lastClaim) else { return .none }
+                monitor.recordFailure(error)
+                log.error("local replica is corrupt", metadata: ["error": "\(error)"])
                 if isGood {
                     try await tell(
-                        .markDamaged(peer.id, shard: copy.shard, generation: copy.generation))
+                        .markDamaged(peer, shard: copy.shard, generation: copy.generation))
                 }
                 return .damaged
             }
         }
-        peer.storage.store.acquit(copy)
+        store.acquit(copy)
         if !isGood {
-            peer.log.notice(
+            log.notice(
                 "local replica is intact again", metadata: ["shard": "\(copy.shard)"])
-            try await tell(.markWhole(peer.id, shard: copy.shard, generation: copy.generation))
+            try await tell(.markWhole(peer, shard: copy.shard, generation: copy.generation))
         }
         return .whole
     }
 
+    /// Reads a file that the state does not list.
+    func isIntact(unlisted copy: ShardCopyID, _ description: ShardDescription) async throws -> Bool
+    {
+        do {
+            return try await read(copy, description) { _ in }
+        } catch let error as ShardFileError {
+            log.warning("cannot reuse a corrupt shard file", metadata: ["error": "\(error)"])
+            return false
+        }
+    }
+
     private func tell(_ command: Command) async throws {
-        try await peer.driver.appendPersistently(command, logger: peer.log)
+        try await driver.appendPersistently(command, logger: log)
     }
 
     /// - Returns: `false` when the copy is none any more.
     private func read(
         _ copy: ShardCopyID, _ description: ShardDescription, _ whenRead: (Int) async throws -> Void
     ) async throws -> Bool {
-        let inspection = try await workers.run { [store = peer.storage.store] in
+        let inspection = try await workers.run { [store] in
             try store.inspect(copy, description)
         }
         guard let inspection else { return false }
@@ -136,7 +169,7 @@ package final class Scrubber: Sendable {
 
     private func followSuspicions() async throws {
         while true {
-            for copy in peer.storage.store.suspectCopies {
+            for copy in store.suspectCopies {
                 try await tolerating { _ = try await self.inspect(copy) }
             }
             try await Task.sleep(for: Self.interval)
@@ -147,8 +180,10 @@ package final class Scrubber: Sendable {
     private func tolerating(_ body: () async throws -> Void) async throws {
         do {
             try await body()
+            monitor.recordSuccess(count: 0)
         } catch let error as IOError {
-            peer.log.warning(
+            monitor.recordFailure(error)
+            log.warning(
                 "cannot verify a local replica", metadata: ["error": "\(error)"])
         }
     }
@@ -156,11 +191,11 @@ package final class Scrubber: Sendable {
     // MARK: Rounds
 
     private func makeRounds() async throws {
-        guard let bytesPerSecond else { return }
+        guard let bytesPerSecond else { return monitor.disable() }
         while true {
             while !isDue { try await Task.sleep(for: Self.interval) }
             // One that was cut off goes on.
-            _ = begin()
+            beginRound()
             try await makeRound(bytesPerSecond)
         }
     }
@@ -174,43 +209,58 @@ package final class Scrubber: Sendable {
     }
 
     private func makeRound(_ bytesPerSecond: Int) async throws {
-        let last = state.last.flatMap { try? CID($0) }  // a note that cannot be read names none
-        let copies = try await peer.driver.read { [id = peer.id] state in
-            state.holdings(of: id).copies.map {
-                ShardCopyID(shard: $0.shard, generation: $0.generation)
-            }
-        }
         let begin = ContinuousClock.now
         var noted = begin
-        for copy in copies where last.map({ copy.shard > $0 }) ?? true {
-            try await tolerating {
-                let finding = try await inspect(copy) { count in
-                    round.withLock { $0.byteCount += count }
-                    let seconds = Double(count) / Double(bytesPerSecond)
-                    let pause = peer.claims.isTakingUploads ? seconds * Self.deference : seconds
-                    try await Task.sleep(for: .seconds(pause))
+        while case (let copies, let total) = try await nextSlice(), !copies.isEmpty {
+            for copy in copies {
+                let done = round.withLock { $0.wholeCount + $0.damagedCount }
+                monitor.setBacklog(max(1, total - done))
+                monitor.setProgress("verifying \(copy.shard)")
+                try await tolerating { try await scrub(copy, bytesPerSecond) }
+                round.withLock { $0.last = copy.shard.description }
+                if noted.duration(to: .now) >= Self.noteInterval {
+                    try await note()
+                    noted = .now
                 }
-                round.withLock { round in
-                    switch finding {
-                    case .whole: round.wholeCount += 1
-                    case .damaged: round.damagedCount += 1
-                    case .none: break
-                    }
-                }
-            }
-            round.withLock { $0.last = copy.shard.description }
-            if noted.duration(to: .now) >= Self.noteInterval {
-                try await note()
-                noted = .now
+                if !isRequested.withLock({ $0 }) { try await Task.sleep(for: Self.filePause) }
             }
         }
+        monitor.setBacklog(0)
+        monitor.setProgress(nil)
+        isRequested.withLock { $0 = false }
         round.withLock { $0.endedAt = Date() }
         if begin.duration(to: .now) >= Self.noteInterval { try await note() }
         let found = state
         if found.wholeCount + found.damagedCount == 0 { return }
-        peer.log.notice(
+        log.notice(
             "scrub complete",
             metadata: ["whole": "\(found.wholeCount)", "damaged": "\(found.damagedCount)"])
+    }
+
+    /// The next holdings of the round, and the number of all holdings.
+    private func nextSlice() async throws -> ([ShardCopyID], Int) {
+        let last = state.last.flatMap { try? CID($0) }  // an invalid position restarts the round
+        return try await driver.read { [peer] state in
+            let copies = state.copies(on: peer, after: last, limit: Self.sliceCount).map {
+                ShardCopyID(shard: $0.shard, generation: $0.generation)
+            }
+            return (copies, state.peer(peer)?.copyCount ?? 0)
+        }
+    }
+
+    private func scrub(_ copy: ShardCopyID, _ bytesPerSecond: Int) async throws {
+        let finding = try await inspect(copy) { count in
+            round.withLock { $0.byteCount += count }
+            let seconds = Double(count) / Double(bytesPerSecond)
+            let pause = claims.isTakingUploads ? seconds * Self.deference : seconds
+            try await Task.sleep(for: .seconds(pause))
+        }
+        switch finding {
+        case .whole: round.withLock { $0.wholeCount += 1 }
+        case .damaged: round.withLock { $0.damagedCount += 1 }
+        case .none: return
+        }
+        monitor.recordSuccess()
     }
 
     private func note() async throws {

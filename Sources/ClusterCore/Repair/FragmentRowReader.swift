@@ -1,0 +1,131 @@
+import ErasureCoding
+import Multiformats
+import Pinset
+import PosixIO
+import ShardPlanner
+
+/// Reads each row of a coded shard from exactly k fragments. A fragment that fails is replaced
+/// from that row on, and is tried again only if the others fail too.
+struct FragmentRowReader: Sendable {
+    private typealias Source = FragmentSources.Source
+
+    /// The sections of one row, ready to decode.
+    struct Row: Sendable {
+        let decoder: FragmentDecoder
+        let sections: [[UInt8]]
+        let trailer: FragmentTrailer
+    }
+
+    private struct SourceFailure: Error {
+        let source: FragmentSources.Source
+        let cause: any Error
+    }
+
+    let layout: FragmentLayout
+    private let shard: CID
+    private let files: any FragmentFiles
+    private let hashers: WorkerPool
+    private var candidates: [Source]
+    private var current: (sources: [Source], decoder: FragmentDecoder, trailer: FragmentTrailer)?
+
+    init(_ sources: FragmentSources, files: any FragmentFiles, hashers: WorkerPool) {
+        layout = sources.layout
+        shard = sources.shard.cid
+        candidates = sources.candidates
+        self.files = files
+        self.hashers = hashers
+    }
+
+    /// - Parameter decode: Runs on the hashing pool, and again after it finds a corrupt section.
+    mutating func read<Value: Sendable>(
+        row: Int, _ decode: @escaping @Sendable (Row) throws -> Value
+    ) async throws -> Value {
+        var failures: [SourceFailure] = []
+        while true {
+            let sources = try chooseSources(after: failures)
+            do {
+                return try await read(row: row, from: sources, decode)
+            } catch let failure as SourceFailure {
+                try Task.checkCancellation()
+                failures.append(failure)
+                candidates = candidates.filter { $0 != failure.source } + [failure.source]
+                if failure.source.isGood, !(failure.cause is BlockUnavailable) {
+                    await files.suspect(failure.source)
+                }
+            }
+        }
+    }
+
+    private func chooseSources(after failures: [SourceFailure]) throws -> [Source] {
+        let failed = failures.map(\.source)
+        var numbers: Set<Int> = []
+        let usable = candidates.filter {
+            !failed.contains($0) && numbers.insert($0.number).inserted
+        }
+        guard usable.count < layout.dataCount else { return Array(usable.prefix(layout.dataCount)) }
+        let causes = failures.map { "; on \($0.source.holder): \($0.cause)" }
+        throw RepairWorkflow.Failure(
+            "shard \(shard) needs \(layout.dataCount) readable fragments, found \(usable.count)"
+                + causes.joined(),
+            isTransient: failures.contains { $0.cause is BlockUnavailable })
+    }
+
+    private mutating func read<Value: Sendable>(
+        row: Int, from sources: [Source], _ decode: @escaping @Sendable (Row) throws -> Value
+    ) async throws -> Value {
+        let (decoder, trailer) = try await prepare(sources)
+        let sections = try await fetch(layout.sectionRange(row: row), from: sources)
+        let input = Row(decoder: decoder, sections: sections, trailer: trailer)
+        do {
+            return try await hashers.run { try decode(input) }
+        } catch let error as ErasureError {
+            guard case .corruptFragment(let number, _) = error,
+                let source = sources.first(where: { $0.number == number })
+            else { throw error }
+            throw SourceFailure(source: source, cause: error)
+        }
+    }
+
+    /// Checks the trailers of new sources: the rows of a swapped file would match their checksums.
+    private mutating func prepare(
+        _ sources: [Source]
+    ) async throws -> (FragmentDecoder, FragmentTrailer) {
+        if let current, current.sources == sources { return (current.decoder, current.trailer) }
+        let sections = try await fetch(layout.trailerSectionRange, from: sources)
+        let trailers = try zip(sources, sections).map { try trailer(of: $0, section: $1) }
+        let decoder = try FragmentDecoder(layout, sources: sources.map(\.number))
+        current = (sources, decoder, trailers[0])
+        return (decoder, trailers[0])
+    }
+
+    private func trailer(of source: Source, section: [UInt8]) throws -> FragmentTrailer {
+        do {
+            let found = try FragmentTrailer(section: section)
+            guard found.shard == shard, found.number == source.number, found.layout == layout else {
+                throw ErasureError.corruptFragment(
+                    number: source.number,
+                    reason: "its file is fragment \(found.number) of shard \(found.shard)")
+            }
+            return found
+        } catch {
+            throw SourceFailure(source: source, cause: error)
+        }
+    }
+
+    private func fetch(_ range: Range<Int>, from sources: [Source]) async throws -> [[UInt8]] {
+        try await withThrowingTaskGroup(of: (Int, [UInt8]).self) { [files] group in
+            for (index, source) in sources.enumerated() {
+                group.addTask {
+                    do {
+                        return (index, try await files.bytes(range, of: source))
+                    } catch {
+                        throw SourceFailure(source: source, cause: error)
+                    }
+                }
+            }
+            var sections = [[UInt8]](repeating: [], count: sources.count)
+            for try await (index, bytes) in group { sections[index] = bytes }
+            return sections
+        }
+    }
+}

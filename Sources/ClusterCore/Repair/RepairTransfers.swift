@@ -1,0 +1,130 @@
+import ErasureCoding
+import Multiformats
+import NIOCore
+import Pinset
+import PosixIO
+import ShardPlanner
+import ShardStorage
+
+/// Produces the files of a repair. Every new file passes through intake, which verifies it against
+/// its CID, makes it durable and signs a receipt.
+struct RepairTransfers: Sendable {
+    typealias Slot = RepairWorkflow.Slot
+
+    let environment: TransferEnvironment
+    let network: any PeerNetwork
+    let reader: BlockReader
+
+    private var storage: LocalStorage { environment.storage }
+    private var peer: PeerID { environment.identity.peer }
+
+    func send(_ copy: ShardCopyID, to target: PeerRecord, _ slot: Slot) async throws -> Receipt {
+        let shard = OutgoingShard(
+            upload: slot.upload, number: 0, description: slot.file, file: try await open(copy))
+        do {
+            return try await network.put(
+                shard, allocationVersion: slot.allocationVersion, minimumIndex: slot.minimumIndex,
+                on: target)
+        } catch {
+            throw RepairWorkflow.Failure(cause: error, sendingTo: target.peer)
+        }
+    }
+
+    func assemble(_ slot: Slot) async throws -> Receipt {
+        let shard = try await reader.open(slot.file.cid)
+        let blocks = AssembledShard(description: slot.file) { try await shard.block($0) }
+        return try await store(blocks, as: slot.file, slot)
+    }
+
+    func rebuild(_ number: Int, from sources: FragmentSources, _ slot: Slot) async throws -> Receipt
+    {
+        let fragment = RebuiltFragment(cid: slot.file.cid, number: number, rows: rows(of: sources))
+        return try await store(fragment, as: slot.file, isStream: true, slot)
+    }
+
+    func decode(_ sources: FragmentSources, _ slot: Slot) async throws -> Receipt {
+        try await store(DecodedShard(rows: rows(of: sources)), as: slot.file, slot)
+    }
+
+    func verify(_ sources: FragmentSources) async throws {
+        let check = ShardContentCheck(sources.shard)
+        for try await piece in DecodedShard(rows: rows(of: sources)) {
+            try await storage.hashers.run {
+                try piece.withUnsafeReadableBytes { try check.feed($0) }
+            }
+        }
+        try check.finish()
+    }
+
+    func encode(
+        _ copy: ShardCopyID, as scheme: ErasureScheme, on targets: [PeerRecord], _ slot: Slot
+    ) async throws -> CodedShard {
+        let file = try await open(copy)
+        let fragments = try await SpooledFragment.describeAll(
+            of: file, shard: slot.file, scheme: scheme, workers: storage.workers)
+        var receipts: [Receipt] = []
+        for (number, target) in targets.enumerated() {
+            let body = try SpooledFragment(
+                number, of: file, scheme: scheme, workers: storage.workers)
+            receipts.append(
+                try await store(body, as: fragments[number], isStream: true, on: target, slot))
+        }
+        return CodedShard(shard: slot.file, fragments: fragments, receipts: receipts)
+    }
+
+    func adopt(_ kept: ShardCopyID, generation: Int, _ slot: Slot) async throws -> Receipt {
+        let copy = try await storage.workers.run {
+            try storage.store.renew(kept, generation: generation)
+        }
+        defer { environment.claims.leave(copy, of: slot.upload, number: 0) }
+        try await environment.reconciler.noteRenewal(of: kept, as: copy)
+        return Receipt(
+            peer: peer, storageID: environment.storageID, generation: copy.generation,
+            fileByteCount: slot.file.fileByteCount)
+    }
+
+    private func rows(of sources: FragmentSources) -> FragmentRowReader {
+        FragmentRowReader(sources, files: reader.shards, hashers: storage.hashers)
+    }
+
+    private func open(_ copy: ShardCopyID) async throws -> ShardFile {
+        guard let file = try await storage.workers.run({ try storage.store.file(of: copy) }) else {
+            throw RepairWorkflow.Failure(
+                "shard \(copy.shard) is missing from this peer's disk; run ingest-cli scrub")
+        }
+        return file
+    }
+
+    /// - Parameter target: `nil` for this peer.
+    private func store<Body: AsyncSequence & Sendable>(
+        _ body: Body, as file: ShardDescription, isStream: Bool = false,
+        on target: PeerRecord? = nil, _ slot: Slot
+    ) async throws -> Receipt where Body.Element == ByteBuffer {
+        let transfer = ShardTransfer(
+            upload: slot.upload, number: 0,
+            framing: isStream ? .stream : .archive(shard: file.cid, blockCount: file.blockCount),
+            allocationVersion: slot.allocationVersion, attempt: environment.attempts.nextNumber(),
+            minimumIndex: slot.minimumIndex)
+        guard let target, target.peer != peer else {
+            return try await ShardIntake(environment).take(transfer, body: body)
+                .verified(shard: file.cid, upload: slot.upload, number: 0, from: peer)
+        }
+        do {
+            return try await network.send(transfer, body: body, to: target)
+                .verified(shard: file.cid, upload: slot.upload, number: 0, from: target.peer)
+        } catch {
+            throw RepairWorkflow.Failure(cause: error, sendingTo: target.peer)
+        }
+    }
+}
+
+extension RepairWorkflow.Failure {
+    init(cause: any Error, sendingTo peer: PeerID? = nil) {
+        let remote = cause as? PeerError
+        self =
+            cause as? Self
+            ?? Self(
+                "\(cause)", target: remote?.isOfPeer == true ? peer : nil,
+                isTransient: remote?.isPassing == true)
+    }
+}

@@ -1,0 +1,32 @@
+import Multiformats
+import Pinset
+
+/// Checks the CARv1 of a shard without storing it: each block against its CID, and their order
+/// against the shard's CID.
+///
+/// `@unchecked Sendable`: one task at a time uses it.
+package final class ShardContentCheck: @unchecked Sendable {
+    private let shard: CID
+    private let verifier = BlockVerifier()
+    private var reader = CARReader()
+    private var order: ShardOrder
+
+    package init(_ shard: ShardDescription) {
+        self.shard = shard.cid
+        order = ShardOrder(blockCount: shard.blockCount)
+    }
+
+    package func feed(_ bytes: UnsafeRawBufferPointer) throws {
+        for case .section(let section) in try reader.feed(bytes) {
+            guard try section.block.withUnsafeBytes({ try verifier.verify(section.cid, $0) }) else {
+                throw ShardContentError.wrongHash(section.cid, offset: section.offset)
+            }
+            _ = try order.take(section.cid)
+        }
+    }
+
+    package func finish() throws {
+        try reader.finish()
+        _ = try order.finish(as: shard)
+    }
+}
