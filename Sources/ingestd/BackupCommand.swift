@@ -5,6 +5,7 @@ import Foundation
 import Pinset
 import PosixIO
 import ReplicatedLog
+import ShardStorage
 
 struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

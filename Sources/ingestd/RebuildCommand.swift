@@ -22,6 +22,10 @@ struct RebuildCommand: AsyncParsableCommand {
             read-only mode are lost. If you have a backup, use `ingestd restore`, which keeps \
             tokens. On a cluster peer, use `ingestd state cleanup`.
 
+            To recover a lost cluster's roots, copy the shards and roots directories of its \
+            peers into a new standalone data directory first. Erasure-coded shards are decoded \
+            from their fragments.
+
             Example:
               ingestd rebuild --data /var/lib/ingestd
             """)
@@ -61,31 +65,56 @@ struct RebuildCommand: AsyncParsableCommand {
     ) async throws {
         let workers = try WorkerPool(name: "rebuild", threadCount: 1)
         defer { workers.shutDown() }
-        let store = try openStore(in: directory, by: workers)
+        let records = try RootRecords(dataDirectory: directory, workers: workers).loadAll()
+        var files = try ShardDirectory(renumbering: directory)
+        let coded = try FragmentRecovery(
+            StateRebuild.shards(namedBy: records, backup: backup), in: &files,
+            workspace: directory + "/reassembly")
+        let copies = Array(files.paths.keys)
         let time = LogTime.wallClock()
         let rebuild = try StateRebuild(
             PeerJoin(
                 peer: peer, name: name,
                 storageID: try StorageID.load(from: directory), capacityByteCount: .max / 2),
-            copies: store.copies,
-            records: try RootRecords(dataDirectory: directory, workers: workers).loadAll(),
+            copies: copies, records: records,
             backup: backup, at: time)
         let report = RecoveryReport(
             state: rebuild.state, previous: backup ?? loadPreviousState(in: directory),
             previousName: backup == nil ? "the previous state" : "the backup",
-            elapsed: rebuild.elapsed, present: Set(store.copies.map(\.shard)), time: time)
-        // By the new state, the next start would remove them.
-        let unknown = store.copies.filter { rebuild.state.shard($0.shard) == nil }
-        if !unknown.isEmpty {
-            let folder = try newFolder(in: directory)
-            try store.setAside(unknown, in: folder)
-            print(
-                "moved \(unknown.count) shards that no recorded pin uses to \(folder); add any missing "
-                    + "pins again, then delete that directory")
+            elapsed: rebuild.elapsed, present: Set(copies.map(\.shard)), time: time)
+        for warning in coded.warnings { print("warning: \(warning)") }
+        if coded.reassembledCount > 0 {
+            print("reassembled \(coded.reassembledCount) erasure-coded shards")
         }
+        try setAside(files, unusedBy: rebuild.state, fragments: coded.fragments, in: directory)
         let former = try await save(rebuild.state, in: directory)
         for line in report.lines { print(line) }
         if let former { print("moved the previous state to \(former)") }
+    }
+
+    /// Protects files from the next start, which would delete them. Indexes need no protection,
+    /// because the daemon rebuilds them.
+    private static func setAside(
+        _ files: ShardDirectory, unusedBy state: PinsetState, fragments: Set<String>,
+        in directory: String
+    ) throws {
+        let unlisted = files.paths.filter { state.shard($0.key.shard) == nil }.map(\.value)
+        let unused = Set(unlisted).subtracting(IndexFiles.find(among: unlisted))
+        let moved = unused.union(files.duplicates)
+        if moved.isEmpty { return }
+        let folder = try newFolder(in: directory)
+        try files.move(moved.sorted(), to: folder)
+        let unknownCount = unused.subtracting(fragments).count
+        if unknownCount > 0 {
+            print(
+                "moved \(unknownCount) shards that no recorded pin uses to \(folder); add any missing "
+                    + "pins again, then delete that directory")
+        }
+        if moved.count > unknownCount {
+            print(
+                "moved \(moved.count - unknownCount) fragments and duplicate files to \(folder); keep "
+                    + "them until `ingest-cli verify --all` succeeds")
+        }
     }
 
     /// The state that is being replaced, for the report only: it may be corrupt or outdated.

@@ -67,7 +67,9 @@ struct RecoveryReport {
     }
 
     private var uploadLines: [String] {
-        (previous?.allOpenUploads ?? []).filter { !state.knows($0.id) }.map {
+        (previous?.allOpenUploads ?? []).filter {
+            $0.options.purpose == .content && !state.knows($0.id)
+        }.map {
             "lost upload \($0.id)\(Self.quoted($0.options.name)): it cannot be resumed"
         }
     }

@@ -44,6 +44,14 @@ package struct StateRebuild {
         }
     }
 
+    /// Every data shard that a rebuild from these sources may need.
+    package static func shards(namedBy records: [StoredRootRecord], backup: PinsetState?) -> Set<
+        CID
+    > {
+        let saved = backup?.shards(limit: .max).map(\.description.cid) ?? []
+        return Set(records.lazy.flatMap(\.file.shards).map(\.description.cid)).union(saved)
+    }
+
     private func matches(_ backup: PinsetState, _ pins: [SavedPin], _ copies: [ShardCopyID]) -> Bool
     {
         let held = backup.holdings(of: join.peer).copies.map {
