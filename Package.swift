@@ -130,9 +130,10 @@ let package = Package(
         .target(
             name: "UploadService",
             dependencies: [
-                "CZlib", "ClusterCore", "ImportPipeline", "Importer", "IngestAPI", "Multiformats",
-                "PeerTransport", "Pinset", "PosixIO", "ShardPlanner", "ShardStorage", "Spill",
-                .product(name: "Hummingbird", package: "hummingbird"),
+                "AsyncSupport", "CZlib", "ClusterCore", "DatasetIndex", "ErasureCoding",
+                "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "Pinset", "PosixIO",
+                "ShardPlanner", "ShardStorage", "Spill",
+                .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
@@ -223,9 +224,9 @@ let package = Package(
         .testTarget(
             name: "ClusterCoreTests",
             dependencies: [
-                "AsyncSupport", "ClusterCore", "EtcdClient", "EtcdSupervisor", "Multiformats",
-                "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog", "SeededRandom",
-                "ShardPlanner", "ShardStorage", "Spill",
+                "AsyncSupport", "ClusterCore", "ErasureCoding", "EtcdClient", "EtcdSupervisor",
+                "Multiformats", "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog",
+                "SeededRandom", "ShardPlanner", "ShardStorage", "Spill",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "Logging", package: "swift-log"),
@@ -280,9 +281,12 @@ let package = Package(
             dependencies: ["Multiformats", "SeededRandom", "ShardPlanner"], exclude: ["Vectors"]),
         .testTarget(name: "SpillTests", dependencies: ["SeededRandom", "Spill"]),
         .testTarget(
+            name: "UploadServiceTests",
+            dependencies: ["CZlib", "IngestAPI", "Multiformats", "ShardPlanner", "UploadService"]),
+        .testTarget(
             name: "ingestdTests",
             dependencies: [
-                "CZlib", "ClusterCore", "EtcdClient", "Importer", "IngestAPI", "IngestServer",
+                "ClusterCore", "EtcdClient", "Importer", "IngestAPI", "IngestServer",
                 "Multiformats", "Pinset", "Spill", "Telemetry", "UploadService", "ingestd",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
