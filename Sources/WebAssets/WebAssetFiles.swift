@@ -12,10 +12,22 @@ package enum WebAssetFiles {
     package static let webUI: [String: Asset] = [
         "": text("html", PackageResources.index_html),
         "page.css": text("css", PackageResources.page_css),
+        "activity.js": text("javascript", PackageResources.activity_js),
         "api.js": text("javascript", PackageResources.api_js),
-        "map.js": text("javascript", PackageResources.map_js),
+        "datasets.js": text("javascript", PackageResources.datasets_js),
+        "dom.js": text("javascript", PackageResources.dom_js),
+        "download.js": text("javascript", PackageResources.download_js),
+        "files.js": text("javascript", PackageResources.files_js),
+        "format.js": text("javascript", PackageResources.format_js),
+        "health.js": text("javascript", PackageResources.health_js),
+        "matrix.js": text("javascript", PackageResources.matrix_js),
         "page.js": text("javascript", PackageResources.page_js),
-        "placement.js": text("javascript", PackageResources.placement_js),
+        "peers.js": text("javascript", PackageResources.peers_js),
+        "picker.js": text("javascript", PackageResources.picker_js),
+        "transfer.js": text("javascript", PackageResources.transfer_js),
+        "upload.js": text("javascript", PackageResources.upload_js),
+        "view.js": text("javascript", PackageResources.view_js),
+        "why.js": text("javascript", PackageResources.why_js),
     ]
 
     private static func text(_ subtype: String, _ bytes: [UInt8]) -> Asset {

@@ -1,63 +1,69 @@
-// The service's own HTTP API, as any client uses it.
-
-/** The service refuses: it asks for a token, or for another one. */
-export class TokenNeeded extends Error {}
+// Requests to the daemon's public HTTP API.
 
 /** The API's base URL, including any path prefix that a reverse proxy adds. */
 const BASE = new URL("..", import.meta.url);
 /** Several clusters can share one origin under different prefixes. */
 const TOKEN_KEY = `token ${BASE.pathname}`;
 
-let token = sessionStorage.getItem(TOKEN_KEY);
-
-export function useToken(text) {
-  token = text;
-  sessionStorage.setItem(TOKEN_KEY, text);
-}
-
-const known = new Map();
-/** What is being asked for at this moment. */
-const asked = new Map();
-
-/** What is at a path; the same value again while the service says that nothing has changed. */
-export function get(path) {
-  // The service makes one earlier state at a time, and refuses whoever asks for it a second time meanwhile.
-  if (!asked.has(path)) asked.set(path, ask(path).finally(() => asked.delete(path)));
-  return asked.get(path);
-}
-
-async function ask(path) {
-  const last = known.get(path);
-  const headers = {};
-  if (token) headers.Authorization = `Bearer ${token}`;
-  if (last?.tag) headers["If-None-Match"] = last.tag;
-  const response = await fetch(new URL(`.${path}`, BASE), { headers, cache: "no-store" });
-  if (response.status === 304) return last.value;
-  const text = await response.text();
-  // A token without the read scope gets 403, and the user must be able to enter another one.
-  if (response.status === 401 || (response.status === 403 && token)) throw new TokenNeeded((token && problem(text)) || "");
-  if (!response.ok) throw new Error(problem(text) ?? `${path}: ${response.status}`);
-  const value = parse(text);
-  const tag = response.headers.get("ETag");
-  if (tag) known.set(path, { tag, value });
-  return value;
-}
-
-/** Lists are an object a line. */
-export async function list(path) {
-  const value = await get(path);
-  return Array.isArray(value) ? value : [value];
-}
-
-function parse(text) {
-  const lines = text.split("\n").filter(Boolean);
-  return lines.length === 1 ? JSON.parse(lines[0]) : lines.map((line) => JSON.parse(line));
-}
-
-function problem(text) {
-  try {
-    return JSON.parse(text).message;
-  } catch {
-    return null;
+/** An error response. */
+export class APIError extends Error {
+  constructor(status, body) {
+    super(messageIn(body) ?? `the server responded with status ${status}`);
+    this.status = status;
   }
+
+  /** A token without the read scope gets 403, and the user must be able to enter another one. */
+  get needsToken() {
+    return this.status === 401 || (this.status === 403 && hasToken());
+  }
+}
+
+function messageIn(body) {
+  try {
+    return JSON.parse(body).message;
+  } catch {
+    return null; // A proxy's error page.
+  }
+}
+
+export const hasToken = () => Boolean(sessionStorage.getItem(TOKEN_KEY));
+export const useToken = (text) => sessionStorage.setItem(TOKEN_KEY, text);
+
+export function authorization() {
+  return hasToken() ? { Authorization: `Bearer ${sessionStorage.getItem(TOKEN_KEY)}` } : {};
+}
+
+/** The URL of an API path. Empty parameters are omitted. */
+export function url(path, query = {}) {
+  const result = new URL(`.${path}`, BASE);
+  for (const [name, value] of Object.entries(query)) {
+    if (String(value ?? "") !== "") result.searchParams.set(name, value);
+  }
+  return result;
+}
+
+export async function request(path, query, { headers, ...options } = {}) {
+  const response = await fetch(url(path, query), {
+    cache: "no-store", headers: { ...authorization(), ...headers }, ...options,
+  });
+  if (!response.ok) throw new APIError(response.status, await response.text());
+  return response;
+}
+
+export const get = async (path, query, options) => (await request(path, query, options)).json();
+
+/** Reads up to `limit` JSON lines, then closes the stream. */
+export async function list(path, query, limit = Infinity) {
+  const reader = (await request(path, query)).body.pipeThrough(new TextDecoderStream()).getReader();
+  const values = [];
+  let partial = "";
+  while (values.length < limit) {
+    const { done, value } = await reader.read();
+    if (done) return values;
+    const lines = (partial + value).split("\n");
+    partial = lines.pop();
+    for (const line of lines.filter(Boolean)) values.push(JSON.parse(line));
+  }
+  await reader.cancel();
+  return values.slice(0, limit);
 }

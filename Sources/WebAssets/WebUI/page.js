@@ -1,371 +1,147 @@
-// Puts the page together: asks the service every now and then, and shows what it says.
-import { TokenNeeded, get, list, useToken } from "./api.js";
-import { ShardMap, STATES } from "./map.js";
-import { FINE, LOST, SHORT, SURPLUS, byZone, bytes, count, judge, number, short } from "./placement.js";
+// Loads what the current view needs, polls for changes, and passes the results to the sections.
+import { updateActivity } from "./activity.js";
+import { get, hasToken, useToken } from "./api.js";
+import { arrange, showDatasets, showFacts } from "./datasets.js";
+import { element, failure, fill, make, note, render } from "./dom.js";
+import { highlightedShards, showFiles } from "./files.js";
+import { date } from "./format.js";
+import { showHealth, showSummary } from "./health.js";
+import { PAGE_SIZE, showShards } from "./matrix.js";
+import { describePeers, showPeers, showPreview } from "./peers.js";
+import { watchUploads } from "./upload.js";
+import { resetView, selectDataset, setView, view, watchView } from "./view.js";
+import { showWhy } from "./why.js";
 
-const INTERVAL = 2000;
-/** Rows of the table; more are found by their name. */
-const MOST_ROWS = 500;
-/** Uploads whose own peers are asked each time. */
-const MOST_ASKED = 16;
+const POLL_INTERVAL = 2000;
 
-const element = (id) => document.getElementById(id);
-const map = new ShardMap(element("map"), (root, at, isOpened) => select(root, at, isOpened));
+/** The latest responses. `overview` and `shards` also hold the query that produced them. */
+let overview = null, shards = null, report = null;
+/** Loads run one at a time, because the daemon replays only one past state at a time. */
+let loading = Promise.resolve();
 
-let placement = null, peers = [], uploads = [], roots = [];
-/** The latest health report; `null` while it is unknown. */
-let health = null;
-/** What can be linked to: all of it stands behind the # of the address. */
-let view = readView();
-/** Offsets of uploads at the last look, for their rates. */
-let offsets = new Map();
+const overviewQuery = () => ({ at: view.at, without: view.without, search: view.find.trim() });
+const shardQuery = () => ({ at: view.at, without: view.without, from: view.from, limit: PAGE_SIZE });
+const isFor = (response, query) => JSON.stringify(response?.query) === JSON.stringify(query);
+const selectedDataset = () => overview?.datasets.find((dataset) => dataset.root === view.root);
 
-// ---- the address
-
-function readView() {
-  const fields = new URLSearchParams(location.hash.slice(1));
-  return {
-    shard: fields.get("shard"), peer: fields.get("peer"), query: fields.get("find") ?? "",
-    isTable: fields.has("table"), at: fields.get("at"), gone: new Set(fields.get("without")?.split(",") ?? []),
-  };
+/** @param isPoll Also reload what is already loaded, unless it is a past state. */
+function refresh(isPoll) {
+  loading = loading.then(() => load(isPoll && !view.at)).catch(showFailure);
+  return loading;
 }
 
-function keepView() {
-  const fields = new URLSearchParams();
-  if (view.shard) fields.set("shard", view.shard);
-  if (view.peer) fields.set("peer", view.peer);
-  if (view.query) fields.set("find", view.query);
-  if (view.isTable) fields.set("table", "");
-  if (view.at) fields.set("at", view.at);
-  if (view.gone.size) fields.set("without", [...view.gone].join(","));
-  history.replaceState(null, "", `#${fields}`);
-}
-
-// ---- elements
-
-/** An element with attributes, listeners (`onclick`) and children. */
-function make(name, attributes = {}, ...children) {
-  const made = document.createElement(name);
-  for (const [key, value] of Object.entries(attributes)) {
-    if (key.startsWith("on")) made.addEventListener(key.slice(2), value);
-    // As a property: a style in an attribute is what the page's own policy forbids.
-    else if (key === "style") made.style.cssText = value;
-    else if (value === true) made.setAttribute(key, "");
-    else if (value !== false && value != null) made.setAttribute(key, value);
+async function load(isStale) {
+  const query = overviewQuery();
+  const { root } = view;
+  if (isStale || !isFor(overview, query) || (root && !selectedDataset())) {
+    overview = { ...await get("/overview", { ...query, include: root }), query };
+    showTime();
   }
-  made.append(...children.filter((child) => child != null));
-  return made;
+  element("login").hidden = true;
+  element("main").hidden = false;
+  showSummary(overview);
+  show();
+  if (root !== view.root) return; // That change has queued its own load.
+  if (selectedDataset()) return loadShards(root, isStale);
+  const first = arrange(overview.datasets)[0]?.root ?? "";
+  if (root) selectDataset(first, false);
+  else if (first) setView({ root: first });
 }
 
-/** Shows children in place of the former ones, and keeps the keyboard where it was. */
-function fill(parent, ...children) {
-  const focused = parent.contains(document.activeElement) ? document.activeElement.dataset.key : null;
-  parent.replaceChildren(...children.filter((child) => child != null));
-  if (focused) parent.querySelector(`[data-key="${CSS.escape(focused)}"]`)?.focus();
+async function loadShards(root, isStale) {
+  const query = shardQuery();
+  if (!isStale && shards?.root === root && isFor(shards, query)) return;
+  shards = { ...await get(`/shards/${root}`, query), query };
+  show();
 }
 
-const cell = (...content) => make("td", {}, ...content);
-const grid = (titles, rows) => make("table", {},
-  make("thead", {}, make("tr", {}, ...titles.map((title) => make("th", { scope: "col" }, title)))),
-  make("tbody", {}, ...rows));
-const nameOf = (id) => peers.find((peer) => peer.id === id)?.peername || short(id);
-const replicas = (copies) => copies.map((copy) => nameOf(copy.id) + (copy.state === "stored" ? "" : ` (${copy.state})`)).join(", ");
-
-// ---- health
-
-/** Polls separately from the placement, so that a slow probe does not delay the shard map. */
-async function watchHealth() {
-  try {
-    const report = await get("/health/report");
-    // Redrawing would clear the selection of a user who is copying a CID.
-    if (JSON.stringify(report) !== JSON.stringify(health)) {
-      const isChange = report.health !== health?.health;
-      showHealth(report);
-      // The map must not contradict the report until its next poll, which also shows any error.
-      if (isChange) update().catch(() => {});
-    }
-  } catch (error) {
-    showHealth(null, error.message);
-  }
-  setTimeout(watchHealth, INTERVAL);
+function show() {
+  if (element("query").value !== view.find) element("query").value = view.find;
+  element("as-table").checked = Boolean(view.table);
+  if (!overview) return;
+  const peers = describePeers(overview.peers, view.at ? null : report);
+  showPeers(peers);
+  showPreview(peers, overview.preview, overview.query.without);
+  showDatasets(overview, peers);
+  showWhy(peers);
+  const dataset = selectedDataset();
+  element("dataset").hidden = !dataset;
+  if (!dataset) return;
+  showFacts(dataset);
+  showFiles(dataset, peers);
+  if (shards?.root === dataset.root) showShards(shards, peers, highlightedShards());
+  else fill("shards", note("Loading…"));
 }
 
-function showHealth(report, failure) {
-  health = report;
-  element("health").textContent = element("health").className = report?.health ?? "unknown";
-  fill(element("issues"),
-    ...(report?.issues ?? []).map((issue) => make("li", {},
-      make("strong", { class: issue.severity }, `${issue.severity}: `), issue.message,
-      make("div", { class: "note" }, ...withCode(issue.remedy)))),
-    ...(report?.notes ?? []).map((note) => make("li", { class: "note" }, ...withCode(note))),
-    failure ? make("li", { class: "alarm" }, failure) : null);
-  showPeers();
-}
-
-/** Renders the `commands` in a text as code. */
-const withCode = (text) => text.split("`").map((part, index) => (index % 2 ? make("code", {}, part) : part));
-
-// ---- peers
-
-function showPeers() {
-  fill(element("peers"), ...byZone(peers).map(([zone, members]) => make("div", { class: "zone" },
-    make("h3", {}, zone || "No zone"), make("div", { class: "tanks" }, ...members.map(tank)))));
-}
-
-function tank(peer) {
-  const { capacity_bytes: capacity, used_bytes: used, reserved_bytes: reserved, headroom_bytes: headroom = 0 } = peer.storage;
-  const current = view.at ? null : health;
-  const isUnreachable = current?.issues.some((issue) => issue.code === "peer_unreachable" && issue.peers.includes(peer.id));
-  const state = isUnreachable ? "unreachable" : peer.storage.state;
-  const free = Math.max(0, capacity - used - reserved);
-  const all = capacity + headroom;
-  const part = (name, value) => make("div", { class: name, style: `width: ${all ? Math.min(100, value / all * 100) : 0}%` });
-  const figures = `${bytes(used)} used, ${bytes(reserved)} reserved, ${bytes(free)} free of ${bytes(capacity)}`
-    + (headroom ? `, ${bytes(headroom)} headroom` : "");
-  const isGone = state === "down" || isUnreachable || view.gone.has(peer.id);
-  return make("div", { class: isGone ? "tank gone" : "tank", "data-peer": peer.id, title: `${peer.id}\n${figures}` },
-    make("input", {
-      type: "checkbox", "data-key": `gone ${peer.id}`, checked: view.gone.has(peer.id),
-      "aria-label": `Preview the failure of ${nameOf(peer.id)}`, onchange: (event) => setGone(peer.id, event.target.checked) }),
-    make("button", {
-      type: "button", "data-key": `peer ${peer.id}`, "aria-pressed": String(view.peer === peer.id),
-      onclick: () => setPeer(view.peer === peer.id ? null : peer.id) }, nameOf(peer.id)),
-    make("div", { class: "level", role: "img", "aria-label": figures },
-      part("used", used), part("reserved", reserved), headroom ? part("headroom", headroom) : null),
-    state === "up" ? `${bytes(free)} free` : make("span", { class: "alarm" }, state),
-    peer.id in (current?.voters ?? {}) ? " · voter" : null);
-}
-
-function setGone(id, isGone) {
-  if (isGone) view.gone.add(id); else view.gone.delete(id);
-  keepView();
-  showPeers();
-  showRoots();
-}
-
-function setPeer(id) {
-  view.peer = id;
-  keepView();
-  showPeers();
-  showRoots();
-}
-
-// ---- uploads
-
-function showUploads() {
-  const now = performance.now(), before = offsets;
-  offsets = new Map();
-  const rows = uploads.map((upload) => {
-    const last = before.get(upload.id);
-    // Of one that is a single request nothing is acknowledged before the end.
-    const offset = upload.offset ?? upload.received;
-    if (offset != null) offsets.set(upload.id, { offset, now });
-    const rate = last && offset != null ? (offset - last.offset) / (now - last.now) * 1000 : null;
-    return make("tr", {},
-      cell(upload.name || short(upload.id)), cell(nameOf(upload.coordinator)),
-      cell(offset == null ? "unknown" : bytes(offset), upload.length == null ? null : ` of ${bytes(upload.length)}`,
-        upload.offset == null && offset != null ? " received" : null),
-      cell(offset != null && upload.length
-        ? make("progress", { max: upload.length, value: offset, "aria-label": "acknowledged" }) : null),
-      cell(rate == null ? "" : `${bytes(rate)}/s`), cell(String(upload.shards_sealed)), cell(bytes(upload.reserved_bytes)));
-  });
-  fill(element("uploads"), rows.length === 0
-    ? make("p", { class: "note" }, "No uploads, moves or repairs in progress.")
-    : grid(["Name", "Coordinator", "Acknowledged", "", "Rate", "Shards", "Reserved"], rows));
-}
-
-// ---- roots and shards
-
-function showRoots() {
-  if (!placement) return;
-  const all = judge(placement.roots, peers.length, view.gone);
-  const words = view.query.toLowerCase().split(/\s+/).filter(Boolean);
-  const has = (root, word) => root.name.toLowerCase().includes(word) || root.root.toLowerCase().includes(word)
-    || root.shards.some((shard) => shard.cid.includes(word));
-  roots = words.length ? all.filter((root) => words.every((word) => has(root, word))) : all;
-  map.peer = view.peer;
-  element("map").hidden = element("map-help").hidden = view.isTable;
-  element("table").hidden = !view.isTable;
-  if (view.isTable) showTable(); else map.show(roots);
-  if (view.shard) map.select(view.shard);
-  showCounts(all);
-}
-
-function showCounts(all) {
-  const now = count(judge(placement.roots, peers.length, new Set()));
-  const down = peers.filter((peer) => peer.storage?.state === "down").length;
-  const faults = [
-    now.lostShards && `${number(now.lostShards, "shard")} unavailable`,
-    now.shortShards && `${number(now.shortShards, "shard")} under-replicated`,
-    down && `${number(down, "peer")} down`].filter(Boolean);
-  const summary = `${number(peers.length, "peer")}, ${number(all.length, "root")}, ${number(now.shards, "shard")}`
-    + (placement.omitted_roots ? `, ${number(placement.omitted_roots, "root")} not shown` : "");
-  element("summary").textContent = faults.length ? `${summary}: ${faults.join(", ")}` : summary;
-  element("summary").classList.toggle("alarm", faults.length > 0);
-  element("loss").hidden = view.gone.size === 0;
-  if (view.gone.size === 0) return;
-  const left = count(all);
-  element("loss").textContent = `Without ${[...view.gone].map(nameOf).join(", ")}: ${number(left.readable, "root")} readable, `
-    + `${left.short} of them under-replicated, ${number(left.lost, "root")} unavailable.`;
-}
-
-function showTable() {
-  const shown = [];
-  for (const root of roots) {
-    root.shards.forEach((shard, at) => {
-      const isThere = !view.peer || shard.peers.some((copy) => copy.id === view.peer);
-      if (shown.length < MOST_ROWS && isThere) shown.push([root, shard, at]);
-    });
-  }
-  const total = roots.reduce((sum, root) => sum + root.shards.length, 0);
-  fill(element("table"),
-    grid(["Root", "Shard", "State", "Size", "Replicas"], shown.map(([root, shard, at]) => make("tr", {},
-      cell(root.name || short(root.root)),
-      cell(make("button", {
-        type: "button", "data-key": shard.cid, title: shard.cid,
-        onclick: () => select(root, at, true) }, `${at} ${short(shard.cid)}`)),
-      cell(STATES[root.states[at]].words), cell(bytes(shard.file_bytes)),
-      cell(replicas(shard.peers))))),
-    total > shown.length ? make("p", { class: "note" }, `Showing ${shown.length} of ${total} shards. Search by name or CID to find others.`) : null);
-}
-
-function select(root, at, isOpened) {
-  const shard = root.shards[at];
-  view.shard = shard.cid;
-  keepView();
-  element("selected").textContent = `${root.name || short(root.root)}, shard ${at}: ${STATES[root.states[at]].words}, `
-    + `${bytes(shard.file_bytes)} on ${shard.peers.map((copy) => nameOf(copy.id)).join(", ") || "no peer"}`;
-  if (isOpened) explain(root, shard);
-}
-
-async function explain(root, shard) {
-  element("why-title").textContent = `Shard ${shard.number} of ${root.name || short(root.root)}`;
-  element("why").hidden = false;
-  const facts = make("p", {}, make("code", {}, shard.cid), make("br"),
-    `${bytes(shard.file_bytes)}, ${number(shard.blocks, "block")}, root `, make("code", {}, root.root));
-  fill(element("answer"), facts, make("p", { class: "quiet" }, "Loading…"));
-  try {
-    const why = await get(`/shards/${shard.cid}/why`);
-    if (!facts.isConnected) return; // Another shard was opened meanwhile.
-    fill(element("answer"), facts,
-      make("p", {}, `Last placed at log index ${why.log_index}, ${new Date(why.decided_at).toLocaleString()}, for ${bytes(why.needed_bytes)}:`),
-      why.history_error
-        ? make("p", {}, `Chosen: ${why.chosen.map(nameOf).join(", ")}. The reasons are not available: ${why.history_error}.`)
-        : grid(["Peer", "Verdict at that time"], why.verdicts.map((verdict) => make("tr", {},
-          cell(verdict.name || short(verdict.id)), cell(verdict.verdict)))),
-      make("p", {}, `Current replicas: ${replicas(why.holders) || "none"}.`));
-  } catch (error) {
-    fill(element("answer"), facts, make("p", { class: "alarm" }, error.message));
-  }
-}
-
-function closeWhy() {
-  element("why").hidden = true;
-  map.draw();
-}
-
-// ---- what happens
-
-function showLegend() {
-  element("legend").replaceChildren(...[FINE, SHORT, LOST, SURPLUS].map((state) => {
-    const sample = make("canvas", { width: 14, height: 14, "aria-hidden": "true" });
-    const context = sample.getContext("2d"), path = new Path2D();
-    STATES[state].draw(path, 0, 0);
-    context.fillStyle = getComputedStyle(document.documentElement).getPropertyValue(STATES[state].colour);
-    context.fill(path);
-    return make("li", {}, sample, STATES[state].words);
-  }));
-}
-
-async function look() {
-  const begin = performance.now();
-  try {
-    await update();
-    element("login").hidden = true;
-  } catch (error) {
-    if (error instanceof TokenNeeded) element("login").hidden = false;
-    element("summary").textContent = error instanceof TokenNeeded ? error.message : `Request failed: ${error.message}`;
-    element("summary").classList.add("alarm");
-  }
-  // What takes long is asked for less often.
-  setTimeout(look, Math.max(INTERVAL, 10 * (performance.now() - begin)));
-}
-
-async function update() {
-  const at = view.at, former = placement;
-  // What has been does not change.
-  const isKnown = at && former?.at === at;
-  const [found, open] = await Promise.all([
-    isKnown ? former : get(at ? `/placement?at=${encodeURIComponent(at)}` : "/placement"), list("/uploads")]);
-  // How far an upload is, its own peer is asked.
-  await Promise.all(open.filter((upload) => (upload.offset ?? upload.received) == null).slice(0, MOST_ASKED).map(async (upload) => {
-    Object.assign(upload, await get(`/uploads/${upload.id}`).catch(() => null));
-  }));
-  // Another time was asked for meanwhile.
-  if (at !== view.at) return;
-  [placement, uploads] = [found, open];
-  placement.at = at;
-  showUploads();
-  showTime();
-  // Thousands of shards need not be looked at again when nothing has changed.
-  if (placement === former) return;
-  peers = placement.peers;
-  showPeers();
-  showRoots();
-  performance.mark("shown");
-}
-
-/** The past is a place in the log; its end is now. */
+/** The slider selects a log index; its right end is the present. */
 function showTime() {
   const slider = element("at");
-  slider.min = placement.first_index;
-  slider.max = view.at ? Math.max(slider.max, placement.index) : placement.index;
-  slider.value = placement.index;
-  element("time").textContent = view.at ? `${new Date(placement.time).toLocaleString()} (log index ${placement.index})` : "now";
+  if (slider.matches(":active")) return;
+  const isPast = Boolean(overview.query.at);
+  slider.min = overview.first_index;
+  slider.max = isPast ? Math.max(slider.max, overview.index + 1) : overview.index;
+  slider.value = overview.index;
+  const text = isPast ? `${date(overview.time)} (log index ${overview.index})` : "now";
+  render("time", text, () => text);
 }
 
-async function setTime(index) {
-  view.at = index === element("at").max ? null : index;
-  keepView();
-  element("time").textContent = "…";
-  try {
-    await update();
-  } catch (error) {
-    element("time").textContent = error.message;
+function showFailure(error) {
+  if (error.needsToken) {
+    element("login").hidden = false;
+    element("main").hidden = true;
+    fill("summary", hasToken() ? failure(error) : "Sign in to continue.");
+    return;
   }
+  // A link can name a peer or a log index that no longer exists.
+  const canReset = error.status === 400 || error.status === 404;
+  render("summary", error.message, () => [
+    make("strong", { class: "alarm" }, `Request failed: ${error.message} `),
+    canReset && make("button", { onclick: resetView }, "Reset view"),
+  ]);
+}
+
+async function updateHealth() {
+  try {
+    const previous = report;
+    report = await get("/health/report");
+    showHealth(report);
+    // The datasets must not contradict the report until their next poll.
+    if (previous && previous.health !== report.health) refresh(true);
+  } catch (error) {
+    report = null;
+    showHealth(null, error.needsToken ? null : error);
+  }
+  show();
+}
+
+/** Repeats a task while the tab is visible. Slow tasks run less often. */
+async function poll(task) {
+  const start = performance.now();
+  if (!document.hidden) await task();
+  setTimeout(poll, Math.min(5 * POLL_INTERVAL, POLL_INTERVAL + 3 * (performance.now() - start)), task);
+}
+
+function signIn(token) {
+  useToken(token);
+  location.reload();
 }
 
 element("login").addEventListener("submit", (event) => {
   event.preventDefault();
-  useToken(element("token").value.trim());
+  signIn(element("token").value.trim());
 });
-element("query").addEventListener("input", (event) => {
-  view.query = event.target.value;
-  keepView();
-  showRoots();
-});
-element("as-table").addEventListener("change", (event) => {
-  view.isTable = event.target.checked;
-  keepView();
-  showRoots();
-});
-element("at").addEventListener("change", (event) => setTime(event.target.value));
-element("close").addEventListener("click", closeWhy);
-addEventListener("keydown", (event) => { if (event.key === "Escape") closeWhy(); });
-addEventListener("hashchange", () => {
-  view = readView();
-  placement = null;
-  showView();
-  update().catch(() => {});
-});
-matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => { showLegend(); map.draw(); });
+element("sign-out").hidden = !hasToken();
+element("sign-out").addEventListener("click", () => signIn(""));
+element("query").addEventListener("input", ({ target }) => setView({ find: target.value }));
+element("as-table").addEventListener("change", ({ target }) => setView({ table: target.checked ? "1" : "" }));
+element("at").addEventListener("change", ({ target }) => setView({ at: target.value === target.max ? "" : target.value }));
 
-function showView() {
-  element("query").value = view.query;
-  element("as-table").checked = view.isTable;
-}
-
-showView();
-showLegend();
-look();
-watchHealth();
+watchView(() => {
+  show();
+  refresh(false);
+});
+watchUploads(() => overview);
+// Separate loops, so that a slow probe or an unreachable coordinator delays nothing else.
+poll(() => refresh(true));
+poll(updateHealth);
+poll(() => updateActivity(overview?.peers ?? []).catch((error) => fill("uploads", failure(error))));

@@ -1,0 +1,48 @@
+// Formats and compares values for display.
+
+const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+
+export function bytes(count) {
+  let unit = 0;
+  while (count >= 1024 && unit < UNITS.length - 1) {
+    count /= 1024;
+    unit += 1;
+  }
+  return `${unit === 0 || count >= 100 ? Math.round(count) : count.toFixed(1)} ${UNITS[unit]}`;
+}
+
+export const number = (count) => count.toLocaleString("en");
+
+/** "1 shard", "2 shards". */
+export const counted = (count, noun) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
+
+/** Abbreviates a CID or peer ID. */
+export const short = (id) => (id.length > 20 ? `${id.slice(0, 9)}…${id.slice(-7)}` : id);
+
+const DATE = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
+export const date = (text) => DATE.format(new Date(text));
+
+export const compareText = new Intl.Collator(undefined, { numeric: true }).compare;
+
+export const datasetName = (dataset) => dataset.name || short(dataset.root);
+export const peerName = (peers, id) => peers.find((peer) => peer.id === id)?.peername || short(id);
+
+export function redundancy({ erasure, replicas_min: min, replicas_max: max }) {
+  if (erasure) return `erasure ${erasure}`;
+  if (max < 0) return "all peers";
+  return min === max ? counted(min, "replica") : `${min}–${max} replicas`;
+}
+
+export const tolerance = ({ hosts, zones }) => `${counted(hosts, "host failure")}, ${counted(zones, "zone failure")}`;
+
+/** "replica", "data" or "parity". */
+export function holderKind(holder, erasure) {
+  if (holder.fragment == null) return "replica";
+  return holder.fragment < parseInt(erasure, 10) ? "data" : "parity";
+}
+
+/** "peer1", or "peer1 (fragment 3, damaged)". */
+export function holder({ id, name, fragment, state }) {
+  const details = [fragment != null && `fragment ${fragment}`, state !== "stored" && state].filter(Boolean);
+  return (name || short(id)) + (details.length ? ` (${details.join(", ")})` : "");
+}

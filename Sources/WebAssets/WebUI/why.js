@@ -1,0 +1,40 @@
+// The side panel that explains a shard's placement.
+import { get } from "./api.js";
+import { cell, element, failure, fill, make, note, table } from "./dom.js";
+import { bytes, date, holder, peerName, short, tolerance } from "./format.js";
+import { setView, view } from "./view.js";
+
+let shown = "";
+
+export async function showWhy(peers) {
+  const cid = view.shard;
+  element("why").hidden = !cid;
+  if (cid === shown) return;
+  shown = cid;
+  if (!cid) return;
+  const heading = make("p", {}, make("code", {}, cid));
+  fill("why-title", "Shard placement");
+  fill("answer", heading, note("Loading…"));
+  const content = await get(`/shards/${encodeURIComponent(cid)}/why`).then((why) => explanation(why, peers), failure);
+  if (cid === shown) fill("answer", heading, content);
+}
+
+function explanation(why, peers) {
+  return [
+    make("h3", {}, why.erasure ? `Current fragments (erasure ${why.erasure})` : "Current replicas"),
+    make("p", {}, why.holders.map(holder).join(", ") || "None"),
+    why.tolerated_failures && note(`Survives ${tolerance(why.tolerated_failures)}.`),
+    make("h3", {}, "Latest decision"),
+    note(`${date(why.decided_at)}, at log index ${why.log_index}, for ${bytes(why.needed_bytes)} per peer`),
+    why.history_error
+      ? make("p", {}, `Chosen: ${why.chosen.map((id) => peerName(peers, id)).join(", ")}. `,
+        `The reasons are not available: ${why.history_error}.`)
+      : table(["Peer", "Verdict at that time"], why.verdicts.map(({ id, name, verdict }) =>
+        make("tr", {}, cell(name || short(id)), cell(verdict)))),
+  ];
+}
+
+element("close").addEventListener("click", () => setView({ shard: "" }));
+addEventListener("keydown", (event) => {
+  if (event.key === "Escape" && view.shard) setView({ shard: "" });
+});
