@@ -10,24 +10,32 @@ struct ShardsCommand: AsyncParsableCommand {
         discussion: """
             Examples:
               ingest-cli shards photos
+              ingest-cli shards photos/2025/a.jpg
               ingest-cli shards why SHARD_CID
             """,
         subcommands: [List.self, Why.self], defaultSubcommand: List.self)
 
+    private static func print(erasure: String, _ tolerated: ToleratedFailures?) throws {
+        let condition = tolerated.map { "survives \($0)" } ?? "unavailable"
+        try Console.shared.printLine("erasure code \(erasure): \(condition)")
+    }
+
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
-            abstract: "List the shards of a root and the peers that hold them.",
+            abstract: "List the shards of a root, file or subtree and the peers that hold them.",
             discussion: """
                 A replica is marked "lost" while its peer is down or unreachable, and "damaged" if its \
-                file is corrupt or missing.
+                file is corrupt or missing. #N is the number of an erasure-coded fragment. With a path, \
+                BLOCKS and BYTES count only the blocks of that file or subtree.
 
                 Examples:
                   ingest-cli shards list photos --map
                 """)
 
-        @Argument(help: "Root CID or dataset name. Default: all roots.")
-        var root: String?
+        @Argument(
+            help: "Root CID or dataset name, optionally followed by /path. Default: all roots.")
+        var root: RawArgument?
 
         @Flag(help: "Draw one symbol per shard, showing its replication state.")
         var map = false
@@ -38,7 +46,15 @@ struct ShardsCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await service.withClient { client in
-                let tables = try await tables(from: client)
+                var name = root?.description
+                if let root, root.bytes.contains(UInt8(ascii: "/")) {
+                    let path = try await ContentPath(root, owner: rootOptions.owner, client)
+                    guard path.names.isEmpty else {
+                        return try await printPlacement(of: path, from: client)
+                    }
+                    name = path.root.description
+                }
+                let tables = try await tables(of: name, from: client)
                 if map, !service.isJSON {
                     try ShardMap.print(tables, peerCount: try await client.peers().count)
                 } else {
@@ -47,7 +63,9 @@ struct ShardsCommand: AsyncParsableCommand {
             }
         }
 
-        private func tables(from client: ServiceClient) async throws -> [ShardTable] {
+        private func tables(of root: String?, from client: ServiceClient) async throws
+            -> [ShardTable]
+        {
             guard let root else { return try await client.shardTables() }
             let cid = try await client.resolveRoot(root, owner: rootOptions.owner)
             return [try await client.shardTable(cid.description)]
@@ -70,16 +88,15 @@ struct ShardsCommand: AsyncParsableCommand {
             var text = TextTable(["SHARD", "CID", "BLOCKS", "BYTES", "FILE BYTES", "PEERS"])
             text.rightAligned = [0, 2, 3, 4]
             for shard in table.shards {
-                let peers = shard.peers.map { copy in
-                    let peer = peerText(copy.id, copy.name)
-                    return copy.state == "stored" ? peer : "\(peer) \(copy.state)"
-                }
                 text.add([
                     "\(shard.number)", shard.cid, "\(shard.blocks)", "\(shard.payloadBytes)",
-                    "\(shard.fileBytes)", peers.isEmpty ? "none" : peers.joined(separator: ", "),
+                    "\(shard.fileBytes)", shard.holdersText,
                 ])
             }
             try text.print()
+            if let erasure = table.erasure {
+                try ShardsCommand.print(erasure: erasure, table.toleratedFailures)
+            }
         }
     }
 
@@ -127,7 +144,10 @@ struct ShardsCommand: AsyncParsableCommand {
             for id in ids where seen.insert(id).inserted {
                 let verdict = why.verdicts.first { $0.id == id }
                 let replica = why.holders?.first { $0.id == id }
-                let holds = replica.map { $0.state == "stored" ? "yes" : $0.state }
+                let holds = replica.map { holder -> String in
+                    let state = holder.state == "stored" ? "yes" : holder.state
+                    return holder.fragment.map { "\(state), fragment #\($0)" } ?? state
+                }
                 table.add([
                     peerText(id, replica?.name ?? verdict?.name),
                     holds ?? (why.holders == nil ? "unknown" : "no"),
@@ -147,9 +167,24 @@ struct ShardsCommand: AsyncParsableCommand {
                 try Console.shared.printLine("the reasons are not available: \(error)")
             }
             try Self.table(of: why).print()
+            if let erasure = why.erasure {
+                try ShardsCommand.print(erasure: erasure, why.toleratedFailures)
+            }
             if why.isReplayedEqually == true {
                 try Console.shared.printLine("the archived log reproduces the decision")
             }
         }
+    }
+}
+
+extension ShardTable.Shard {
+    /// The PEERS column.
+    var holdersText: String {
+        let holders = peers.map { holder -> String in
+            let fragment = holder.fragment.map { "#\($0) " } ?? ""
+            let state = holder.state == "stored" ? "" : " \(holder.state)"
+            return fragment + peerText(holder.id, holder.name) + state
+        }
+        return holders.isEmpty ? "none" : holders.joined(separator: ", ")
     }
 }

@@ -6,26 +6,38 @@ struct StatusCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status", abstract: "Show the health of the cluster or of one dataset.",
         discussion: """
-            A dataset is healthy, degraded (a shard is below its minimum replication factor) or \
+            A dataset is healthy, degraded (a shard lacks replicas or fragments) or \
             unavailable (a shard cannot be read). Exits with 3 if the given dataset is unavailable.
 
             Examples:
               ingest-cli status
               ingest-cli status photos --wait 10m
+              ingest-cli status photos --files --without peer2
             """)
 
-    @Argument(help: "Root CID or dataset name. Default: the whole cluster.")
-    var cid: String?
+    @Argument(
+        help:
+            "Root CID or dataset name; with --files, optionally followed by /path. Default: the whole cluster."
+    )
+    var cid: RawArgument?
 
     @Option(
         help: """
             Wait up to this long, e.g. 10m, until no shard is under-replicated and all drains are \
-            complete. Exit with 3 on timeout.
+            complete, or the given dataset has its requested redundancy. Exit with 3 on timeout.
             """)
     var wait: String?
 
     @Flag(help: "Refresh every two seconds until interrupted.")
     var watch = false
+
+    @Flag(help: "List the files that cannot be read. Exit with 3 if there are any.")
+    var files = false
+
+    @Option(
+        help: ArgumentHelp(
+            "With --files: assume that this peer has failed. Repeatable.", valueName: "peer"))
+    var without: [String] = []
 
     @OptionGroup var rootOptions: RootOptions
 
@@ -33,12 +45,28 @@ struct StatusCommand: AsyncParsableCommand {
 
     private static let interval = Duration.seconds(2)
 
+    func validate() throws {
+        if !without.isEmpty, !files { throw ValidationError("--without requires --files.") }
+        if files, cid == nil {
+            throw ValidationError("--files requires a root CID or dataset name.")
+        }
+        if files, watch || wait != nil {
+            throw ValidationError("--files cannot be combined with --wait or --watch.")
+        }
+    }
+
     func run() async throws {
+        if files, let cid {
+            return try await service.withClient {
+                try await listUnavailableFiles(of: cid, from: $0)
+            }
+        }
         let timeout = try wait.map { try FlagValue.duration($0, flag: "--wait") }
         try await service.withClient { client in
             var root: String?
             if let cid {
-                root = try await client.resolveRoot(cid, owner: rootOptions.owner).description
+                root = try await client.resolveRoot(cid.description, owner: rootOptions.owner)
+                    .description
             }
             let deadline = ContinuousClock.now + (timeout ?? .zero)
             var status = try await StatusSnapshot(root: root, from: client)

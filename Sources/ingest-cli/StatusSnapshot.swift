@@ -5,6 +5,7 @@ import IngestClient
 struct StatusSnapshot {
     let peers: [PeerDocument]
     private(set) var pin: GlobalPinInfo?
+    private var dataset: DatasetDocument?
     private var report: HealthReport?
     /// `nil` for the pin of a shard or cluster DAG, which has no shard table.
     private var shards: HealthReport.ShardCounts?
@@ -23,9 +24,20 @@ struct StatusSnapshot {
         peers = try await client.peers()
         pin = try await client.pin(root)
         do {
-            count([try await client.shardTable(root)])
+            try await loadShards(of: root, from: client)
         } catch ClientError.refused(let document) where document.status == 404 {
             shards = nil
+        }
+    }
+
+    private mutating func loadShards(of root: String, from client: ServiceClient) async throws {
+        do {
+            dataset = try await client.dataset(root)
+            shards = dataset?.shards
+        } catch ClientError.refused(let document) where document.type == ErrorCode.pathUnknown.type
+        {
+            // An older daemon can only list every shard.
+            count([try await client.shardTable(root)])
         }
     }
 
@@ -39,6 +51,7 @@ struct StatusSnapshot {
         } else if let health = pin?.health, health != "healthy" {
             work.append("the pin is still \(health)")
         }
+        if let conversion { work.append(conversion) }
         guard pin == nil else { return work }
         let stalls = report?.issues.filter { $0.code == "drain_stalled" } ?? []
         let stalled = stalls.flatMap(\.peers)
@@ -51,12 +64,27 @@ struct StatusSnapshot {
         var lines: [String] = []
         if let report { lines = [report.summary] + report.issues.map { "  \($0.line)" } }
         if let health = pin?.health { lines.append("health: \(health)") }
+        if let redundancy = dataset?.redundancy {
+            lines.append(
+                redundancy.erasure == nil
+                    ? "replicas: \(redundancy)" : "erasure code: \(redundancy)")
+        }
+        if let conversion { lines.append(conversion) }
+        if let tolerated = dataset?.toleratedFailures { lines.append("survives: \(tolerated)") }
+        if let tolerated = report?.toleratedFailures, peers.count > 1 {
+            lines.append("every readable root survives: \(tolerated)")
+        }
         if let shards {
             lines.append(
                 "\(shards.total.counting("shard")): \(belowMinimum) under-replicated, "
                     + "\(shards.overReplicated) over-replicated")
         }
         return lines
+    }
+
+    private var conversion: String? {
+        guard let count = dataset?.convertingShards, count > 0 else { return nil }
+        return "\(count.counting("shard")) still to convert"
     }
 
     private var belowMinimum: Int { shards.map { $0.unavailable + $0.underReplicated } ?? 0 }

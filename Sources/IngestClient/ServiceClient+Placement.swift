@@ -1,0 +1,55 @@
+import AsyncHTTPClient
+import IngestAPI
+import Multiformats
+import NIOCore
+
+/// Where the files of a root are stored, and which of them cannot be read.
+extension ServiceClient {
+    /// The shards of a root with the given numbers.
+    package func shardTable(_ root: CID, numbers: ClosedRange<Int>) async throws -> ShardTable {
+        try await get(
+            APIPath.shardTable(of: root.description),
+            [
+                QueryItem(name: "from", value: "\(numbers.lowerBound)"),
+                QueryItem(name: "limit", value: "\(numbers.count)"),
+            ])
+    }
+
+    package func placement(in root: CID, path: [[UInt8]]) async throws -> FilePlacement {
+        try await get(Self.target("placement", root, path))
+    }
+
+    /// Streams the unreadable files below a path. A truncated response is an error.
+    ///
+    /// - Parameter peers: IDs of peers to treat as failed.
+    package func forEachUnavailableFile(
+        in root: CID, path: [[UInt8]], without peers: [String],
+        _ body: (UnavailableFile) throws -> Void
+    ) async throws {
+        let failed = peers.isEmpty ? "" : "&without=" + escaped(peers.joined(separator: ","))
+        let response = try await execute(
+            request(.GET, Self.target("unavailable", root, path) + failed))
+        var pieces = response.body.makeAsyncIterator()
+        var partial: [UInt8] = []
+        while true {
+            let piece: ByteBuffer?
+            do {
+                piece = try await pieces.next()
+            } catch {
+                throw translated(error)
+            }
+            guard let piece else { break }
+            partial += piece.readableBytesView
+            var lines = partial.split(
+                separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
+            partial = Array(lines.removeLast())
+            for line in lines where !line.isEmpty { try body(try decoded(Array(line))) }
+        }
+        if !partial.isEmpty { try body(try decoded(partial)) }
+    }
+
+    private static func target(_ resource: String, _ root: CID, _ path: [[UInt8]]) -> String {
+        let names = path.map { escaped($0) }.joined(separator: "/")
+        return "\(APIPath.pin(of: root.description))/\(resource)?path=\(names)"
+    }
+}
