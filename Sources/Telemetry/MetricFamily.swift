@@ -35,6 +35,7 @@ package enum MetricFamily: String, CaseIterable, Sendable {
     case logCommitDuration = "ingestd_log_commit_duration_seconds"
     case fsyncDuration = "ingestd_fsync_duration_seconds"
     case transferDuration = "ingestd_shard_transfer_duration_seconds"
+    case deliveries = "ingestd_shard_deliveries_total"
     case codedShards = "ingestd_shards_erasure_coded"
     case fragments = "ingestd_fragments"
     case toleratedFailures = "ingestd_tolerated_failures"
@@ -93,6 +94,7 @@ package enum MetricFamily: String, CaseIterable, Sendable {
         case .fsyncDuration: "Duration of fsync calls, excluding those of SQLite and etcd."
         case .transferDuration:
             "Duration of successful shard transfers, by direction: send or receive."
+        case .deliveries: "Replicas and fragments delivered by uploads, by source: stream or spool."
         case .codedShards: "Shards in the cluster that have fragments."
         case .fragments: "Erasure-coded fragments on this peer."
         case .toleratedFailures:

@@ -20,6 +20,8 @@ package struct DatasetDocument: Equatable, Sendable, Codable {
     package var shards: HealthReport.ShardCounts
     /// The number of shards with a replica or fragment on each peer, by peer ID.
     package var shardsByPeer: [String: Int] = [:]
+    /// Shards that are still being converted to `redundancy`.
+    package var convertingShards = 0
     /// `nil` while the root is unavailable.
     package var toleratedFailures: ToleratedFailures?
     /// False if the root was also added under another name or token.
@@ -31,6 +33,7 @@ package struct DatasetDocument: Equatable, Sendable, Codable {
         case logicalBytes = "logical_bytes"
         case storedBytes = "stored_bytes"
         case uniqueBytes = "unique_bytes"
+        case convertingShards = "converting_shards"
         case shardsByPeer = "shards_by_peer"
         case toleratedFailures = "tolerated_failures"
         case isPrunable = "prunable"

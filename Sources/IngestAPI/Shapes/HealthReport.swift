@@ -15,12 +15,15 @@ package struct HealthReport: Equatable, Sendable, Codable {
     package var shards: ShardCounts
     /// Whether each voter's etcd member works, by peer ID; `nil` if unknown or not peer-managed.
     package var voters: [String: Bool]?
+    /// Shards that are stored as fragments.
+    package var codedShards: Int?
     /// The minimum over all readable roots; `nil` if there are none.
     package var toleratedFailures: ToleratedFailures?
 
     private enum CodingKeys: String, CodingKey {
         case health, quorum, issues, notes, roots, shards, voters
         case clusterVersion = "cluster_version"
+        case codedShards = "erasure_coded_shards"
         case toleratedFailures = "tolerated_failures"
     }
 

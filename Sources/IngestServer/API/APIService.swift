@@ -14,6 +14,7 @@ package struct APIService: Sendable {
     /// - Parameter voters: Whether each voter's etcd works; empty unless the peers manage etcd.
     package init(
         peer: LocalPeer, settings: APISettings, reader: BlockReader, scrubber: Scrubber,
+        compactor: Compactor,
         workers: WorkerRegistry, slabs: SlabPool,
         voters: @escaping @Sendable () async throws -> [PeerID: Bool]
     ) {
@@ -23,34 +24,40 @@ package struct APIService: Sendable {
         }
         let slots = UploadSlots(limit: settings.maxUploads)
         let maker = UploadMaker(
-            peer: peer, client: peer.client, access: access, slabs: slabs,
-            copyCount: settings.defaultReplicas, log: log)
-        uploads = OpenUploads(maker: maker, lease: settings.uploadLease, metrics: metrics)
+            peer: peer.commits, client: peer.client, reader: reader, access: access, slabs: slabs,
+            defaults: DefaultRedundancy(
+                replicaCount: settings.defaultReplicas, erasure: settings.defaultErasure), log: log)
+        uploads = OpenUploads(
+            maker: maker, lease: settings.uploadLease,
+            sweepInterval: peer.settings.timers.housekeeping,
+            onAbandoned: { metrics.uploadAbandoned() })
         let monitor = HealthMonitor(
             localID: peer.id, driver: driver, liveness: peer.liveness,
             isClustered: peer.client != nil, defaultReplicas: settings.defaultReplicas,
-            voters: voters)
+            defaultErasure: settings.defaultErasure, voters: voters)
         let collector = MetricsCollector(
             metrics: metrics, localID: peer.id, driver: driver, monitor: monitor,
             scrubber: scrubber, workers: workers, slots: slots,
             certificateExpiry: settings.certificateExpiry)
-        var reader = reader
-        reader.whenDamaged = { error in
+        var content = reader
+        content.whenDamaged = { error in
             if case BlockReadError.corrupt = error { metrics.foundCorruptBlock() }
             log.error("cannot read a local block", metadata: ["error": "\(error)"])
         }
+        let views = StateViews(driver: driver, history: peer.history, monitor: monitor)
         let groups: [[Route]] = [
             UploadRoutes(uploads: uploads, maker: maker, slots: slots, metrics: metrics).routes,
-            ContentRoute(reader: reader, scratch: peer.storage.scratch, metrics: metrics).routes,
+            ContentRoute(reader: content, metrics: metrics).routes,
+            EntryRoutes(reader: content).routes,
+            FilePlacementRoutes(reader: content, driver: driver, versions: peer.versions).routes,
+            CompactionRoutes(compactor: compactor).routes,
             PinStatusRoutes(driver: driver, monitor: monitor).routes,
             PinRoutes(
                 driver: driver, clock: peer.clock, versions: peer.versions,
                 recorder: peer.reconciler.recorder, log: log
             ).routes,
-            ShardRoutes(
-                driver: driver, history: peer.history, liveness: peer.liveness,
-                receipts: peer.receipts, monitor: monitor
-            ).routes,
+            ShardRoutes(views: views, liveness: peer.liveness, receipts: peer.receipts).routes,
+            DatasetRoutes(views: views, liveness: peer.liveness).routes,
             MemberRoutes(
                 localID: peer.id, driver: driver, liveness: peer.liveness, monitor: monitor
             ).routes,
@@ -61,6 +68,7 @@ package struct APIService: Sendable {
                 driver: driver, liveness: peer.liveness, isAuthenticationEnabled: access != nil
             ).routes,
             MonitoringRoutes(monitor: monitor, collector: collector).routes,
+            WorkerRoutes(registry: workers).routes,
             PageRoutes().routes,
         ]
         let freshness = FreshnessGate(driver: driver) { try await peer.reconciler.makeReadable() }

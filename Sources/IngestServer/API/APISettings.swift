@@ -1,11 +1,13 @@
+import IngestAPI
 import Pinset
-import ShardPlanner
 
 /// The settings that the API uses. Closures return the current contents of reloadable files.
 package struct APISettings: Sendable {
     package let maxUploads: Int
     package let uploadLease: Duration
     package let defaultReplicas: Int
+    /// Takes precedence over `defaultReplicas`.
+    package var defaultErasure: ErasureParameters?
     /// `nil` disables authentication.
     package var fileTokens: (@Sendable () -> [TokenRecord])?
     /// Host names that clients may use while authentication is disabled.

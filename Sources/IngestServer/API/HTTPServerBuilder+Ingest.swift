@@ -16,7 +16,10 @@ extension HTTPServerBuilder {
                 StalledReaderHandler(patience: timeout), PipelinedRequestsHandler(),
                 MalformedRequestHandler(), InterimHandler(), UnreadBodyHandler(),
             ]
-            if isPeerPort { handlers.append(SilenceHandler()) }
+            if isPeerPort {
+                handlers.append(SilenceHandler())
+                handlers.append(ReadGateHandler())
+            }
             return handlers
         }
         let http = HTTPServerBuilder { responder in

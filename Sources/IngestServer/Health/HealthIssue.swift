@@ -11,6 +11,7 @@ struct HealthIssue {
         case shardsOffline = "shards_offline"
         case underReplicated = "under_replicated"
         case corruptReplicas = "corrupt_replicas"
+        case erasureUnavailable = "erasure_unavailable"
         case peerDown = "peer_down"
         case peerUnreachable = "peer_unreachable"
         case tooFewVoters = "too_few_voters"

@@ -17,20 +17,21 @@ struct HealthModel {
 
     var report: HealthReport {
         let groups: [[HealthIssue]] = [
-            consensusIssues, dataIssues, peerIssues, clockIssues, drainIssues, capacityIssues,
+            consensusIssues, dataIssues, codecIssues, peerIssues, clockIssues, drainIssues,
+            capacityIssues,
         ]
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
-        let shards = observed.roots.shards
-        return HealthReport(
+        var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
             clusterVersion: observed.clusterVersion, issues: issues.map(\.document),
-            notes: voterNotes + replicaNotes + versionNotes, roots: rootCounts,
-            shards: .init(
-                total: shards.total, unavailable: shards.unreadable,
-                underReplicated: shards.underReplicated, overReplicated: shards.overReplicated),
+            notes: voterNotes + replicaNotes + versionNotes, roots: observed.roots.rootCounts,
+            shards: .init(observed.roots.shards),
             voters: observed.voters.members.map { voters in
                 Dictionary(uniqueKeysWithValues: voters.map { ($0.key.description, $0.value) })
             })
+        report.toleratedFailures = observed.roots.toleratedFailures.map { ToleratedFailures($0) }
+        report.codedShards = observed.roots.codedShardCount
+        return report
     }
 
     /// A peer's name and the end of its ID, as `ingest-cli peers` shows them.
@@ -43,23 +44,13 @@ struct HealthModel {
 
     // MARK: Data
 
-    private var rootCounts: [String: Int] {
-        let unhealthy = observed.roots.unhealthy
-        let unavailable = unhealthy.count { $0.shards.health == .unavailable }
-        return [
-            Health.healthy.rawValue: observed.roots.rootCount - unhealthy.count,
-            Health.degraded.rawValue: unhealthy.count - unavailable,
-            Health.unavailable.rawValue: unavailable,
-        ]
-    }
-
     private var dataIssues: [HealthIssue] {
         let repair =
             "wait for repair, which replaces a down peer's replicas after cluster.grace-period; if it makes "
             + "no progress, add peers or capacity, or change the pin with `ingest-cli pin update`"
         let shards = [
             shardIssue(
-                .shardsLost, \.lost, "without an intact replica",
+                .shardsLost, \.lost, "without an intact replica or enough fragments",
                 remedy: "add the data again from its source, or remove it with `ingest-cli pin rm`"),
             shardIssue(
                 .shardsOffline, \.offline, "unreadable",
@@ -73,7 +64,7 @@ struct HealthModel {
                 code: .corruptReplicas,
                 message:
                     "peer \(label(peer)) has \(cids.count.counting("corrupt or missing replica"))",
-                remedy: "check its disk; repair is automatic where an intact replica exists",
+                remedy: "check its disk; repair is automatic while the shard is readable elsewhere",
                 peers: [peer])
         }
         return shards.compactMap { $0 } + corrupt
@@ -87,6 +78,16 @@ struct HealthModel {
         return HealthIssue(
             code: code, message: "\(count(observed.roots.shards).counting("shard")) \(condition)",
             remedy: remedy, roots: roots.map { NamedRoot(cid: $0.cid.description, name: $0.name) })
+    }
+
+    private var codecIssues: [HealthIssue] {
+        guard let failure = observed.codecFailure else { return [] }
+        return [
+            HealthIssue(
+                code: .erasureUnavailable,
+                message: "peer \(label(observed.observer)) cannot encode or rebuild fragments",
+                remedy: failure, peers: [observed.observer])
+        ]
     }
 
     private var replicaNotes: [String] {

@@ -1,5 +1,6 @@
 import AsyncSupport
 import ClusterCore
+import ErasureCoding
 import IngestAPI
 import Multiformats
 import Pinset
@@ -7,27 +8,27 @@ import ShardPlanner
 
 /// Collects observations for the health model on demand. Probes run concurrently and time out,
 /// so every method returns promptly without quorum.
-actor HealthMonitor {
+struct HealthMonitor: Sendable {
     private static let timeout = Duration.seconds(3)
-    private static let shardsPerSlice = 5_000
 
     private let localID: PeerID
     private let driver: any ReplicatedState
     private let defaultReplicas: Int
+    private let defaultErasure: ErasureParameters?
     private let peerProbe: SharedProbe<[PeerID: PeerProbe]>
     private let quorumProbe: SharedProbe<Bool>
     private let voterProbe: SharedProbe<HealthObservations.Voters>
-    private var lastSurvey: (index: LogIndex, offline: Set<PeerID>, roots: RootSurvey)?
 
     /// - Parameter voters: Returns no voters unless the peers manage etcd themselves.
     init(
         localID: PeerID, driver: any ReplicatedState, liveness: LivenessMonitor, isClustered: Bool,
-        defaultReplicas: Int,
+        defaultReplicas: Int, defaultErasure: ErasureParameters?,
         voters: @escaping @Sendable () async throws -> [PeerID: Bool]
     ) {
         self.localID = localID
         self.driver = driver
         self.defaultReplicas = defaultReplicas
+        self.defaultErasure = defaultErasure
         peerProbe = SharedProbe(
             isSuccess: { $0.values.allSatisfy { $0.failure == nil } },
             load: { try await liveness.probeMembers(timeout: Self.timeout) })
@@ -53,7 +54,16 @@ actor HealthMonitor {
         observed.probes = probes
         observed.hasQuorum = hasQuorum
         observed.voters = try await listed
-        observed.roots = try await survey(offline: observed.offline)
+        observed.roots = try await driver.read { [offline = observed.offline] in
+            $0.survey(offline: offline)
+        }
+        if observed.roots.codedShardCount > 0 || defaultErasure != nil {
+            do {
+                try ErasureCodec.checkAvailable()
+            } catch {
+                observed.codecFailure = "\(error)"
+            }
+        }
         return HealthModel(observed).report
     }
 
@@ -73,9 +83,16 @@ actor HealthMonitor {
         try await voterProbe.value(refresh: refresh)
     }
 
+    private func defaultRedundancy() throws -> Redundancy {
+        guard let code = defaultErasure else {
+            return .replicas(min: defaultReplicas, max: defaultReplicas)
+        }
+        let scheme = try ErasureScheme(dataCount: code.dataCount, parityCount: code.parityCount)
+        return .erasure(scheme, minimumFragments: code.minimum ?? scheme.fragmentCount)
+    }
+
     private func observeState() async throws -> HealthObservations {
-        let policy = try AllocationPolicy(
-            replicationMin: defaultReplicas, replicationMax: defaultReplicas)
+        let policy = try AllocationPolicy(defaultRedundancy())
         return try await driver.read { [id = localID] state in
             var observed = HealthObservations(observer: id, members: state.members)
             observed.drainStalls = state.drainStalls
@@ -92,24 +109,6 @@ actor HealthMonitor {
             }
             return observed
         }
-    }
-
-    private func survey(offline: Set<PeerID>) async throws -> RootSurvey {
-        let index = try await driver.read { $0.appliedIndex }
-        if let lastSurvey, lastSurvey.index == index, lastSurvey.offline == offline {
-            return lastSurvey.roots
-        }
-        var roots = RootSurvey()
-        var cursor: CID?
-        repeat {
-            let (slice, next) = try await driver.read { [cursor] in
-                $0.survey(after: cursor, shardLimit: Self.shardsPerSlice, offline: offline)
-            }
-            roots.add(slice)
-            cursor = next
-        } while cursor != nil
-        lastSurvey = (index, offline, roots)
-        return roots
     }
 
     private static func list(

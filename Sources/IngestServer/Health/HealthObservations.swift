@@ -28,6 +28,8 @@ struct HealthObservations: Sendable {
     var isReadOnly = false
     /// Why a small upload with default options could not be placed.
     var placementFailure: String?
+    /// Why the observer cannot load the erasure codec, if the cluster uses it.
+    var codecFailure: String?
     /// Cluster time minus the observer's clock.
     var clusterTimeOffsetMilliseconds: Int64 = 0
 

@@ -39,6 +39,7 @@ struct MetricsCollector: Sendable {
             metrics.set(.healthIssues, count, labels: [("code", code)])
         }
         metrics.set(.unavailableShards, report.shards.unavailable)
+        metrics.set(.codedShards, report.codedShards ?? 0)
         let tolerated = report.toleratedFailures
         metrics.set(.toleratedFailures, tolerated?.hosts ?? -1, labels: [("domain", "host")])
         metrics.set(.toleratedFailures, tolerated?.zones ?? -1, labels: [("domain", "zone")])
@@ -54,8 +55,13 @@ struct MetricsCollector: Sendable {
         metrics.set(.damagedCopies, replicas.damaged)
         metrics.set(.roots, state.rootCount)
         metrics.set(.shards, state.shardCount)
+        metrics.set(.fragments, state.fileCounts(on: localID).fragments)
         metrics.set(.appliedIndex, Int(clamping: state.appliedIndex.rawValue))
-        metrics.set(.openUploads, state.allOpenUploads.count { $0.options.coordinator == localID })
+        // As in GET /uploads, index and compaction uploads are internal.
+        let uploads = state.allOpenUploads.map(\.options).filter {
+            $0.purpose != .index && $0.purpose != .compaction
+        }
+        metrics.set(.openUploads, uploads.count { $0.coordinator == localID })
         for name in ["up", "draining", "down"] {
             let count = state.members.count { $0.stateName == name }
             metrics.set(.peers, count, labels: [("state", name)])

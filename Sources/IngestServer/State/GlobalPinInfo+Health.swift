@@ -1,24 +1,34 @@
 import IngestAPI
 import Multiformats
 import Pinset
+import ShardPlanner
 
 extension GlobalPinInfo {
     /// Describes a pin's health and its status on each member, in ipfs-cluster's terms.
     init(_ pin: PinRecord, in state: PinsetState, offline: Set<PeerID>) {
-        let shards: [ShardRecord] =
-            switch pin.type {
-            case .shard: state.shard(pin.cid).map { [$0] } ?? []
-            case .meta, .pin: state.allShards(ofRoot: pin.root) ?? []
-            // Every peer derives the cluster DAG from its state.
-            case .clusterDAG: []
-            }
-        let replicas = state.root(pin.root).map(state.replicaRange) ?? 1...1
-        let census = ShardCensus(shards, replicas: replicas, offline: offline)
+        let root = state.root(pin.root)
+        var census = ShardCensus()
         var (held, corrupt): ([PeerID: Int], [PeerID: Int]) = ([:], [:])
-        for copy in shards.lazy.flatMap(\.copies) {
-            held[copy.peer, default: 0] += 1
-            if !copy.isGood { corrupt[copy.peer, default: 0] += 1 }
+        switch (pin.type, root) {
+        case (.meta, let root?), (.pin, let root?):
+            census = state.census(of: root, offline: offline)
+            for (peer, files) in state.holders(of: root) {
+                held[peer] = files.intact + files.corrupt
+                if files.corrupt > 0 { corrupt[peer] = files.corrupt }
+            }
+        case (.shard, let root?):
+            guard let shard = state.shard(pin.cid) else { break }
+            census = state.census(
+                ofShard: shard, replicas: state.replicaRange(of: root), offline: offline)
+            for copy in state.files(of: shard).flatMap(\.copies) {
+                held[copy.peer] = 1
+                if !copy.isGood { corrupt[copy.peer] = 1 }
+            }
+        // Every peer derives the cluster DAG from its state.
+        default: break
         }
+        let scheme = pin.type == .clusterDAG ? nil : root?.options.policy.erasure
+        let noun = scheme == nil ? "replica" : "fragment"
 
         func status(on peer: PeerID) -> (PinState, String) {
             if offline.contains(peer) {
@@ -26,7 +36,7 @@ extension GlobalPinInfo {
                 return (.clusterError, "the peer is offline; it holds \(count.counting("shard"))")
             }
             if let count = corrupt[peer] {
-                return (.pinError, count.counting("corrupt or missing replica"))
+                return (.pinError, count.counting("corrupt or missing \(noun)"))
             }
             if census.unreadable > 0 {
                 let total = census.total.counting("shard")
@@ -53,6 +63,7 @@ extension GlobalPinInfo {
             allocations: pin.allocations.map(\.description), origins: pin.origins, created: created,
             metadata: pin.metadata.dictionary, peerMap: peerMap)
         health = census.health.rawValue
+        erasure = scheme?.description
         size = state.root(pin.cid).map { UInt64(clamping: $0.contentByteCount) }
         replicationFactorMin = pin.replicationFactorMin
         replicationFactorMax = pin.replicationFactorMax

@@ -75,16 +75,16 @@ struct MemberRoutes: Sendable {
                 .conflict, "peer \(member) cannot remove itself; send the request to another peer")
         }
         let acceptsLoss = query.contains { $0.name == "accept-loss" && $0.value == "true" }
-        let (isUp, copyCount, isSpare, lost) = try await driver.read { state in
+        let (isUp, files, isSpare, lost) = try await driver.read { state in
             (
-                state.peer(member)?.status == .up, state.peer(member)?.copyCount ?? 0,
+                state.peer(member)?.status == .up, state.fileCounts(on: member),
                 state.isSpare(member),
                 state.names(ofRoots: state.roots(lostWithout: member))
             )
         }
         // A shard that is wanted everywhere lacks nothing where nobody else may have it.
         guard isSpare && lost.isEmpty || acceptsLoss else {
-            throw Problem(.conflict, Self.lossText(of: member, isUp: isUp, copyCount, lost))
+            throw Problem(.conflict, Self.lossText(of: member, isUp: isUp, files, lost))
         }
         // Nobody else can end them, and what they reserved would keep the peer.
         let (orphans, isPromised) = try await driver.read { state in
@@ -112,15 +112,17 @@ struct MemberRoutes: Sendable {
     }
 
     private static func lossText(
-        of member: PeerID, isUp: Bool, _ copyCount: Int, _ lost: [CID: String]
+        of member: PeerID, isUp: Bool, _ files: FileCounts, _ lost: [CID: String]
     ) -> String {
         let named = lost.map { NamedRoot(cid: $0.key.description, name: $0.value) }.sorted()
+        let fragments = files.fragments > 0 ? " and \(files.fragments.counting("fragment"))" : ""
+        let held = files.replicas.counting("replica") + fragments
         let loss =
             lost.isEmpty
             ? "leave shards under-replicated"
             : "lose data of \(lost.count.counting("root")): \(NamedRoot.list(named, limit: 100))"
         return """
-            peer \(member) holds \(copyCount.counting("replica")), and removing it would \(loss); \
+            peer \(member) holds \(held), and removing it would \(loss); \
             \(isUp ? "drain it" : "start it again") and run `ingest-cli status --wait 1h`, or \
             discard its replicas with `ingest-cli peers rm --accept-loss` (accept-loss=true)
             """
@@ -133,7 +135,10 @@ struct MemberRoutes: Sendable {
         let (unreadable, uploads) = try await driver.read { state in
             (
                 state.names(ofRoots: state.roots(unreadableWithout: member, offline: offline)),
-                state.allOpenUploads.filter { $0.options.coordinator == member }.count
+                // Background jobs start again by themselves.
+                state.allOpenUploads.map(\.options).count {
+                    $0.coordinator == member && $0.purpose != .index && $0.purpose != .compaction
+                }
             )
         }
         let observed = try await listed

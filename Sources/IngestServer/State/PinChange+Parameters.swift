@@ -1,5 +1,6 @@
 import IngestAPI
 import Pinset
+import ShardPlanner
 
 extension PinChange {
     /// - Parameter now: The time from which `expire-in` counts.
@@ -19,6 +20,10 @@ extension PinChange {
         }
         if pin.replication.minimum != 0 { replicationMin = pin.replication.minimum }
         if pin.replication.maximum != 0 { replicationMax = pin.replication.maximum }
+        if let code = pin.erasure {
+            erasure = try ErasureScheme(dataCount: code.dataCount, parityCount: code.parityCount)
+            minimumFragments = code.minimum
+        }
         metadata = PinMetadata(pin.metadata)
         removedMetadataKeys = parameters.unsetMetadataKeys
         switch pin.expiry {

@@ -1,4 +1,5 @@
 import ClusterCore
+import ErasureCoding
 import HTTPTypes
 import Hummingbird
 import IngestAPI
@@ -132,6 +133,13 @@ struct PinRoutes: Sendable {
         try await checkIsWritable()
         try await versions.require(version: 2, for: "updating a pin")
         let change = try PinChange(parameters, now: try await clock.synchronizeClusterTime())
+        if change.erasure != nil {
+            do {
+                try ErasureCodec.checkAvailable()
+            } catch {
+                throw Problem(.erasureUnavailable, "\(error)")
+            }
+        }
         let root = try await driver.read(.linearizable) { $0.root(cid)?.root ?? cid }
         try await driver.perform(.updatePin(root, change, by: caller))
         try await recorder.record(root)

@@ -14,7 +14,11 @@ extension ShardWhy {
             rulesVersion: decision.rulesVersion, neededBytes: UInt64(decision.shardByteCount),
             chosen: decision.chosen.map(\.description), verdicts: [],
             inputDigest: Hexadecimal.text(decision.inputDigest))
-        holders = state.holders(of: record, offline: offline)
+        holders = ShardTable.Copy.holders(of: record, in: state, offline: offline)
+        erasure = (record.codings.first?.scheme ?? record.fragmentOf?.scheme)?.description
+        toleratedFailures = state.toleratedFailures(of: record, offline: offline).map {
+            ToleratedFailures($0)
+        }
         do {
             _ = try state.replay(decision)
         } catch {

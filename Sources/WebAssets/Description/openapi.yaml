@@ -36,6 +36,12 @@ paths:
         - {name: replication, in: query, description: 'Replicas per shard; -1 stores a replica on every peer', schema: {type: integer, minimum: -1, maximum: 1000}}
         - {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
+        - &erasure {name: erasure, in: query, description: 'Data and parity fragments per shard, instead of replicas. The plus need not be escaped', schema: {type: string, examples: ['4+2']}}
+        - &erasureMin {name: erasure-min, in: query, description: 'Fragments that a commit requires, from k+1 to k+m (the default)', schema: {type: integer}}
+        - {name: base, in: query, description: 'CID or name of a root whose blocks are reused. Requires the read scope or ownership', schema: {type: string}}
+        - {name: base-owner, in: query, description: 'Owner of the base name', schema: {type: string}}
+        - {name: content-size, in: query, description: 'With format=car: bytes of file content, for listings', schema: {type: integer, minimum: 0}}
+        - {name: file-count, in: query, description: 'With format=car: number of files, for listings', schema: {type: integer, minimum: 0}}
         - {name: shard-size, in: query, description: 'Upper limit on the total block size of a shard, in bytes or with a unit, e.g. 1GiB', schema: {type: [integer, string], minimum: 1, default: 104857600}}
         - {name: user-allocations, in: query, description: 'Comma-separated peer IDs; replicas are stored only on these peers', schema: {type: string}}
         - {name: expire-at, in: query, schema: {type: string, format: date-time}}
@@ -60,7 +66,7 @@ paths:
             schema: {type: object, properties: {file: {type: string, format: binary}}}
       responses:
         "200":
-          description: One JSON line per entry. The last line is the root.
+          description: One JSON line per entry. The last line is the root; with a base it also has stored_bytes and reused_bytes.
           content: {application/json: {}}
         4XX: &failure
           description: The request was rejected. The body describes the problem and how to fix it.
@@ -210,7 +216,8 @@ paths:
       summary: Retrieve content by CID (trustless gateway). Every block is verified before it is sent.
       security: [{token: [read]}]
       parameters:
-        - {name: format, in: query, description: 'If omitted, return the file content or the directory listing', schema: {enum: [raw, car]}}
+        - {name: format, in: query, description: 'If omitted, return the file content or the directory listing', schema: {enum: [raw, car, tar]}}
+        - {name: root, in: query, description: 'A pinned root that contains the CID; its index saves a search', schema: {type: string}}
         - {name: dag-scope, in: query, schema: {enum: [block, entity, all], default: all}}
         - {name: entity-bytes, in: query, description: 'Inclusive range FROM:TO. Negative offsets count from the end of the file; * means the end', schema: {type: string, examples: ['0:1023', '-1024:*']}}
         - {name: car-dups, in: query, schema: {enum: ['y', 'n'], default: 'n'}}
@@ -274,7 +281,8 @@ paths:
       summary: Update a pin, or restore a removed root that is still retained. Never fetches external content.
       description: >-
         With update=true, the given options and meta-KEY=VALUE entries replace those of the pin. Otherwise they must
-        match the pin, and the X-Pin-Restored response header reports whether a removal was undone.
+        match the pin, and the X-Pin-Restored response header reports whether a removal was undone. Shards are
+        converted in the background to a new erasure code, or back to replicas if a replication factor is given.
       security: [{token: [ingest]}]
       parameters:
         - {name: update, in: query, schema: {type: boolean, default: false}}
@@ -284,6 +292,8 @@ paths:
         - {name: user-allocations, in: query, description: Comma-separated peer IDs, schema: {type: string}}
         - {name: expire-at, in: query, schema: {type: string, format: date-time}}
         - {name: expire-in, in: query, description: 'Lifetime from now, e.g. 7d', schema: {type: string}}
+        - *erasure
+        - *erasureMin
         - {name: unset, in: query, description: 'Options to clear: name, expiry, user-allocations, origins or meta-KEY', schema: {type: array, items: {type: string}}}
       responses:
         "200": &pin
@@ -322,7 +332,157 @@ paths:
       summary: Get a pin and its allocated peers.
       security: [{token: [read]}]
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
+  /datasets:
+    get:
+      tags: [pins]
+      operationId: datasets
+      summary: List pinned roots with their sizes, redundancy and health. Without the read scope, only those that the token owns.
+      security: [{token: [read]}, {token: [ingest]}]
+      parameters:
+        - {name: name, in: query, description: 'List the versions with this name, newest first', schema: {type: string}}
+        - *owner
+        - {name: limit, in: query, description: 'Page size', schema: {type: integer, minimum: 1, maximum: 1000}}
+        - {name: after, in: query, description: 'Pagination cursor from the X-Next-After response header', schema: {type: string}}
+      responses:
+        "200":
+          description: One Dataset per line.
+          content: {application/json: {}}
+        4XX: *failure
+        5XX: *unable
+  /datasets/{cid}:
+    parameters: *cid
+    get:
+      tags: [pins]
+      operationId: dataset
+      summary: Get the sizes, redundancy and health of a root.
+      security: [{token: [read]}, {token: [ingest]}]
+      parameters:
+        - &without {name: without, in: query, description: 'Comma-separated IDs or names of peers to treat as failed', schema: {type: string}}
+      responses:
+        "200":
+          description: The dataset.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Dataset'}}}
+        4XX: *failure
+        5XX: *unable
+  /entries/{cid}:
+    parameters: *cid
+    get:
+      tags: [content]
+      operationId: entries
+      summary: Describe a node and list a page of its directory entries. A path may follow the CID.
+      security: [{token: [read]}]
+      parameters:
+        - {name: offset, in: query, description: 'Entries to skip', schema: {type: integer, minimum: 0}}
+        - {name: limit, in: query, description: 'Page size', schema: {type: integer, minimum: 1, maximum: 200}}
+      responses:
+        "200":
+          description: The node and its entries, each with name, segment (the percent-encoded name), cid, type, size, and error if it is unreadable.
+          content: {application/json: {schema: {type: object, required: [node, entries, truncated]}}}
+        4XX: *failure
+        5XX: *unable
+  /bases/{base}:
+    parameters: &base
+      - {name: base, in: path, required: true, description: A root CID or pin name, schema: {type: string}}
+      - *owner
+    get:
+      tags: [uploads]
+      operationId: base
+      summary: Resolve the base of a new version. Without the read scope, the token must own it.
+      security: [{token: [read]}, {token: [ingest]}]
+      responses:
+        "200":
+          description: The root, and whether all of its blocks are reusable.
+          content: {application/json: {schema: {type: object, required: [root, complete]}}}
+        4XX: *failure
+        5XX: *unable
+  /bases/{base}/blocks:
+    parameters: *base
+    get:
+      tags: [uploads]
+      operationId: baseBlocks
+      summary: List the blocks that a partial CAR with this base may omit.
+      security: [{token: [read]}, {token: [ingest]}]
+      responses:
+        "200":
+          description: Ascending 32-byte block keys. The headers Base-Root and Base-Complete (?1 or ?0) describe the base.
+          content: {application/octet-stream: {}}
+        4XX: *failure
+        5XX: *unable
 
+  /overview:
+    get:
+      tags: [shards]
+      operationId: overview
+      summary: Get the peers, health totals and up to 1,000 datasets, unhealthy ones first.
+      security: [{token: [read]}]
+      parameters:
+        - &at {name: at, in: query, description: 'A past log index', schema: {type: integer, minimum: 0}}
+        - *without
+        - {name: search, in: query, description: 'Parts of a name or root CID, or a complete shard CID', schema: {type: string}}
+        - {name: include, in: query, description: 'A root CID to list even if the response is truncated', schema: {type: string}}
+      responses:
+        "200":
+          description: With `without`, datasets and preview assume that those peers have failed. totals never does.
+          content: {application/json: {schema: {type: object, required: [index, time, first_index, peers, totals, datasets, truncated]}}}
+        4XX: *failure
+        5XX: *unable
+  /pins/{cid}/placement:
+    parameters: *cid
+    get:
+      tags: [shards]
+      operationId: filePlacement
+      summary: Get the shards and peers that hold a file or subtree.
+      security: [{token: [read]}]
+      parameters:
+        - &path {name: path, in: query, description: 'A path below the root', schema: {type: string}}
+      responses:
+        "200":
+          description: Each shard has number, cid, blocks, bytes, peers and available. complete is false if some blocks cannot be located.
+          content: {application/json: {schema: {type: object, required: [root, path, cid, type, files, blocks, bytes, complete, shards]}}}
+        4XX: *failure
+        5XX: *unable
+  /pins/{cid}/unavailable:
+    parameters: *cid
+    get:
+      tags: [shards]
+      operationId: unavailableFiles
+      summary: List the files that are, or would be, unreadable.
+      security: [{token: [read]}]
+      parameters:
+        - *path
+        - *without
+      responses:
+        "200":
+          description: One object with path, cid, type and shards per line. Empty if every file is readable.
+          content: {application/x-ndjson: {}}
+        4XX: *failure
+        5XX: *unable
+  /compact:
+    get:
+      tags: [shards]
+      operationId: compaction
+      summary: Get the progress of the latest compaction that was requested on this peer.
+      security: [{token: [read]}]
+      responses:
+        "200":
+          description: The report.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Compaction'}}}
+        4XX: *failure
+        5XX: *unable
+    post:
+      tags: [shards]
+      operationId: compact
+      summary: Start rewriting shards that are less than half live.
+      security: [{token: [admin]}]
+      parameters:
+        - {name: dry-run, in: query, description: 'Only report what would be rewritten', schema: {type: boolean}}
+        - {name: all, in: query, description: 'Purge every unreferenced block', schema: {type: boolean}}
+      responses:
+        "200":
+          description: The report so far.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Compaction'}}}
+        4XX: *failure
+        5XX: *unable
   /shards:
     get:
       tags: [shards]
@@ -335,8 +495,13 @@ paths:
     get:
       tags: [shards]
       operationId: shardTable
-      summary: Get the shards of a root and the locations of their replicas.
+      summary: Get the shards of a root and the locations of their replicas and fragments.
       security: [{token: [read]}]
+      parameters:
+        - {name: from, in: query, description: 'Number of the first shard', schema: {type: integer, minimum: 0}}
+        - {name: limit, in: query, description: 'Most shards to return', schema: {type: integer, minimum: 1}}
+        - *at
+        - *without
       responses:
         "200":
           description: The shards in order.
@@ -592,6 +757,18 @@ paths:
       summary: Start a scrub immediately.
       security: [{token: [admin]}]
       responses: {"200": *scrub, 4XX: *failure, 5XX: *unable}
+  /workers:
+    get:
+      tags: [service]
+      operationId: workers
+      summary: List this peer's background jobs with their backlog and last error.
+      security: [{token: [read]}]
+      responses:
+        "200":
+          description: One job per line.
+          content: {application/json: {}}
+        4XX: *failure
+        5XX: *unable
   /metrics:
     get:
       tags: [service]
@@ -663,6 +840,7 @@ components:
         name: {type: string}
         type: {enum: [pin, meta-pin, clusterdag-pin, shard-pin]}
         allocations: {type: array, items: {type: string}}
+        erasure: {type: string, description: Absent for a replicated pin.}
         shard_size: {type: integer}
         expire_at: {type: string}
         metadata: {type: object, additionalProperties: {type: string}}
@@ -681,6 +859,8 @@ components:
         notes: {type: array, items: {type: string}, description: Deployment risks that do not affect health.}
         roots: {type: object, required: [healthy, degraded, unavailable]}
         shards: {type: object, required: [total, unavailable, under_replicated, over_replicated]}
+        erasure_coded_shards: {type: integer}
+        tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
         voters: {type: object, additionalProperties: {type: boolean}, description: Whether the etcd member of each voter works.}
     PinInfo:
       type: object
@@ -690,6 +870,7 @@ components:
         size: {type: integer, description: Bytes of file content below a root.}
         replication_factor_min: {type: integer}
         replication_factor_max: {type: integer}
+        erasure: {type: string}
         peer_map: {type: object, additionalProperties: {type: object, required: [peername, status]}}
     Peer:
       type: object
@@ -726,12 +907,48 @@ components:
       properties:
         health: {$ref: '#/components/schemas/Health'}
         required_replicas: {type: integer, description: Readable replicas that a shard needs to be healthy.}
+        erasure: {type: string}
+        shard_count: {type: integer, description: Includes the shards outside the requested range.}
+        tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
         shards:
           type: array
           items:
             type: object
             required: [number, cid, blocks, payload_bytes, file_bytes, peers]
             properties:
+              state: {enum: [healthy, under_replicated, over_replicated, unavailable]}
+              erasure: {type: string, description: Absent unless the shard has fragments.}
               peers:
                 type: array
-                items: {type: object, required: [id, name, state], properties: {state: {enum: [stored, lost, damaged]}}}
+                items:
+                  type: object
+                  required: [id, name, state]
+                  properties:
+                    state: {enum: [stored, lost, damaged]}
+                    fragment: {type: integer, description: From 0 with data before parity. Absent for a replica.}
+                    file: {type: string, description: The CID in the name of the fragment file.}
+    ToleratedFailures:
+      type: object
+      description: Further failures that leave the data readable in the worst case. Absent if it is already unreadable.
+      required: [hosts, zones]
+      properties: {hosts: {type: integer}, zones: {type: integer}}
+    Dataset:
+      type: object
+      required: [root, name, created, logical_bytes, stored_bytes, unique_bytes, redundancy, health, shards, shards_by_peer, converting_shards, prunable]
+      properties:
+        owner: {type: string}
+        expire_at: {type: string}
+        logical_bytes: {type: integer, description: Bytes of file content.}
+        stored_bytes: {type: integer, description: Block bytes in its shards before replication or parity.}
+        unique_bytes: {type: integer, description: The part of stored_bytes in shards that no other root uses.}
+        files: {type: integer, description: Absent if the upload did not count them.}
+        redundancy: {type: object, properties: {erasure: {type: string}, replicas_min: {type: integer}, replicas_max: {type: integer}}}
+        health: {$ref: '#/components/schemas/Health'}
+        shards: {type: object, required: [total, unavailable, under_replicated, over_replicated]}
+        shards_by_peer: {type: object, additionalProperties: {type: integer}}
+        tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
+        prunable: {type: boolean, description: False if the root was also added under another name or token.}
+    Compaction:
+      type: object
+      required: [all, dry_run, running, shards, copied_bytes, reclaimed_bytes, postponed_shards]
+      properties: {error: {type: string}}

@@ -73,10 +73,9 @@ function redundancyOptions(peers) {
 
 function parameters(datasets) {
   const name = element("upload-name").value.trim();
-  const [previous] = datasets.filter((dataset) => name && dataset.name === name)
-    .sort((a, b) => Date.parse(b.created) - Date.parse(a.created));
+  const isNewVersion = datasets.some((dataset) => dataset.name === name);
   return {
-    name, profile: PROFILE, base: previous?.root, "wrap-with-directory": topNames().length > 1,
+    name, profile: PROFILE, base: isNewVersion ? name : null, "wrap-with-directory": topNames().length > 1,
     ...Object.fromEntries(new URLSearchParams(element("upload-redundancy").value)),
   };
 }

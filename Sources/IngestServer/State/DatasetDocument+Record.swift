@@ -1,0 +1,34 @@
+import IngestAPI
+import Multiformats
+import Pinset
+import ShardPlanner
+
+extension DatasetDocument {
+    init(_ record: RootRecord, in state: PinsetState, offline: Set<PeerID>) {
+        let policy = record.options.policy
+        let coded = policy.erasure.map { RedundancyDocument(erasure: $0.description) }
+        let census = state.census(of: record, offline: offline)
+        self.init(
+            root: record.root.description, name: record.options.name,
+            created: WallTime(milliseconds: record.pinnedAt.millisecondsSinceEpoch),
+            redundancy: coded
+                ?? RedundancyDocument(
+                    replicasMin: policy.replicationMin, replicasMax: policy.replicationMax),
+            health: census.health.rawValue, shards: HealthReport.ShardCounts(census))
+        owner = record.owner
+        expireAt = record.options.expireAt.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) }
+        isPrunable = !record.isShared && !record.hasOtherNames
+        let sizes = state.sizes(of: record)
+        logicalBytes = UInt64(clamping: record.contentByteCount)
+        storedBytes = UInt64(clamping: sizes.referencedByteCount)
+        uniqueBytes = UInt64(clamping: sizes.uniqueByteCount)
+        files = record.fileCount.map { UInt64(clamping: $0) }
+        for (peer, held) in state.holders(of: record) {
+            shardsByPeer[peer.description] = held.intact + held.corrupt
+        }
+        convertingShards = state.convertingShardCount(of: record)
+        toleratedFailures = state.toleratedFailures(of: record, offline: offline).map {
+            ToleratedFailures($0)
+        }
+    }
+}

@@ -1,0 +1,102 @@
+import ClusterCore
+import HTTPTypes
+import Hummingbird
+import IngestAPI
+import Multiformats
+import Pinset
+
+/// Sizes, redundancy and health per root, at a cost that does not depend on the number of shards.
+struct DatasetRoutes: Sendable {
+    private static let pageLimit = 1_000
+    /// Roots that are described while the log waits.
+    private static let rootsPerRead = 100
+
+    let views: StateViews
+    let liveness: LivenessMonitor
+
+    var routes: [Route] {
+        [
+            Route(.get, "/datasets", scopes: [.read, .ingest]) { try await list($0) },
+            Route(.get, "/datasets/{root}", scopes: [.read, .ingest]) {
+                try .json(await dataset($0))
+            },
+            Route(.get, "/overview", scopes: [.read]) { try .json(await overview($0)) },
+        ]
+    }
+
+    private func list(_ call: APICall) async throws -> Response {
+        let items = try call.query()
+        for item in items { try item.require(oneOf: ["name", "owner", "limit", "after"]) }
+        var query = ListQuery(types: [.meta], limit: Self.pageLimit)
+        try query.read(items)
+        if let token = call.token, !token.mayListAllPins {
+            guard [token.id, token.name].contains(query.owner ?? token.id) else {
+                throw Problem(
+                    .forbidden, "listing the datasets of another owner requires the read scope")
+            }
+            query.owner = token.id
+        }
+        let view = try await views.open()
+        let page = try await view.read { [query] in query.page(in: $0) }
+        var response = try Response.lines(await documents(of: page.pins.map(\.root), in: view))
+        response.headers[.nextPage] = page.next?.description
+        return response
+    }
+
+    private func dataset(_ call: APICall) async throws -> DatasetDocument {
+        let cid = try call.cid()
+        let view = try await views.open(ViewQuery(call.query(), accepting: ["owner", "without"]))
+        guard let found = try await documents(of: [cid], in: view).first,
+            call.token?.mayListAllPins != false || found.owner == call.token?.id
+        else {
+            throw Problem(
+                .pinNotFound, "\(cid) is not a pinned root; GET /datasets lists the roots")
+        }
+        return found
+    }
+
+    private func overview(_ call: APICall) async throws -> OverviewDocument {
+        let query = try ViewQuery(call.query(), accepting: ["at", "without", "search", "include"])
+        let view = try await views.open(query)
+        let (index, time, current) = try await view.read {
+            ($0.appliedIndex, $0.logTime, $0.survey(offline: view.offline))
+        }
+        var overview = OverviewDocument(
+            index: index.rawValue, time: WallTime(milliseconds: time.millisecondsSinceEpoch),
+            firstIndex: try await views.history.firstKnownIndex().rawValue,
+            peers: try await view.peerDocuments(liveness), totals: Self.totals(current))
+        var survey = current
+        if !view.failed.isEmpty {
+            survey = try await view.read { $0.survey(offline: view.unreadable) }
+            overview.preview = Self.totals(survey)
+        }
+        let worst = survey.unhealthy.sorted { $0.shards.health > $1.shards.health }.prefix(
+            Self.pageLimit)
+        let preferred: [CID] = (query.include.map { [$0] } ?? []) + worst.map(\.cid)
+        let roots = try await DatasetSearch(query.search).roots(
+            in: view, preferring: preferred, limit: Self.pageLimit + 1)
+        overview.isTruncated = roots.count > Self.pageLimit
+        overview.datasets = try await documents(of: Array(roots.prefix(Self.pageLimit)), in: view)
+        return overview
+    }
+
+    private static func totals(_ survey: RootSurvey) -> OverviewDocument.Totals {
+        OverviewDocument.Totals(
+            roots: survey.rootCounts, shards: HealthReport.ShardCounts(survey.shards))
+    }
+
+    /// Skips roots that are no longer pinned.
+    private func documents(of roots: [CID], in view: StateView) async throws -> [DatasetDocument] {
+        let offline = view.unreadable
+        var documents: [DatasetDocument] = []
+        for start in stride(from: 0, to: roots.count, by: Self.rootsPerRead) {
+            let slice = roots[start...].prefix(Self.rootsPerRead)
+            documents += try await view.read { state -> [DatasetDocument] in
+                slice.compactMap { state.root($0) }.map {
+                    DatasetDocument($0, in: state, offline: offline)
+                }
+            }
+        }
+        return documents
+    }
+}

@@ -1,0 +1,103 @@
+import IngestAPI
+import Multiformats
+import Pinset
+import ShardPlanner
+
+extension StateView {
+    /// Shards that are described while the log waits.
+    private static let shardsPerRead = 2_000
+
+    /// A range of a root's shards; `nil` if the root is not pinned.
+    func shardTable(of cid: CID, from first: Int = 0, limit: Int = .max) async throws -> ShardTable?
+    {
+        var shards: [ShardTable.Shard] = []
+        var clusterDAG: String?
+        while true {
+            let (start, count) = (
+                first + shards.count, min(limit - shards.count, Self.shardsPerRead)
+            )
+            let slice = try await read { state in
+                state.root(cid).map {
+                    ShardTable($0, from: start, limit: count, in: state, offline: unreadable)
+                }
+            }
+            guard var table = slice else { return nil }
+            if let previous = clusterDAG, previous != table.clusterDAG {
+                // Compaction or another add has replaced the shards.
+                (shards, clusterDAG) = ([], nil)
+                continue
+            }
+            clusterDAG = table.clusterDAG
+            shards += table.shards
+            if table.shards.count < count || shards.count == limit {
+                table.shards = shards
+                return table
+            }
+        }
+    }
+}
+
+extension ShardTable {
+    fileprivate init(
+        _ root: RootRecord, from first: Int, limit: Int, in state: PinsetState, offline: Set<PeerID>
+    ) {
+        let healthy = state.replicaRange(of: root)
+        let records = state.shards(
+            ofUpload: root.upload, from: min(first, root.shardCount), limit: limit)
+        let shards = records.enumerated().map { position, record -> Shard in
+            var shard = Shard(
+                number: first + position, cid: record.description.cid.description,
+                blocks: UInt64(record.description.blockCount),
+                payloadBytes: UInt64(record.description.payloadByteCount),
+                fileBytes: UInt64(record.description.fileByteCount),
+                peers: Copy.holders(of: record, in: state, offline: offline))
+            shard.erasure = record.codings.first?.scheme.description
+            shard.state = Copies(state.census(ofShard: record, replicas: healthy, offline: offline))
+            return shard
+        }
+        let policy = root.options.policy
+        self.init(
+            root: root.root.description, clusterDAG: root.clusterDAG.description,
+            name: root.options.name, replicationFactorMin: policy.replicationMin,
+            replicationFactorMax: policy.replicationMax, shards: shards)
+        health = state.census(of: root, offline: offline).health.rawValue
+        requiredReplicas = healthy.lowerBound
+        erasure = policy.erasure?.description
+        shardCount = root.shardCount
+        toleratedFailures = state.toleratedFailures(of: root, offline: offline).map {
+            ToleratedFailures($0)
+        }
+    }
+}
+
+extension ShardTable.Copies {
+    /// - Parameter census: Of a single shard.
+    fileprivate init(_ census: ShardCensus) {
+        switch census.health {
+        case .unavailable: self = .none
+        case .degraded: self = .tooFew
+        case .healthy: self = census.overReplicated > 0 ? .tooMany : .asWanted
+        }
+    }
+}
+
+extension ShardTable.Copy {
+    /// A shard's replicas, followed by its fragments in order.
+    static func holders(of shard: ShardRecord, in state: PinsetState, offline: Set<PeerID>)
+        -> [Self]
+    {
+        state.files(of: shard).flatMap { file in
+            file.copies.map { copy -> Self in
+                var holder = Self(
+                    id: copy.peer.description, name: state.peer(copy.peer)?.name ?? "",
+                    state: !copy.isGood
+                        ? "damaged" : offline.contains(copy.peer) ? "lost" : "stored")
+                if let position = file.fragmentOf {
+                    holder.fragment = position.number
+                    holder.file = file.description.cid.description
+                }
+                return holder
+            }
+        }
+    }
+}

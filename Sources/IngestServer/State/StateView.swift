@@ -1,0 +1,64 @@
+import ClusterCore
+import IngestAPI
+import Multiformats
+import Pinset
+
+/// Opens the view of the state that a query selects.
+struct StateViews: Sendable {
+    let driver: any ReplicatedState
+    let history: any StateHistory
+    let monitor: HealthMonitor
+
+    func open(_ query: ViewQuery? = nil) async throws -> StateView {
+        var view: StateView
+        if let index = query?.at {
+            let past = try await history.state(at: index)
+            view = StateView(driver: driver, past: past, offline: past.downPeers)
+        } else {
+            view = StateView(driver: driver, past: nil, offline: try await monitor.offlinePeers())
+        }
+        guard let names = query?.without, !names.isEmpty else { return view }
+        let members = try await driver.read { $0.members } + (view.past?.members ?? [])
+        for name in names { view.failed.insert(try Self.peer(name, among: members)) }
+        return view
+    }
+
+    private static func peer(_ text: String, among members: [PeerRecord]) throws -> PeerID {
+        let found = Set(
+            members.filter { $0.name == text || $0.peer.description == text }.map(\.peer))
+        guard let peer = found.first else {
+            throw Problem(
+                .peerNotFound,
+                "no peer has the name or ID '\(text.prefix(80))'; GET /peers lists them")
+        }
+        guard found.count == 1 else {
+            throw Problem(.conflict, "\(found.count) peers are named '\(text)'; use a peer ID")
+        }
+        return peer
+    }
+}
+
+/// The current or a past state, with the peers that cannot be read in it.
+struct StateView: Sendable {
+    let driver: any ReplicatedState
+    let past: PinsetState?
+    let offline: Set<PeerID>
+    /// Peers whose failure the request previews.
+    var failed: Set<PeerID> = []
+
+    var unreadable: Set<PeerID> { offline.union(failed) }
+
+    /// The current state can change between two reads.
+    func read<Result: Sendable>(_ body: @Sendable (PinsetState) throws -> Result) async throws
+        -> Result
+    {
+        try Task.checkCancellation()
+        if let past { return try body(past) }
+        return try await driver.read(.plain, body)
+    }
+
+    func peerDocuments(_ liveness: LivenessMonitor) async throws -> [PeerDocument] {
+        let signs = past == nil ? liveness.lifeSigns : [:]
+        return try await read { $0.members }.map { PeerDocument($0, signs[$0.peer], members: []) }
+    }
+}
