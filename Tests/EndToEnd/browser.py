@@ -36,7 +36,8 @@ class Page:
     def click(self, selector):
         def is_clicked():
             # What the page shows may be made anew in between.
-            with contextlib.suppress(importlib.import_module('selenium.common.exceptions').StaleElementReferenceException):
+            errors = importlib.import_module('selenium.common.exceptions')
+            with contextlib.suppress(errors.StaleElementReferenceException, errors.NoSuchElementException):
                 found = self._driver.find_element('css selector', selector)
                 self.run('arguments[0].scrollIntoView({block: "center"})', found)
                 found.click()
@@ -54,6 +55,22 @@ class Page:
             eventually(lambda: all(word in self.text(selector) for word in words), 'other words')
         except CheckFailed:
             raise CheckFailed('%s says %r, not %r' % (selector, self.text(selector), words)) from None
+
+    def drop(self, *paths):
+        """Drags files or directories from the desktop onto the page."""
+        data = {'items': [], 'files': [str(path) for path in paths], 'dragOperationsMask': 1}
+        for kind in ('dragEnter', 'dragOver', 'drop'):
+            self.devtools('Input.dispatchDragEvent', type=kind, x=300, y=200, data=data)
+
+    def download(self, selector, path):
+        """Clicks a link that must save `path`, and returns the content."""
+        self.devtools('Browser.setDownloadBehavior', behavior='allow', downloadPath=str(path.parent))
+        self.click(selector)
+        eventually(lambda: path.exists() and path.stat().st_size, '%s was not downloaded' % path.name)
+        return path.read_bytes()
+
+    def devtools(self, command, **parameters):
+        return self._driver.execute_cdp_cmd(command, parameters)
 
     def picture(self, name):
         self._pictures.mkdir(parents=True, exist_ok=True)

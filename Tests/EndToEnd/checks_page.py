@@ -1,14 +1,15 @@
 """The placement page, in a browser: it must say what the API says, and why."""
-import http.server
-import json
-import random
-import threading
+import io
+import tarfile
 
 from browser import open_browser
+from catalog import mark
 from checks_space import small_disk
-from cluster import MIB, Cluster, copies, dataset
+from client import Client
+from cluster import MIB, Cluster, copies, dataset, expect_in_time
 from daemon import eventually, expect
 from forms import Entry, add, random_bytes
+from nginx import PREFIX, nginx
 
 
 def in_words(count):
@@ -29,7 +30,7 @@ def expect_the_apis_figures(page, peer):
     placement = peer.api.get_json('/placement')
     shards = [shard for root in placement['roots'] for shard in root['shards']]
     page.expect_text(
-        '#summary', counted(len(placement['peers']), 'peer'), counted(len(placement['roots']), 'root'),
+        '#summary', counted(len(placement['peers']), 'peer'), counted(len(placement['roots']), 'dataset'),
         counted(len(shards), 'shard'))
     for member in peer.api.get_lines('/peers'):
         eventually(
@@ -53,6 +54,34 @@ def shows_the_apis_figures(page, peer, member):
         and (free + ' free' if storage['state'] == 'up' else storage['state']) in text)
 
 
+def expect_value(read, wanted):
+    expect_in_time(lambda: None if (found := read()) == wanted else f'the page shows {found}, not {wanted}')
+
+
+def matrix(page):
+    """{shard CID: {peer name: cell text}} as drawn."""
+    return page.run('''
+        const names = [...document.querySelectorAll(".labels span")].slice(1).map(label => label.innerText);
+        const holders = column => [...column.querySelectorAll(".cell")]
+            .flatMap((cell, row) => cell.classList.length > 1 ? [[names[row], cell.innerText]] : []);
+        return Object.fromEntries([...document.querySelectorAll(".shard")]
+            .map(column => [column.dataset.key, Object.fromEntries(holders(column))]));''')
+
+
+def expect_matrix(page, shards):
+    expect_value(lambda: matrix(page), {
+        shard['cid']: {holder['name']: str(holder.get('fragment', '')) for holder in shard['peers']}
+        for shard in shards})
+
+
+def expect_highlight(page, api, root, path):
+    shards = api.get_json(f'/pins/{root}/placement?path={path}')['shards']
+    expect(shards, '%s has no shards', path)
+    expect_value(
+        lambda: page.run('return [...document.querySelectorAll(".shard.highlighted")].map(one => one.dataset.key)'),
+        [shard['cid'] for shard in shards])
+
+
 def the_page_says_where_each_shard_is_and_why(bench):
     with small_disk(bench, 160 * MIB) as disk, Cluster(bench, peers=0) as cluster, open_browser(bench) as page:
         cluster.peers += [
@@ -72,11 +101,17 @@ def the_page_says_where_each_shard_is_and_why(bench):
         placement = expect_the_apis_figures(page, first)
         page.expect_text('#health', 'healthy')
         expect(page.texts('.zone h3') == ['north', 'south'], 'zones are %s', page.texts('.zone h3'))
+        for order in (['one copy', 'two copies'], ['two copies', 'one copy']):
+            page.click('[data-key="sort size"]')
+            expect_value(lambda: page.texts('#datasets td button'), order)
+        page.click('[data-key="%s"]' % root)
+        expect_matrix(page, table['shards'])
         page.picture('three-peers')
 
         # By keyboard to a shard, and why it is there.
-        page.press('#map canvas', 'ARROW_RIGHT', 'ARROW_RIGHT', 'ENTER')
+        page.press('.shard', 'ARROW_RIGHT', 'ENTER')
         chosen = page.run('return new URLSearchParams(location.hash.slice(1)).get("shard")')
+        expect(chosen == table['shards'][1]['cid'], 'the arrow key selected %s', chosen)
         why = first.api.get_json('/shards/%s/why' % chosen)
         page.expect_text('#answer', chosen, 'log index %d' % why['log_index'], *[one['verdict'] for one in why['verdicts']])
         page.picture('why')
@@ -91,28 +126,31 @@ def the_page_says_where_each_shard_is_and_why(bench):
                    for one_root in placement['roots'])
         page.click('[data-peer="%s"] input' % victim)
         expect(lost == 1, '%d roots are lost without %s', lost, holder)
-        page.expect_text('#loss', 'Without ' + holder['name'], '1 root unavailable')
+        page.expect_text('#loss', 'Without ' + holder['name'], '1 dataset unavailable')
+        page.click('[data-key="%s"]' % alone['root'])
+        page.click('#unavailable button')
+        page.expect_text('#unavailable', 'file-0')
         page.picture('what-if')
         page.click('[data-peer="%s"] input' % victim)
 
         # The same as text.
         page.click('#as-table')
         page.press('#query', 'two copies')
-        eventually(lambda: len(page.texts('#table tbody tr')) == len(table['shards']), 'the table has other rows')
-        rows = page.texts('#table tbody tr')
+        eventually(lambda: len(page.texts('#shards tbody tr')) == len(table['shards']), 'the table has other rows')
+        rows = page.texts('#shards tbody tr')
         for row, shard in zip(rows, table['shards']):
             expect(all(copy['name'] in row for copy in shard['peers']), 'a row says %r of %s', row, shard)
-        expect('null' not in page.text('#table').split(), 'the table ends with "null"')
-        page.click('#table button')
+        expect('null' not in page.text('#shards').split(), 'the table ends with "null"')
+        page.click('#shards button')
         page.expect_text('#answer', table['shards'][0]['cid'])
 
         # A link leads to the same shard, and the slider back in the log.
         page.open(address)
-        page.expect_text('#summary', '2 roots')
+        page.expect_text('#summary', '2 datasets')
         page.run('''const at = document.querySelector("#at");
                     at.value = arguments[0];
                     at.dispatchEvent(new Event("change"));''', before)
-        page.expect_text('#summary', '1 root,')
+        page.expect_text('#summary', '1 dataset,')
         page.expect_text('#time', 'log index')
         page.open(first.api.url + '/ui/')
         page.expect_text('#time', 'now')
@@ -133,94 +171,134 @@ def the_page_asks_for_the_token(bench):
     token_file.write_text(token)
     flags = '--token-file', str(token_file)
     with bench.daemon(*flags, headers=[('Authorization', 'Bearer ' + token)]) as daemon, open_browser(bench) as page:
-        add(daemon.api, [Entry('f', random_bytes('token', 10))])
+        add(daemon.api, [Entry('f', random_bytes('token', 10))], name='secret.bin')
         page.open(daemon.api.url + '/ui/')
         eventually(lambda: not page.run('return document.querySelector("#login").hidden'), 'no token is asked for')
         page.press('#token', token, 'ENTER')
-        page.expect_text('#summary', '1 root')
+        page.expect_text('#summary', '1 dataset')
+        content = page.download('#files td a', bench.directory / 'downloads' / 'secret.bin')
+        expect(content == random_bytes('token', 10), 'the download has other bytes')
 
 
-# The path under which a reverse proxy might serve the daemon.
-PREFIX = '/storage/ingest'
-
-
-class Pretended(http.server.BaseHTTPRequestHandler):
-    """The files of a real daemon's page beside a placement that is made up."""
-    protocol_version = 'HTTP/1.1'
-
-    def log_message(self, *_):
-        pass
-
-    def do_GET(self):
-        path = self.path.partition('?')[0]
-        if not path.startswith(PREFIX):
-            return self.send_error(404)
-        path = path.removeprefix(PREFIX)
-        if path.startswith(('/ui/', '/health/')):
-            answer = self.server.daemon_api.request('GET', path)
-            status, kind, body = answer.status, answer.headers.get('content-type', ''), answer.body
-        else:
-            status, kind, body = 200, 'application/json', self.server.answers.get(path, b'')
-        self.send_response(status)
-        self.send_header('Content-Type', kind)
-        self.send_header('Content-Length', str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-
-def made_up_placement(generator, peer_count, shard_count):
-    peers = [{
-        'id': '12D3KooW%044d' % number, 'peername': 'peer%02d' % number, 'storage': {
-            'capacity_bytes': 10 << 40, 'used_bytes': generator.randrange(9 << 40), 'reserved_bytes': generator.randrange(1 << 39),
-            'headroom_bytes': 1 << 39, 'zone': 'zone %d' % (number % 4), 'state': 'down' if number == 7 else 'up'}}
-        for number in range(peer_count)]
-    roots, left = [], shard_count
-    while left:
-        count = min(left, generator.choice((1, 3, 40, 700)))
-        left -= count
-        roots.append({
-            'root': 'bafybei%052x' % generator.getrandbits(200), 'name': 'dataset %d' % len(roots), 'replication_factor_min': 2,
-            'replication_factor_max': 2, 'required_replicas': 2, 'shards': [{
-                'number': number, 'cid': 'bafyrei%052x' % generator.getrandbits(200), 'blocks': 1000, 'file_bytes': 1 << 30,
-                'peers': [{'id': peer['id'], 'name': peer['peername'],
-                           'state': 'stored' if peer['storage']['state'] == 'up' else 'lost'}
-                          for peer in generator.sample(peers, 2)]} for number in range(count)]})
-    return {'index': 5, 'time': '2026-01-01T00:00:00Z', 'first_index': 0, 'omitted_roots': 0, 'peers': peers, 'roots': roots}
-
-
-FRAMES = '''
-const [map, done] = [document.querySelector("#map"), arguments[0]];
-const begin = performance.now();
-let count = 0;
-(function step() {
-  map.scrollTop = 37 * count % (map.scrollHeight - map.clientHeight);
-  count += 1;
-  if (performance.now() - begin < 2000) requestAnimationFrame(step); else done(count / 2);
-})();
-'''
-
-
-def the_page_shows_ten_thousand_shards_on_fifty_peers(bench):
-    placement = made_up_placement(random.Random(1), 50, 10_000)
-    short = sum(any(copy['state'] != 'stored' for copy in shard['peers']) for root in placement['roots'] for shard in root['shards'])
+def a_dropped_folder_is_uploaded_browsed_and_downloaded(bench):
+    folder, downloads = bench.directory / '<img src=x>', bench.directory / 'downloads'
+    awkward = '<b>é "50%" a+b #?&.txt'
+    # Chromium reads a directory 100 entries at a time.
+    files = {'a.bin': random_bytes('drop', 2 * MIB), awkward: b'text', '.hidden': b''}
+    files |= {f'many/{number}': b'%d' % number for number in range(230)}
+    for name in ('many', 'empty'):
+        (folder / name).mkdir(parents=True)
+    for name, content in files.items():
+        (folder / name).write_bytes(content)
     with bench.daemon() as daemon, open_browser(bench) as page:
-        server = http.server.ThreadingHTTPServer(('127.0.0.1', 0), Pretended)
-        server.daemon_api, server.answers = daemon.api, {'/placement': json.dumps(placement).encode()}
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        try:
-            page.open('http://127.0.0.1:%d%s/ui/' % (server.server_port, PREFIX))
-            page.expect_text('#summary', '50 peers', '10,000 shards', counted(short, 'shard') + ' under-replicated')
-            page.expect_text('#health', 'healthy')
-            page.run('document.querySelector("#map").scrollIntoView()')
-            page.picture('fifty-peers')
-            paint = page.run('return performance.getEntriesByName("first-contentful-paint")[0].startTime')
-            shown = page.run('return performance.getEntriesByName("shown")[0].startTime')
-            frames = page.run_async(FRAMES)
-        finally:
-            server.shutdown()
-            server.server_close()
-    bench.note = 'first paint after %.0f ms, all shards after %.0f ms, %.0f frames a second while scrolling' % (paint, shown, frames)
+        root = Client(bench, daemon.api).add('--only-hash', '--hidden', folder)
+        page.open(daemon.api.url + '/ui/')
+        page.expect_text('#datasets', 'No datasets yet')
+        page.drop(folder)
+        page.expect_text('#upload-content', '233 files')
+        page.click('#upload-start')
+        page.expect_text('#upload-status', root)
+        page.expect_text('#datasets', folder.name, '233')
+        page.expect_text('#files', awkward, 'empty/')
+        page.click('[data-key^="entry %3Cb"]')
+        page.expect_text('#selection', awkward + ' is in 1 shard')
+        expect(not page.texts('main img, main b'), 'a name was interpreted as markup')
+        page.picture('uploaded')
+        content = page.download('tr:has([data-key="entry a.bin"]) a', downloads / 'a.bin')
+        expect(content == files['a.bin'], 'the download has other bytes')
+        page.click('[data-key="entry many"]')
+        page.click('[data-key="more"]')
+        expect_value(lambda: page.texts('#files td button'), [str(number) for number in range(230)])
+        with tarfile.open(fileobj=io.BytesIO(page.download('#files th a', downloads / 'many.tar'))) as archive:
+            expect(sum(member.isfile() for member in archive) == 230, 'the tar has %s', archive.getnames())
+        page.expect_no_complaints()
+
+
+@mark('full')
+def a_browser_upload_reports_errors_cancels_and_resumes(bench):
+    large, small = bench.directory / 'large', bench.directory / 'small'
+    large.write_bytes(random_bytes('large', 20 * MIB))
+    small.write_bytes(random_bytes('small', 3 * MIB))
+
+    def start(path, rate):
+        page.devtools('Network.emulateNetworkConditions',
+                      offline=False, latency=0, downloadThroughput=-1, uploadThroughput=rate)
+        page.press('#pick-files', str(path))
+        page.expect_text('#upload-content', in_words(path.stat().st_size))
+        page.click('#upload-start')
+
+    with bench.daemon('--capacity', '16MiB') as daemon, open_browser(bench) as page:
+        page.open(daemon.api.url + '/ui/')
+        page.expect_text('#datasets', 'No datasets yet')
+        page.devtools('Network.enable')
+        start(large, -1)
+        page.expect_text('#upload-status', 'did not complete', 'free')
+
+        start(small, 100_000)
+        page.expect_text('#upload-status', 'of 3.0 MiB sent')
+        page.click('#upload-cancel')
+        page.expect_text('#upload-status', 'cancelled')
+        expect(not daemon.api.get_lines('/uploads'), 'the cancelled upload is still open')
+
+        start(small, MIB // 2)
+        page.expect_text('#upload-status', 'MiB of 3.0 MiB sent')
+        page.picture('uploading')
+        daemon.kill()
+        page.expect_text('#upload-status', 'Retrying')
+        daemon.start(daemon.api.url.removeprefix('http://'))
+        page.expect_text('#upload-status', 'Stored as')
+        daemon.expect_reads('small', small.read_bytes())
+
+
+@mark('full')
+def the_page_shows_fragments_and_previews_their_loss(bench):
+    zones = ['rack-a', 'rack-a', 'rack-b', 'rack-b', 'rack-c', 'rack-c', 'rack-d']
+    files = {f'temperature-{year}.nc': random_bytes(year, 4 * MIB) for year in range(2021, 2026)}
+    with Cluster(bench, peers=7, zones=zones, capacities=['48MiB'] * 7) as cluster, open_browser(bench) as page:
+        api = cluster.peers[0].api
+        options = {'name': 'climate', 'erasure': '4+2', 'shard_size': 600_000}
+        cluster.add(files, **options)
+        root = cluster.add(files | {'README.md': b'Daily means'}, base='climate', **options)
+        cluster.add(dataset('weights', 6 * MIB, MIB), name='model-weights', shard_size=MIB, **copies(3))
+        page.open(api.url + '/ui/')
+        shards = api.get_json('/shards/' + root)['shards']
+        expect_matrix(page, shards)
+        page.expect_text('#facts', 'erasure 4+2', '2 host failures')
+        page.click('[data-key="entry temperature-2023.nc"]')
+        expect_highlight(page, api, root, 'temperature-2023.nc')
+        page.picture('erasure')
+        page.click('[data-key="entry temperature-2023.nc"]')
+
+        holders = next(shard['peers'] for shard in shards if 'erasure' in shard)
+        for holder, outcome in zip(holders, ('1 host failure', '0 host failures', 'unavailable'), strict=False):
+            page.click(f'[data-peer="{holder["id"]}"] input')
+            page.expect_text('#facts', outcome)
+        eventually(lambda: page.texts('.shard.unavailable'), 'the matrix marks no shard as unavailable')
+        page.devtools('Emulation.setEmulatedMedia', features=[{'name': 'prefers-color-scheme', 'value': 'dark'}])
+        page.picture('erasure-preview')
+        page.devtools('Emulation.setDeviceMetricsOverride', width=400, height=1500, deviceScaleFactor=1, mobile=False)
+        page.picture('narrow')
+        expect(page.run('return document.documentElement.scrollWidth') <= 400, 'the page overflows a phone screen')
+        page.expect_no_complaints()
+
+
+@mark('full')
+def the_matrix_pages_through_many_shards_behind_a_proxy(bench):
+    files = [Entry(f'd/{number:03}', random_bytes(number, 30_000)) for number in range(300)]
+    with bench.daemon() as daemon, nginx(bench, daemon) as proxy, open_browser(bench) as page:
+        root = add(daemon.api, files, shard_size=40_000).root
+        shards = daemon.api.get_json('/shards/' + root)['shards']
+        page.open(proxy.url + PREFIX + '/ui/')
+        expect_matrix(page, shards[:128])
+        page.click('[data-key="entry 150"]')
+        expect_highlight(page, daemon.api, root, '150')
+        page.picture('many-shards')
+        page.click('[data-key="Next"]')
+        expect_matrix(page, shards[256:])
+        page.expect_no_complaints()
 
 
 CHECKS = [
-    the_page_says_where_each_shard_is_and_why, the_page_asks_for_the_token, the_page_shows_ten_thousand_shards_on_fifty_peers]
+    the_page_says_where_each_shard_is_and_why, the_page_asks_for_the_token,
+    a_dropped_folder_is_uploaded_browsed_and_downloaded, a_browser_upload_reports_errors_cancels_and_resumes,
+    the_page_shows_fragments_and_previews_their_loss, the_matrix_pages_through_many_shards_behind_a_proxy]

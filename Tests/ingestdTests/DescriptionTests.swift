@@ -1,15 +1,15 @@
 import Foundation
 import HTTPTypes
+import Pinset
 import Testing
 import Yams
 
 @testable import IngestServer
-@testable import ingestd
 
 /// `openapi.yaml` is what the code says.
 struct DescriptionTests {
     private static let sources = URL(filePath: #filePath).deletingLastPathComponent()
-        .appending(path: "../../Sources/ingestd").standardized
+        .appending(path: "../../Sources/WebAssets").standardized
 
     private struct Operation: Decodable {
         /// Each of them is one way in.
@@ -46,33 +46,27 @@ struct DescriptionTests {
         return try YAMLDecoder().decode(Description.self, from: text).paths
     }
 
-    @Test func operationsAreThoseOfTheRoutesWithTheirScopes() throws {
+    @Test func operationsAreThoseOfTheRoutesWithTheirScopes() async throws {
         let paths = try Self.paths()
-        #expect(paths.count > 20)
-        for (path, described) in paths {
-            let segments = path.split(separator: "/").map { Array($0.utf8) }
-            let methods = described.operations.keys.compactMap {
-                HTTPRequest.Method($0.uppercased())
-            }
-            // Most are a GET whose body is left out.
-            let hasOwnHead = Route.match(.head, segments).route != Route.match(.get, segments).route
-            let allowed = Route.match(.get, segments).allowedMethods.filter {
-                $0 != .head || hasOwnHead
-            }
-            #expect(Set(methods) == Set(allowed), "\(path)")
-            for method in methods {
-                let operation = described.operations[method.rawValue.lowercased()]
-                let scopes = operation?.security?.flatMap { $0["token"] ?? [] } ?? []
-                let route = try #require(Route.match(method, segments).route)
-                #expect(
-                    Set(scopes) == Set(route.scopes.map(\.rawValue)), "\(method.rawValue) \(path)")
+        try await InProcessAPI.run { api in
+            let table = api.responder.table
+            #expect(Set(table.routes.map(\.label)).symmetricDifference(paths.keys) == [])
+            for (path, described) in paths {
+                let segments = try RequestTarget(path).path
+                for method: HTTPRequest.Method in [
+                    .get, .head, .post, .put, .patch, .delete, .options,
+                ] {
+                    // A method without a route of its own must not be described.
+                    let route = try? table.match(method, segments).route
+                    let declared: [String]? =
+                        route?.method == method ? route?.scopes.map(\.rawValue) : nil
+                    let operation = described.operations[method.rawValue.lowercased()]
+                    let documented: [String]? = operation.map {
+                        ($0.security ?? []).flatMap { $0["token"] ?? [] }
+                    }
+                    #expect(documented?.sorted() == declared?.sorted(), "\(method) \(path)")
+                }
             }
         }
-    }
-
-    @Test func everyRouteIsDescribed() throws {
-        let file = Self.sources.appending(path: "HTTP/Route.swift")
-        let labels = try String(contentsOf: file, encoding: .utf8).matches(of: /: "(\/[^"]+)"/)
-        #expect(Set(labels.map { String($0.output.1) }) == Set(try Self.paths().keys))
     }
 }

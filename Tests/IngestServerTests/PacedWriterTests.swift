@@ -5,7 +5,7 @@ import NIOPosix
 import Synchronization
 import Testing
 
-@testable import ingestd
+@testable import IngestServer
 
 /// How far an answer runs ahead of its connection.
 struct PacedWriterTests {

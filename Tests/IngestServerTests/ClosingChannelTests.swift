@@ -6,7 +6,6 @@ import NIOEmbedded
 import Testing
 
 @testable import IngestServer
-@testable import ingestd
 
 /// What becomes of a connection when its server has stopped.
 @Suite(.timeLimit(.minutes(5))) struct ClosingChannelTests {

@@ -5,7 +5,7 @@ import Testing
 
 @testable import IngestServer
 @testable import Pinset
-@testable import ingestd
+@testable import Telemetry
 
 struct HealthModelTests {
     private let ids: [PeerID]

@@ -1,9 +1,6 @@
 import Foundation
+import Telemetry
 import Testing
-
-@testable import IngestServer
-@testable import Telemetry
-@testable import ingestd
 
 /// `docs/metrics.md` and what reads the metrics are what the code says.
 struct MetricsReferenceTests {
@@ -23,8 +20,8 @@ struct MetricsReferenceTests {
 
         """
 
-    private static var declarations: [(name: String, kind: MetricsRegistry.Kind, help: String)] {
-        DaemonMetrics().registry.declarations
+    private static var declarations: [MetricFamily] {
+        MetricFamily.allCases.sorted { $0.name < $1.name }
     }
 
     /// `REWRITE_REFERENCE=1` writes it anew.
@@ -44,6 +41,7 @@ struct MetricsReferenceTests {
         let text = try String(contentsOf: path, encoding: .utf8)
         let used = Set(text.matches(of: /\b(ingestd|process)_[a-z_]+/).map { String($0.output.0) })
         #expect(used.count > 5)
-        #expect(used.isSubset(of: Self.declarations.map(\.name)))
+        let series = Self.declarations.map { $0.kind == .histogram ? $0.name + "_bucket" : $0.name }
+        #expect(used.isSubset(of: series))
     }
 }

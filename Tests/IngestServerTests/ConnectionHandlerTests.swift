@@ -7,7 +7,6 @@ import NIOHTTPTypes
 import Testing
 
 @testable import IngestServer
-@testable import ingestd
 
 private let requestHead: HTTPRequestPart = makeHead(expecting: nil)
 private let someBytes = HTTPRequestPart.body(ByteBuffer(string: "bytes"))

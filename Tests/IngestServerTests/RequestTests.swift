@@ -5,7 +5,6 @@ import Testing
 
 @testable import ClusterCore
 @testable import IngestServer
-@testable import ingestd
 
 /// How requests are taken apart.
 struct RequestTests {
@@ -26,13 +25,6 @@ struct RequestTests {
     ])
     func whatTheStateRefusesForAMomentMayBeTriedAgain(refusal: Refusal) {
         #expect(Problem(CommandRefused(refusal: refusal)).code == .unavailable)
-    }
-
-    @Test func aPathWithAnotherMethodNamesThoseItHas() {
-        let match = Route.match(.put, [Array("pins".utf8), Array("x".utf8)])
-        #expect(match.route == nil)
-        #expect(Set(match.allowedMethods) == [.get, .head, .post, .delete])
-        #expect(Route.match(.get, [Array("nowhere".utf8)]).allowedMethods.isEmpty)
     }
 
     @Test(arguments: [
@@ -58,10 +50,10 @@ struct RequestTests {
     }
 
     @Test func entityTagsAreComparedWeakly() {
-        #expect(ContentQuery.matches("W/\"a\"", "\"b\", \"a\""))
-        #expect(ContentQuery.matches("\"a\"", "W/\"a\""))
-        #expect(ContentQuery.matches("\"a\"", "*"))
-        #expect(!ContentQuery.matches("\"a\"", "\"ab\""))
+        #expect(EntityTag.matches("W/\"a\"", "\"b\", \"a\""))
+        #expect(EntityTag.matches("\"a\"", "W/\"a\""))
+        #expect(EntityTag.matches("\"a\"", "*"))
+        #expect(!EntityTag.matches("\"a\"", "\"ab\""))
     }
 
     @Test func whatWasRemovedIsNoneOfThePins() throws {

@@ -3,7 +3,6 @@ import IngestAPI
 import Testing
 
 @testable import IngestServer
-@testable import ingestd
 
 struct ReverseProxyTests {
     private func headers(_ pairs: [String: String]) -> HTTPFields {

@@ -1,7 +1,6 @@
 import Testing
 
 @testable import Telemetry
-@testable import ingestd
 
 /// Fields as W3C Trace Context has them, also wrong ones (https://www.w3.org/TR/trace-context/#traceparent-header).
 struct TracePositionTests {

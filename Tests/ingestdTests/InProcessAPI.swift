@@ -1,0 +1,97 @@
+import ClusterCore
+import Foundation
+import HTTPTypes
+import Hummingbird
+import IngestAPI
+import Logging
+import NIOCore
+import NIOEmbedded
+import Testing
+
+@testable import IngestServer
+@testable import ingestd
+
+/// The API of a real standalone daemon, called without a socket.
+struct InProcessAPI {
+    struct Reply {
+        let status: Int
+        let headers: HTTPFields
+        let body: [UInt8]
+
+        func lines<Value: Decodable>(_ type: Value.Type) throws -> [Value] {
+            try #require(status == 200, "\(String(decoding: body, as: UTF8.self))")
+            return try body.split(separator: 10).map { try JSONBody.decode(type, from: Array($0)) }
+        }
+
+        func json<Value: Decodable>(_ type: Value.Type) throws -> Value {
+            try #require(try lines(type).last)
+        }
+    }
+
+    private final class BodyCollector: ResponseBodyWriter {
+        var bytes: [UInt8] = []
+
+        func write(_ buffer: ByteBuffer) async throws { bytes += buffer.readableBytesView }
+        func finish(_ trailingHeaders: HTTPFields?) async throws {}
+    }
+
+    private static let log = Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
+
+    let responder: APIResponder
+
+    /// The token that has only this scope.
+    static func token(_ scope: String) -> String { "token-with-the-scope-\(scope)" }
+
+    static func run(_ body: (InProcessAPI) async throws -> Void) async throws {
+        let directory = NSTemporaryDirectory() + "api-" + UUID().uuidString
+        // A leftover directory does not affect other tests.
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        try await InitCommand.parse(["--data", directory]).run()
+        try ["admin", "read", "ingest", "metrics"].map { "\(token($0)) \($0)\n" }.joined()
+            .write(toFile: directory + "/tokens", atomically: true, encoding: .utf8)
+        let flags = ["--data", directory, "--token-file", directory + "/tokens", "--headroom", "0"]
+        let daemon = try await Daemon(
+            configuration: SettingOptions.parse(flags).load(), replacesStorage: false, log: log)
+        let (ready, signal) = AsyncStream.makeStream(of: Void.self)
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask {
+                defer { signal.finish() }
+                try await daemon.peer.run(at: PeerPlace(), whenReady: { signal.finish() })
+            }
+            for await _ in ready {}
+            if !daemon.peer.isReady { try await group.next() }
+            try await body(InProcessAPI(responder: daemon.api.responder))
+            group.cancelAll()
+        }
+    }
+
+    func send(
+        _ method: HTTPRequest.Method, _ target: String, as scope: String? = "admin",
+        headers: HTTPFields = [:], body: String = ""
+    ) async throws -> Reply {
+        var head = HTTPRequest(
+            method: method, scheme: "http", authority: "localhost", path: target,
+            headerFields: headers)
+        head.headerFields[.authorization] = scope.map { "Bearer \(Self.token($0))" }
+        let response = try await responder.respond(
+            to: Request(head: head, body: RequestBody(buffer: ByteBuffer(string: body))),
+            context: APIContext(source: .init(channel: NIOAsyncTestingChannel(), logger: Self.log)))
+        let collector = BodyCollector()
+        try await response.body.write(collector)
+        return Reply(status: response.status.code, headers: response.headers, body: collector.bytes)
+    }
+
+    /// Uploads a directory and returns its root. File names are percent-encoded.
+    func add(_ files: KeyValuePairs<String, String>, _ query: String, as scope: String = "admin")
+        async throws -> String
+    {
+        let parts = files.map { name, content in
+            "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"d/\(name)\"\r\n\r\n\(content)\r\n"
+        }
+        let reply = try await send(
+            .post, "/add?" + query, as: scope,
+            headers: [.contentType: "multipart/form-data; boundary=b"],
+            body: parts.joined() + "--b--\r\n")
+        return try #require(try reply.json(AddedOutput.self).cid)
+    }
+}
