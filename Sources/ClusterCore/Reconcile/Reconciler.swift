@@ -80,7 +80,7 @@ package final class Reconciler: BackgroundWorker {
         }
         isSwept.withLock { $0 = true }
         // The catalogue is not open yet, and a full disk must not prevent the start.
-        let actions = try await step(.check(ReconcileWorkflow.Activity(liveUploads: live.all)))
+        let actions = try await step(.check(ReconcileWorkflow.Activity(liveUploads: self.live.all)))
         try await attempt(actions.filter { $0 != .publishAll })
     }
 
