@@ -140,9 +140,10 @@ let package = Package(
         .target(
             name: "IngestServer",
             dependencies: [
-                "AsyncSupport", "ClusterCore", "EtcdSupervisor", "ImportPipeline", "Importer",
-                "IngestAPI", "Multiformats", "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog",
-                "ShardPlanner", "ShardStorage", "Spill", "Telemetry", "UploadService", "WebAssets",
+                "AsyncSupport", "ClusterCore", "ErasureCoding", "EtcdSupervisor", "ImportPipeline",
+                "Importer", "IngestAPI", "Multiformats", "PeerTransport", "Pinset", "PosixIO",
+                "ReplicatedLog", "ShardPlanner", "ShardStorage", "Spill", "Telemetry",
+                "UploadService", "WebAssets",
                 .product(name: "AsyncAlgorithms", package: "swift-async-algorithms"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
@@ -267,6 +268,20 @@ let package = Package(
         .testTarget(
             name: "IngestClientTests", dependencies: ["AsyncSupport", "IngestAPI", "IngestClient"]),
         .testTarget(
+            name: "IngestServerTests",
+            dependencies: [
+                "ClusterCore", "IngestAPI", "IngestServer", "Multiformats", "Pinset", "Telemetry",
+                .product(name: "HTTPTypes", package: "swift-http-types"),
+                .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "HummingbirdCore", package: "hummingbird"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOEmbedded", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOHTTPTypes", package: "swift-nio-extras"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+            ]),
+        .testTarget(
             name: "MultiformatsTests",
             dependencies: [
                 "CLibcrypto", "CSHA256", "Multiformats", "SeededRandom", "VectorInputs",
@@ -281,21 +296,24 @@ let package = Package(
             dependencies: ["Multiformats", "SeededRandom", "ShardPlanner"], exclude: ["Vectors"]),
         .testTarget(name: "SpillTests", dependencies: ["SeededRandom", "Spill"]),
         .testTarget(
+            name: "TelemetryTests",
+            dependencies: [
+                "Telemetry",
+                .product(name: "CoreMetrics", package: "swift-metrics"),
+            ]),
+        .testTarget(
             name: "UploadServiceTests",
             dependencies: ["CZlib", "IngestAPI", "Multiformats", "ShardPlanner", "UploadService"]),
         .testTarget(
             name: "ingestdTests",
             dependencies: [
                 "ClusterCore", "EtcdClient", "Importer", "IngestAPI", "IngestServer",
-                "Multiformats", "Pinset", "Spill", "Telemetry", "UploadService", "ingestd",
+                "Multiformats", "Pinset", "Spill", "UploadService", "ingestd",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
-                .product(name: "HummingbirdCore", package: "hummingbird"),
+                .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOHTTPTypes", package: "swift-nio-extras"),
-                .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "Yams", package: "Yams"),
             ]),
