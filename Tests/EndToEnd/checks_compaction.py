@@ -2,12 +2,15 @@
 import concurrent.futures
 import contextlib
 import json
+import shutil
+import subprocess
 import threading
 import time
 
 import archives
 from catalog import mark
 from checks_damage import forget_state
+from checks_disk import debug_daemon
 from checks_restore import run
 from checks_resume import Resumable
 from checks_reuse import SHARD_BYTES, blocks_of, edited, expect_files, first_version, partial_car, upload
@@ -95,6 +98,55 @@ def versions_survive_restore_and_rebuild(bench):
         expect(stored_blocks(daemon) == set(blocks_of(daemon, root)), 'dead blocks remain')
 
 
+def compact_until_failure(daemon):
+    with contextlib.suppress(WireError, OSError):
+        daemon.api.request('POST', '/compact?all=true')
+        eventually(lambda: not daemon.api.get_json('/compact')['running'], 'the compaction does not complete')
+        daemon.expect_agreement()
+
+
+@mark('full')
+def a_power_failure_at_any_step_of_compaction_loses_nothing(bench):
+    old = first_version(count=8)
+    new = edited(old, 'second', [0])
+    saved, undo, log = (bench.directory / name for name in ('saved', 'undo', 'points'))
+    with bench.daemon() as daemon:
+        base = upload(daemon.api, old)['cid']
+        root = upload(daemon.api, new, base=base)['cid']
+        live = set(blocks_of(daemon, root))
+        daemon.unpin(base)
+        daemon.expect_agreement()
+    shutil.copytree(daemon.directory, saved)
+    daemon.program = str(debug_daemon(bench))
+    seam = {'INGESTD_DISK_ROOT': str(daemon.directory), 'INGESTD_DISK_UNDO': str(undo)}
+    daemon.environment = seam | {'INGESTD_DISK_POINTS': str(log)}
+    daemon.start().expect_agreement()
+    startup = len(log.read_text().splitlines())
+    compact_until_failure(daemon)
+    daemon.kill()
+    failures = 0
+    for point in log.read_text().splitlines()[startup:]:
+        bench.note = point
+        for directory in daemon.directory, undo:
+            shutil.rmtree(directory, ignore_errors=True)
+        shutil.copytree(saved, daemon.directory)
+        undo.mkdir()
+        daemon.environment = seam | {'INGESTD_DISK_FAULT': 'lost@' + point}
+        compact_until_failure(daemon.start())
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            failures += daemon.process.wait(1) != 0
+        daemon.kill()
+        daemon.environment = {}
+        expect_files(daemon.start(), root, new)
+        compact(bench, daemon, '--all')
+        expect(stored_blocks(daemon) == live, 'after a failure at %s, other blocks are stored', point)
+        daemon.unpin(root)
+        daemon.expect_empty()
+        daemon.kill()
+    bench.note = f'{failures} power failures'
+    expect(failures >= 10, 'only %s', bench.note)
+
+
 class Race:
     """Adds, removals, expiry and compaction on a cluster, with a reader of the newest version."""
 
@@ -177,4 +229,5 @@ def versions_survive_races_and_kills(bench):
 
 CHECKS = [
     compaction_keeps_exactly_the_live_blocks, sparse_shards_are_compacted_in_the_background,
-    versions_survive_restore_and_rebuild, versions_survive_races_and_kills]
+    versions_survive_restore_and_rebuild, a_power_failure_at_any_step_of_compaction_loses_nothing,
+    versions_survive_races_and_kills]

@@ -1,5 +1,6 @@
 import Multiformats
 import Pinset
+import ShardPlanner
 
 /// References shards of a base instead of storing their blocks again (RFC 0020).
 extension CommitMachine {
