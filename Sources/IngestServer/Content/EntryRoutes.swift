@@ -105,7 +105,7 @@ struct EntryRoutes: Sendable {
             (entry.type, entry.size) = (.file, UInt64(clamping: node.fileByteCount))
         } else {
             entry.type = node.isDirectory ? .directory : .symlink
-            for link in node.links { entry.size &+= link.tsize ?? 0 }
+            for link in node.links { entry.size &+= link.tsize }
         }
         return entry
     }
