@@ -1,3 +1,4 @@
+import Importer
 import Multiformats
 import NIOCore
 import Pinset
@@ -102,7 +103,9 @@ final class BlockLookup {
     private func unindexedRoots() async throws -> [CID] {
         try await environment.driver.read { [unreachable = peerFailures.unreachable] state in
             guard state.fragmentCount > 0 else { return [] }
-            return state.layoutsNeedingIndex(lost: unreachable, limit: .max).map(\.root)
+            let unindexed = state.layoutsNeedingIndex(lost: unreachable, limit: .max)
+            let coded = Set(unindexed.isEmpty ? [] : state.codedLayouts.map(\.layout))
+            return unindexed.filter { coded.contains($0.layout) }.map(\.root)
         }
     }
 

@@ -1,5 +1,6 @@
 import Importer
 import Multiformats
+import ShardPlanner
 
 /// Why a block cannot be given to a reader.
 package enum BlockReadError: Error, CustomStringConvertible {

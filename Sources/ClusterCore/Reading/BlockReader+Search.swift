@@ -23,13 +23,14 @@ extension BlockReader {
     /// The roots whose locally stored index lists the block, then those whose index is unreadable.
     func rootsInLocalIndexes(listing cid: CID) async throws -> [CID] {
         let held = try await environment.driver.read { state -> [IndexHandle] in
-            // Otherwise the peers' catalogues cover every block.
-            guard state.fragmentCount > 0 || state.members.contains(where: { $0.status != .up })
-            else {
-                return []
+            // The catalogues of running peers cover the blocks of replicated shards.
+            let isAnyDown = state.members.contains { $0.status != .up }
+            guard isAnyDown || state.fragmentCount > 0 else { return [] }
+            let coded = Set(state.codedLayouts.map(\.layout))
+            return state.indexedLayouts(on: environment.peer).filter {
+                isAnyDown || coded.contains($0.layout)
             }
-            return state.indexedLayouts(on: environment.peer).filter { state.root($0.root) != nil }
-                .compactMap { indexes.stored(root: $0.root, layout: $0.layout, in: state) }
+            .compactMap { indexes.stored(root: $0.root, layout: $0.layout, in: state) }
         }
         var listing: [CID] = []
         var unreadable: [CID] = []

@@ -1,3 +1,4 @@
+import Importer
 import Multiformats
 import NIOCore
 import Pinset

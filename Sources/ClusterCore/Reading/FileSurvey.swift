@@ -2,6 +2,7 @@ import AsyncSupport
 import Importer
 import Multiformats
 import Pinset
+import ShardPlanner
 import Spill
 
 /// Relates the files of a pinned root to shards and peers.

@@ -4,6 +4,7 @@ import Multiformats
 import NIOCore
 import Pinset
 import PosixIO
+import ShardPlanner
 import ShardStorage
 
 /// An index in a scratch file that was computed from the shards.
