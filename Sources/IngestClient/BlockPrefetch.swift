@@ -4,20 +4,30 @@ import Multiformats
 package struct BlockPrefetch {
     /// Requests at once.
     package static let windowCount = 16
+    /// Blocks of outer levels wait while a walk descends, and skipped blocks are never taken.
+    private static let heldLimit = 3 * windowCount
 
     let client: ServiceClient
     private var underWay: [CID: Task<[UInt8], any Error>] = [:]
+    /// The keys of `underWay`, oldest first.
+    private var order: [CID] = []
 
     package init(_ client: ServiceClient) { self.client = client }
 
     /// - Parameter soon: What will be wanted after it.
     package mutating func block(_ cid: CID, soon: [CID]) async throws -> [UInt8] {
-        for one in [cid] + soon where underWay.count < Self.windowCount {
-            // Not children of a group, because they outlive this call; `cancel` ends them.
-            if underWay[one] == nil {
-                underWay[one] = Task { [client] in try await client.loadVerifiedBlock(one) }
+        let wanted = [cid] + soon.prefix(Self.windowCount - 1)
+        for one in wanted where underWay[one] == nil {
+            if order.count >= Self.heldLimit,
+                let stale = order.firstIndex(where: { !wanted.contains($0) })
+            {
+                underWay.removeValue(forKey: order.remove(at: stale))?.cancel()
             }
+            // Not children of a group, because they outlive this call; `cancel` ends them.
+            underWay[one] = Task { [client] in try await client.loadVerifiedBlock(one) }
+            order.append(one)
         }
+        order.removeAll { $0 == cid }
         guard let task = underWay.removeValue(forKey: cid) else {
             return try await client.loadVerifiedBlock(cid)
         }

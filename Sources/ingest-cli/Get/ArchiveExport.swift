@@ -14,22 +14,83 @@ struct ArchiveExport {
     /// The file gets its name only when it is complete.
     ///
     /// - Returns: The file's length in bytes.
-    func save(to destination: Destination) async throws -> Int {
-        let (parent, temporary) = (destination.parent, Destination.temporaryName())
-        try parent.checkIsFree(destination.name)
-        let file = try parent.createFile(temporary)
+    func save(to destination: Destination, resumes: Bool) async throws -> Int {
+        try destination.parent.checkIsFree(destination.name)
+        let output = try PartialOutput(
+            of: "\(root).car", as: destination.name, in: destination.parent, isDirectory: false,
+            resumes: resumes)
         var offset = 0
         do {
-            try await stream { bytes in
-                try file.writeAll(bytes, at: offset)
-                offset += bytes.count
+            if output.isContinued {
+                offset = try await complete(output.file)
+            } else {
+                try await stream { bytes in
+                    try output.file.writeAll(bytes, at: offset)
+                    offset += bytes.count
+                }
             }
-            try parent.rename(temporary, to: destination.name)
+            try output.publish()
         } catch {
-            try parent.removeTree(temporary)
+            output.abandon()
             throw error
         }
         return offset
+    }
+
+    /// Walks the DAG in the service's order, and downloads the sections that the file lacks.
+    ///
+    /// - Returns: The file's length in bytes.
+    private func complete(_ file: FileDescriptor) async throws -> Int {
+        let (source, verifier) = (try BlockSource(client, meter), BlockVerifier())
+        let header = CARHeader(roots: [root]).encoded
+        try file.writeAll(header, at: 0)
+        var offset = header.count
+        var walk = DAGWalk(
+            terminal: root, scope: .all, listsDuplicates: false,
+            scratch: ImportWorkshop.makeScratch(), seed: UInt64.random(in: 0...UInt64.max))
+        while true {
+            try Task.checkCancellation()
+            switch try walk.next() {
+            case .section(let cid, let mustSupply):
+                let block: [UInt8]
+                if let saved = try Self.savedBlock(cid, in: file, at: offset, verifier) {
+                    block = saved
+                    source.noteLocal(cid, block)
+                } else {
+                    block = try await source.block(cid)
+                    var head: [UInt8] = []
+                    CARWriter.appendSectionHead(cid, blockByteCount: block.count, to: &head)
+                    try file.writeAll(head + block, at: offset)
+                }
+                offset += CARWriter.sectionByteCount(cid, blockByteCount: block.count)
+                if mustSupply { try block.withUnsafeBytes { try walk.supply($0, for: cid) } }
+            case .needBlock(let cid):
+                let block = try await source.probe(cid)
+                try block.withUnsafeBytes { try walk.supply($0, for: cid) }
+            case .done:
+                try file.truncate(to: offset)
+                return offset
+            }
+        }
+    }
+
+    /// `nil` unless an intact section for `cid` starts at `offset`.
+    private static func savedBlock(
+        _ cid: CID, in file: FileDescriptor, at offset: Int, _ verifier: BlockVerifier
+    ) throws -> [UInt8]? {
+        let available = try file.loadByteCount() - offset
+        guard available > cid.byteCount else { return nil }
+        let head = try file.readAll(
+            count: min(available, Varint.maximumByteCount + cid.byteCount), at: offset)
+        var start = 0
+        // An invalid length is corruption like any other.
+        guard let length = try? head.withUnsafeBytes({ try Varint.decodeMinimal($0, at: &start) }),
+            head[start...].starts(with: cid.bytes), length >= cid.byteCount,
+            length <= min(available - start, cid.byteCount + CARReader.maximumBlockByteCount)
+        else { return nil }
+        let block = try file.readAll(
+            count: Int(length) - cid.byteCount, at: offset + start + cid.byteCount)
+        return try block.withUnsafeBytes { try verifier.verify(cid, $0) } ? block : nil
     }
 
     func stream(_ emit: ([UInt8]) throws -> Void) async throws {

@@ -1,11 +1,13 @@
+import FileImport
 import IngestAPI
 import IngestClient
 import Multiformats
+import PosixIO
 
 /// Gives verified blocks to whoever walks a DAG depth first: from an archive that comes in the same
 /// order, and some at once where the archive has them elsewhere or has ended early.
 final class BlockSource: BlockSupply {
-    /// Nil once the connection broke.
+    /// Nil while blocks are requested individually.
     private var archive: VerifiedArchive?
     private let client: ServiceClient
     private var blocks: BlockPrefetch
@@ -15,23 +17,58 @@ final class BlockSource: BlockSupply {
     private var retries = Retries(
         patience: .seconds(300), waitsForService: true, notify: Console.notify)
 
-    init(_ archive: VerifiedArchive, _ client: ServiceClient) {
-        self.archive = archive
+    private let workers: WorkerPool
+    private let meter: ProgressMeter
+    private let keepsGoing: Bool
+
+    /// - Parameter keepsGoing: A corrupt archive is abandoned, so that only its bad blocks fail.
+    init(_ client: ServiceClient, _ meter: ProgressMeter, keepsGoing: Bool = false) throws {
         self.client = client
+        self.meter = meter
+        self.keepsGoing = keepsGoing
+        workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
         blocks = BlockPrefetch(client)
     }
 
     deinit { blocks.cancel() }
 
+    func openArchive(_ root: CID, path: [[UInt8]]) async throws {
+        let stream = try await client.openArchive(root, path: path, listsDuplicates: true)
+        archive = VerifiedArchive(stream, workers: workers, meter: meter)
+    }
+
+    func expectSubtree(_ cid: CID) async throws {
+        guard archive == nil else { return }
+        do {
+            try await openArchive(cid, path: [])
+        } catch is ClientError {
+            // The requests for single blocks that follow retry, or report the same error.
+        }
+    }
+
     func block(_ cid: CID) async throws -> [UInt8] {
+        try await block(cid, readAhead: BlockPrefetch.windowCount)
+    }
+
+    func probe(_ cid: CID) async throws -> [UInt8] { try await block(cid, readAhead: 0) }
+
+    private func block(_ cid: CID, readAhead: Int) async throws -> [UInt8] {
         if let data = cid.identityData { return data }
         let isExpected = upcoming.isEmpty || expect(cid)
-        let block = try await load(cid)
-        // Whoever reads it says what is wrong with it.
-        if isExpected, cid.codec == .dagPB, let node = try? DagPBNode(decoding: block) {
-            upcoming += node.links.reversed().map(\.cid).filter { $0.identityData == nil }
-        }
+        let block = try await load(cid, readAhead: readAhead)
+        if isExpected { expectLinks(of: cid, block) }
         return block
+    }
+
+    /// Keeps the read-ahead in step with a walk that found a block on disk.
+    func noteLocal(_ cid: CID, _ block: [UInt8]) {
+        if upcoming.isEmpty || expect(cid) { expectLinks(of: cid, block) }
+    }
+
+    private func expectLinks(of cid: CID, _ block: [UInt8]) {
+        // The walk reports a malformed block.
+        guard cid.codec == .dagPB, let node = try? DagPBNode(decoding: block) else { return }
+        upcoming += node.links.reversed().map(\.cid).filter { $0.identityData == nil }
     }
 
     /// - Returns: Whether it was linked to; what was passed over before it is not wanted any more.
@@ -41,7 +78,7 @@ final class BlockSource: BlockSupply {
         return true
     }
 
-    private func load(_ cid: CID) async throws -> [UInt8] {
+    private func load(_ cid: CID, readAhead: Int) async throws -> [UInt8] {
         do {
             // What is passed over is linked in a way that needs no bytes, such as a link to nothing.
             while let section = try await archive?.next() {
@@ -49,13 +86,16 @@ final class BlockSource: BlockSupply {
             }
         } catch ClientError.connectionLost {
             // The service cuts an archive where a block is damaged; asked for that block, it says so.
-            archive = nil
+        } catch VerificationError.wrongBytes where keepsGoing {
+            // The corrupt block may belong to a later file.
         }
+        archive = nil
         while true {
             do {
-                let soon = upcoming.suffix(BlockPrefetch.windowCount).reversed()
+                let soon = upcoming.suffix(readAhead).reversed()
                 let block = try await blocks.block(cid, soon: Array(soon))
                 retries.noteProgress()
+                meter.add(block.count)
                 return block
             } catch let error as ClientError where error.isOfService {
                 // The others have failed as well, or will.

@@ -30,9 +30,4 @@ struct Destination {
         path = target
         existingDirectory = nil
     }
-
-    /// A name for an entry that is not complete yet.
-    static func temporaryName() -> [UInt8] {
-        Array(".ingest-\(String(UInt64.random(in: 0...UInt64.max), radix: 16)).partial".utf8)
-    }
 }

@@ -28,11 +28,44 @@ extension Directory {
         try check(result, "create symlink", name)
     }
 
-    /// A directory below this one.
-    func openDirectory(at way: [[UInt8]]) throws(IOError) -> Directory {
-        var directory = self
-        for name in way { directory = try directory.openDirectory(name) }
-        return directory
+    /// Opens an existing file for reading and writing.
+    func openForUpdate(_ name: [UInt8]) throws(IOError) -> FileDescriptor {
+        let number = withName(name) { openat(file.number, $0, O_RDWR | O_NOFOLLOW | O_CLOEXEC) }
+        guard number >= 0 else { throw IOError.current("open", shown(name)) }
+        return FileDescriptor(owning: number, path: shown(name))
+    }
+
+    /// Gives the owner access to a file or directory whose stored mode denies it.
+    func makeWritable(_ name: [UInt8], _ status: FileStatus) throws(IOError) {
+        let needed: UInt32 = status.kind == .directory ? 0o700 : 0o600
+        guard status.permissions & needed != needed else { return }
+        try setPermissions(status.permissions | needed, of: name)
+    }
+
+    /// Whether entries can be renamed from this directory into `other`.
+    func isOnSameMount(as other: Directory) -> Bool {
+        // Renaming "." always fails, but Linux compares the mounts first.
+        renameat(file.number, ".", other.file.number, ".") != 0 && errno != EXDEV
+    }
+
+    /// Moves all entries into `target`. Directories are merged, and nothing is replaced.
+    func moveEntries(into target: Directory) throws {
+        for name in try loadNames() {
+            guard let status = try loadStatus(name), status.kind == .directory else {
+                try rename(name, to: name, in: target)
+                continue
+            }
+            // A directory needs write permission to change its parent.
+            try makeWritable(name, status)
+            if try target.loadStatus(name)?.kind == .directory {
+                try openDirectory(name).moveEntries(into: target.openDirectory(name))
+                continue
+            }
+            try rename(name, to: name, in: target)
+            if status.permissions & 0o700 != 0o700 {
+                try target.setPermissions(status.permissions, of: name)
+            }
+        }
     }
 
     func checkIsFree(_ name: [UInt8]) throws {
@@ -40,12 +73,12 @@ extension Directory {
     }
 
     /// Gives an entry another name, which must be free.
-    func rename(_ name: [UInt8], to newName: [UInt8]) throws {
-        try checkIsFree(newName)
+    func rename(_ name: [UInt8], to newName: [UInt8], in target: Directory) throws {
+        try target.checkIsFree(newName)
         let result = withName(name) { old in
-            withName(newName) { renameat(file.number, old, file.number, $0) }
+            withName(newName) { renameat(file.number, old, target.file.number, $0) }
         }
-        try check(result, "rename to \(shown(newName))", name)
+        try check(result, "rename to \(target.shown(newName))", name)
     }
 
     /// Sets the modification time of an entry itself.
@@ -62,13 +95,15 @@ extension Directory {
         guard status.kind == .directory else {
             return try check(withName(name) { unlinkat(file.number, $0, 0) }, "remove", name)
         }
-        // Some are made for nobody to write to, their owner included.
-        if status.permissions & 0o700 != 0o700 {
-            try check(withName(name) { fchmodat(file.number, $0, 0o700, 0) }, "open", name)
-        }
+        try makeWritable(name, status)
         let directory = try openDirectory(name)
         for inner in try directory.loadNames() { try directory.removeTree(inner) }
         try check(withName(name) { unlinkat(file.number, $0, AT_REMOVEDIR) }, "remove", name)
+    }
+
+    private func setPermissions(_ permissions: UInt32, of name: [UInt8]) throws(IOError) {
+        let result = withName(name) { fchmodat(file.number, $0, permissions, 0) }
+        try check(result, "set the mode of", name)
     }
 
     private func check(
@@ -86,7 +121,7 @@ extension Directory {
         }
     }
 
-    private func shown(_ name: [UInt8]) -> String {
+    func shown(_ name: [UInt8]) -> String {
         "\(file.path)/\(String(decoding: name, as: UTF8.self))"
     }
 }

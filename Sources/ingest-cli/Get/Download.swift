@@ -10,20 +10,25 @@ struct Download {
     let restorer: TreeRestorer
     private let block: [UInt8]
 
-    init(_ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter) async throws {
-        let workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
+    /// See `TreeRestorer.init` for the last two parameters.
+    init(
+        _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter, resumes: Bool = false,
+        onUnreadable: ((UnreadablePath) throws -> Void)? = nil
+    ) async throws {
         var path = path
         // The HTTP client drops a URL path that is not UTF-8, so such a path is resolved here.
         if path.names.contains(where: { String(validating: $0, as: UTF8.self) == nil }) {
             let terminal = try await path.terminal { try await client.loadVerifiedBlock($0) }
             (path.root, path.names) = (terminal, [])
         }
-        let stream = try await client.openArchive(
-            path.root, path: path.names, listsDuplicates: true)
-        let source = BlockSource(VerifiedArchive(stream, workers: workers, meter: meter), client)
-        cid = try await path.terminal { try await source.block($0) }
-        block = try await source.block(cid)
-        restorer = TreeRestorer(source)
+        let source = try BlockSource(client, meter, keepsGoing: onUnreadable != nil)
+        // Otherwise the restorer opens archives for the subtrees that it needs.
+        if !resumes, onUnreadable == nil {
+            try await source.openArchive(path.root, path: path.names)
+        }
+        cid = try await path.terminal { try await source.probe($0) }
+        block = try await source.probe(cid)
+        restorer = TreeRestorer(source, resumes: resumes, onUnreadable: onUnreadable)
     }
 
     /// Writes a file to standard output. On a terminal, control characters are escaped.

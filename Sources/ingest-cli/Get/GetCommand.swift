@@ -10,12 +10,13 @@ struct GetCommand: AsyncParsableCommand {
         abstract: "Download a file, directory or CAR, verifying every block.",
         discussion: """
             Files get their final names only when the download is complete; a failed download is \
-            removed. If the destination is an existing directory, entries are added to it. Existing \
-            files are never overwritten.
+            removed unless --resume is set. If the destination is an existing directory, entries \
+            are added to it. Existing files are never overwritten.
 
             Examples:
               ingest-cli get photos -o restored
               ingest-cli get photos/2025/cover.jpg
+              ingest-cli get --resume --keep-going photos -o restored
               ingest-cli get --format car photos -o photos.car
             """)
 
@@ -34,6 +35,15 @@ struct GetCommand: AsyncParsableCommand {
     @Option(help: "Save files and directories (unixfs) or one CAR file (car).")
     var format = AddCommand.Format.unixfs
 
+    @Flag(
+        help: ArgumentHelp(
+            "Keep partial output after a failure, and continue earlier partial output. Data on "
+                + "disk is verified instead of downloaded again."))
+    var resume = false
+
+    @Flag(help: "Save all readable files, list the others and exit with code 3.")
+    var keepGoing = false
+
     @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
     var progress: Bool?
 
@@ -43,6 +53,13 @@ struct GetCommand: AsyncParsableCommand {
     private var writesToStandardOutput: Bool { output?.isStandardStream == true }
 
     func validate() throws {
+        if writesToStandardOutput, resume || keepGoing {
+            throw ValidationError("--resume and --keep-going need a destination path, not -o -")
+        }
+        if format == .car, keepGoing {
+            throw ValidationError(
+                "--keep-going saves files; it cannot be combined with --format car")
+        }
         if format == .car, writesToStandardOutput, Console.shared.outputIsTerminal {
             throw ValidationError("a CAR is binary; redirect standard output or use -o FILE")
         }
@@ -64,11 +81,29 @@ struct GetCommand: AsyncParsableCommand {
     private func getFiles(
         _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter
     ) async throws {
-        let download = try await Download(path, client, meter)
+        var (listed, unreadableCount) = ([UnreadablePath](), 0)
+        let list = { (entry: UnreadablePath) throws in
+            unreadableCount += 1
+            if service.isJSON { return listed.append(entry) }
+            try Console.shared.printLine("\(entry.reason) \(entry.path)")
+        }
+        let download = try await Download(
+            path, client, meter, resumes: resume, onUnreadable: keepGoing ? list : nil)
         if writesToStandardOutput { return try await download.print() }
-        let saved = try await download.save(to: output, defaultName: path.lastName)
-        let restorer = download.restorer
-        try report(download.cid, saved, files: restorer.fileCount, bytes: restorer.byteCount)
+        do {
+            let saved = try await download.save(to: output, defaultName: path.lastName)
+            try report(
+                download.cid, saved, files: download.restorer.fileCount,
+                bytes: download.restorer.byteCount, unreadable: keepGoing ? listed : nil)
+        } catch  where keepGoing && BlockFault(error) != nil {
+            let cause = CommandOutcome(error).message ?? "\(error)"
+            throw CommandOutcome(.partial, "\(content) was not saved: \(cause)")
+        }
+        guard unreadableCount > 0 else { return }
+        throw CommandOutcome(
+            .partial,
+            "\(unreadableCount.counting("path")) could not be read; once the data is available, "
+                + "run the command with --resume to add the rest")
     }
 
     private func getArchive(
@@ -80,17 +115,21 @@ struct GetCommand: AsyncParsableCommand {
             return try await export.stream { try Console.shared.print($0) }
         }
         let destination = try Destination(output, defaultName: path.lastName + Array(".car".utf8))
-        let byteCount = try await export.save(to: destination)
+        let byteCount = try await export.save(to: destination, resumes: resume)
         try report(cid, destination.path, files: 1, bytes: byteCount)
     }
 
-    private func report(_ cid: CID, _ path: RawArgument, files: Int, bytes: Int) throws {
+    private func report(
+        _ cid: CID, _ path: RawArgument, files: Int, bytes: Int, unreadable: [UnreadablePath]? = nil
+    ) throws {
         struct Saved: Encodable {
             var cid, path: String
             var files, bytes: Int
+            var unreadable: [UnreadablePath]?
         }
         guard service.isJSON else { return Console.shared.printError("saved \(path)") }
-        let saved = Saved(cid: "\(cid)", path: "\(path)", files: files, bytes: bytes)
+        let saved = Saved(
+            cid: "\(cid)", path: "\(path)", files: files, bytes: bytes, unreadable: unreadable)
         try Console.shared.printLine(JSONBody.encode(saved))
     }
 }

@@ -4,11 +4,6 @@ import IngestClient
 import Multiformats
 import PosixIO
 
-/// Where blocks come from, verified, for whoever asks depth first.
-protocol BlockSupply {
-    func block(_ cid: CID) async throws -> [UInt8]
-}
-
 /// Writes UnixFS content to disk while its blocks arrive.
 ///
 /// Nothing leaves the directory it is given: names are single components, everything is reached
@@ -16,30 +11,37 @@ protocol BlockSupply {
 final class TreeRestorer {
     private struct Frame {
         let cid: CID
+        let path: [[UInt8]]
+        /// Part of a `PartialOutput`.
         let directory: Directory
+        /// Whether `directory` may hold entries of an earlier run.
+        let isContinued: Bool
+        /// The existing directory that receives the entries when the download is complete.
+        let target: Directory?
         var walk: DirectoryWalk
-        let mode: UInt32?
-        let mtime: UnixFSTime?
-        /// The way from the target to a directory that was there before, where others may look: what is made in it
-        /// has another name until all is complete.
-        let shared: [[UInt8]]?
-    }
-
-    /// Something in a directory that was there before.
-    private struct Arrival {
-        /// From the target to that directory; one that is open for each would be too many.
-        let way: [[UInt8]]
-        let temporary: [UInt8]
-        let name: [UInt8]
+        let metadata: EntryMetadata
     }
 
     private let source: any BlockSupply
-    /// What gets its name when all is complete, and is removed on failure.
-    private var arrivals: [Arrival] = []
+    private let resumes: Bool
+    private let onUnreadable: ((UnreadablePath) throws -> Void)?
+    private var frames: [Frame] = []
+    /// One for each mount that the destination spans.
+    private var outputs: [PartialOutput] = []
     private(set) var fileCount = 0
     private(set) var byteCount = 0
 
-    init(_ source: any BlockSupply) { self.source = source }
+    /// - Parameters:
+    ///   - resumes: Keeps partial output, continues it, and accepts existing files that are equal.
+    ///   - onUnreadable: If set, entries with unreadable blocks are reported and omitted.
+    init(
+        _ source: any BlockSupply, resumes: Bool = false,
+        onUnreadable: ((UnreadablePath) throws -> Void)? = nil
+    ) {
+        self.source = source
+        self.resumes = resumes
+        self.onUnreadable = onUnreadable
+    }
 
     /// Writes what `cid` names into `parent` under `name`, which must be free.
     ///
@@ -47,54 +49,158 @@ final class TreeRestorer {
     func restore(
         _ cid: CID, _ block: [UInt8], as name: [UInt8], in parent: Directory
     ) async throws {
-        try await arriving(in: parent) {
-            var frames: [Frame] = []
-            try await make(cid, block, try arrive([], name, in: parent), in: parent, &frames)
-            try await fill(&frames)
+        let node = try Self.node(cid, block)
+        if let status = try parent.loadStatus(name) {
+            return try await acceptExisting(node, block, name, status, in: parent)
+        }
+        guard node.isFile || node.isDirectory else {
+            return try makeSymlink(cid, node, block, name, in: parent)
+        }
+        try await publishing {
+            let output = try addOutput(cid, as: name, in: parent, isDirectory: node.isDirectory)
+            guard node.isDirectory else {
+                if !output.isContinued, !node.links.isEmpty { try await source.expectSubtree(cid) }
+                return try await fillFile(output.file, cid, node, block, output.isContinued)
+            }
+            try await enter(
+                cid, block, [], parent.openDirectory(output.name), isContinued: output.isContinued,
+                metadata: EntryMetadata(mode: node.mode, mtime: node.mtime))
         }
     }
 
     /// Writes the entries of a directory into one that exists.
     func restoreEntries(_ cid: CID, _ block: [UInt8], into directory: Directory) async throws {
-        try await arriving(in: directory) {
-            var frames = [
-                Frame(
-                    cid: cid, directory: directory, walk: try Self.walk(cid, block), mode: nil,
-                    mtime: nil, shared: [])
-            ]
-            try await fill(&frames)
-        }
+        try await publishing { try await enterMount(cid, block, [], target: directory) }
     }
 
-    /// Gives all that was made its name, or removes it.
-    private func arriving(in target: Directory, _ body: () async throws -> Void) async throws {
+    private func publishing(_ start: () async throws -> Void) async throws {
+        defer { (frames, outputs) = ([], []) }
         do {
-            try await body()
-            for arrival in arrivals {
-                try target.openDirectory(at: arrival.way).rename(
-                    arrival.temporary, to: arrival.name)
-            }
+            try await start()
+            while !frames.isEmpty { try await step() }
+            for output in outputs { try output.publish() }
         } catch {
-            try removeArrivals(from: target, after: error)
+            for output in outputs { output.abandon() }
             throw error
         }
     }
 
-    /// - Returns: The name under which an entry is made.
-    private func arrive(
-        _ way: [[UInt8]], _ name: [UInt8], in directory: Directory
-    ) throws -> [UInt8] {
-        try directory.checkIsFree(name)
-        let temporary = Destination.temporaryName()
-        arrivals.append(Arrival(way: way, temporary: temporary, name: name))
-        return temporary
+    private func addOutput(
+        _ cid: CID, as name: [UInt8]?, in parent: Directory, isDirectory: Bool
+    ) throws -> PartialOutput {
+        let output = try PartialOutput(
+            of: "\(cid.asV1)", as: name, in: parent, isDirectory: isDirectory, resumes: resumes)
+        outputs.append(output)
+        return output
     }
+
+    // MARK: Directories
+
+    private func enterMount(
+        _ cid: CID, _ block: [UInt8], _ path: [[UInt8]], target: Directory
+    ) async throws {
+        let output = try addOutput(cid, as: nil, in: target, isDirectory: true)
+        try await enter(
+            cid, block, path, target.openDirectory(output.name), isContinued: output.isContinued,
+            target: target)
+    }
+
+    private func enter(
+        _ cid: CID, _ block: [UInt8], _ path: [[UInt8]], _ directory: Directory, isContinued: Bool,
+        target: Directory? = nil, metadata: EntryMetadata = .none
+    ) async throws {
+        if !isContinued, target == nil { try await source.expectSubtree(cid) }
+        frames.append(
+            Frame(
+                cid: cid, path: path, directory: directory, isContinued: isContinued,
+                target: target, walk: try Self.walk(cid, block), metadata: metadata))
+    }
+
+    private func step() async throws {
+        try Task.checkCancellation()
+        let last = frames.count - 1
+        let next = try frames[last].walk.next()
+        let frame = frames[last]
+        switch next {
+        case .needBlock(let cid):
+            do {
+                let isFresh = !frame.isContinued && frame.target == nil
+                let block = try await isFresh ? source.block(cid) : source.probe(cid)
+                try block.withUnsafeBytes { try frames[last].walk.supply($0, for: cid) }
+            } catch {
+                try omit(frame.path, after: error)
+                frames[last].walk.skipBlock()
+            }
+        case .entry(let entry):
+            guard PathSafety.isComponent(entry.name) else {
+                throw VerificationError.badEntryName(directory: frame.cid, name: entry.name)
+            }
+            do {
+                try await add(entry, to: frame)
+            } catch {
+                try omit(frame.path + [entry.name], after: error)
+                try frame.directory.removeTree(entry.name)
+            }
+        case .done:
+            frames.removeLast()
+            try frame.directory.file.apply(mode: frame.metadata.mode, mtime: frame.metadata.mtime)
+        }
+    }
+
+    /// - Throws: `error`, unless it concerns one block and the download continues without it.
+    private func omit(_ path: [[UInt8]], after error: any Error) throws {
+        guard let onUnreadable, let fault = BlockFault(error) else { throw error }
+        try onUnreadable(UnreadablePath(path, fault))
+    }
+
+    private func add(_ entry: DirectoryEntry, to frame: Frame) async throws {
+        let (cid, name, parent) = (entry.cid, entry.name, frame.directory)
+        let existing = try frame.target?.loadStatus(name)
+        var staged = try frame.isContinued ? parent.loadStatus(name) : nil
+        if let staged { try parent.makeWritable(name, staged) }
+        let block =
+            if resumes, let existing, let target = frame.target {
+                try await firstBlock(of: entry, existing, in: target)
+            } else if let staged {
+                try await firstBlock(of: entry, staged, in: parent)
+            } else {
+                try await source.block(cid)
+            }
+        let node = try Self.node(cid, block)
+        if let kind = staged?.kind,
+            node.isDirectory ? kind != .directory : kind != .file || !node.isFile || existing != nil
+        {
+            try parent.removeTree(name)
+            staged = nil
+        }
+        if node.isDirectory {
+            let target = try existing == nil ? nil : frame.target?.openDirectory(name)
+            if let target, !parent.isOnSameMount(as: target) {
+                return try await enterMount(cid, block, frame.path + [name], target: target)
+            }
+            if staged == nil { try parent.createDirectory(name) }
+            try await enter(
+                cid, block, frame.path + [name], parent.openDirectory(name),
+                isContinued: staged != nil, target: target,
+                metadata: EntryMetadata(mode: node.mode, mtime: node.mtime))
+        } else if let existing, let target = frame.target {
+            try await acceptExisting(node, block, name, existing, in: target)
+        } else if node.isFile {
+            let file = try staged == nil ? parent.createFile(name) : parent.openForUpdate(name)
+            try await fillFile(file, cid, node, block, staged != nil)
+        } else {
+            try makeSymlink(cid, node, block, name, in: parent)
+        }
+    }
+
+    // MARK: Files
 
     /// Writes the bytes of a file as they come.
     func stream(
-        _ cid: CID, _ block: [UInt8], _ write: (UnsafeRawBufferPointer) throws -> Void
+        _ cid: CID, _ block: [UInt8], from offset: Int = 0,
+        _ write: (UnsafeRawBufferPointer) throws -> Void
     ) async throws {
-        var walk = try FileWalk(root: cid)
+        var walk = try FileWalk(root: cid, range: offset..<Int.max)
         // A dag-pb leaf is asked for before it is announced, so its block is here already.
         var held = (cid: cid, block: block)
         while true {
@@ -106,89 +212,78 @@ final class TreeRestorer {
                 if leaf.cid != held.cid { held = (leaf.cid, try await source.block(leaf.cid)) }
                 try held.block.withUnsafeBytes { bytes in
                     let wanted = try leaf.wantedRange(in: bytes)
-                    byteCount += wanted.count
                     try write(UnsafeRawBufferPointer(rebasing: bytes[wanted]))
                 }
             case .inlineData(let bytes):
-                byteCount += bytes.count
                 try bytes.withUnsafeBytes { try write($0) }
             case .done:
-                fileCount += 1
                 return
             }
         }
     }
 
-    // MARK: Entries
-
-    private func fill(_ frames: inout [Frame]) async throws {
-        while let last = frames.indices.last {
-            switch try frames[last].walk.next() {
-            case .needBlock(let cid):
-                let block = try await source.block(cid)
-                try block.withUnsafeBytes { try frames[last].walk.supply($0, for: cid) }
-            case .entry(let entry):
-                guard PathSafety.isComponent(entry.name) else {
-                    throw VerificationError.badEntryName(
-                        directory: frames[last].cid, name: entry.name)
-                }
-                try await add(entry, &frames)
-            case .done:
-                let frame = frames.removeLast()
-                try frame.directory.file.apply(mode: frame.mode, mtime: frame.mtime)
-            }
-        }
-    }
-
-    private func add(_ entry: DirectoryEntry, _ frames: inout [Frame]) async throws {
-        let frame = frames[frames.count - 1]
-        let block = try await source.block(entry.cid)
-        var name = entry.name
-        if let way = frame.shared {
-            if try Self.node(entry.cid, block).isDirectory,
-                try frame.directory.loadStatus(name) != nil
-            {
-                return frames.append(
-                    Frame(
-                        cid: entry.cid, directory: try frame.directory.openDirectory(name),
-                        walk: try Self.walk(entry.cid, block), mode: nil, mtime: nil,
-                        shared: way + [name]))
-            }
-            name = try arrive(way, name, in: frame.directory)
-        }
-        try await make(entry.cid, block, name, in: frame.directory, &frames)
-    }
-
-    /// Makes a file or symlink, or a directory whose entries are still to come.
-    private func make(
-        _ cid: CID, _ block: [UInt8], _ name: [UInt8], in parent: Directory,
-        _ frames: inout [Frame]
+    /// - Parameter isContinued: The file's verified prefix is kept.
+    private func fillFile(
+        _ file: FileDescriptor, _ cid: CID, _ node: UnixFSNode, _ block: [UInt8],
+        _ isContinued: Bool
     ) async throws {
-        let node = try Self.node(cid, block)
-        switch node.type {
-        case .file, .raw:
-            let file = try parent.createFile(name)
-            var offset = 0
-            try await stream(cid, block) { bytes in
-                try file.writeAll(bytes, at: offset)
-                offset += bytes.count
-            }
-            try file.apply(mode: node.mode, mtime: node.mtime)
-        case .symlink:
-            try parent.createSymlink(name, target: Array(block[node.payload]))
-            if let mtime = node.mtime { try parent.setModified(mtime, of: name) }
-            fileCount += 1
-        case .directory, .hamtShard:
-            try parent.createDirectory(name)
-            frames.append(
-                Frame(
-                    cid: cid, directory: try parent.openDirectory(name),
-                    walk: try Self.walk(cid, block),
-                    mode: node.mode, mtime: node.mtime, shared: nil))
-        case .metadata:
+        var offset = 0
+        if isContinued {
+            let copy = LocalCopy(file, try file.loadStatus(), source: source)
+            offset = try await copy.intactByteCount(node, block)
+            try file.truncate(to: offset)
+        }
+        try await stream(cid, block, from: offset) { bytes in
+            try file.writeAll(bytes, at: offset)
+            offset += bytes.count
+        }
+        try file.apply(mode: node.mode, mtime: node.mtime)
+        count(node)
+    }
+
+    private func makeSymlink(
+        _ cid: CID, _ node: UnixFSNode, _ block: [UInt8], _ name: [UInt8], in parent: Directory
+    ) throws {
+        guard node.type == .symlink else {
             throw CommandOutcome(
                 .local, "\(cid) is a UnixFS metadata node and cannot be saved as a file")
         }
+        try parent.createSymlink(name, target: Array(block[node.payload]))
+        if let mtime = node.mtime { try parent.setModified(mtime, of: name) }
+        count(node)
+    }
+
+    /// The first block of an entry that is on disk, rebuilt from that copy if possible.
+    private func firstBlock(
+        of entry: DirectoryEntry, _ status: FileStatus, in parent: Directory
+    ) async throws -> [UInt8] {
+        if status.kind == .file {
+            let copy = LocalCopy(try parent.openFile(entry.name), status, source: source)
+            if let block = try copy.soleBlock(entry.cid) { return block }
+        }
+        return try await source.probe(entry.cid)
+    }
+
+    /// - Throws: `NameTaken`, unless the download resumes and the entry has the right content.
+    private func acceptExisting(
+        _ node: UnixFSNode, _ block: [UInt8], _ name: [UInt8], _ status: FileStatus,
+        in parent: Directory
+    ) async throws {
+        var isEqual = false
+        if resumes, node.type == .symlink, status.kind == .symbolicLink {
+            isEqual = try parent.loadLinkTarget(name) == Array(block[node.payload])
+        } else if resumes, node.isFile, status.kind == .file, status.byteCount == node.fileByteCount
+        {
+            let copy = LocalCopy(try parent.openFile(name), status, source: source)
+            isEqual = try await copy.intactByteCount(node, block) == node.fileByteCount
+        }
+        guard isEqual else { throw NameTaken(path: parent.shown(name)) }
+        count(node)
+    }
+
+    private func count(_ node: UnixFSNode) {
+        fileCount += 1
+        if node.isFile { byteCount += node.fileByteCount }
     }
 
     static func node(_ cid: CID, _ block: [UInt8]) throws -> UnixFSNode {
@@ -208,23 +303,5 @@ final class TreeRestorer {
             try block.withUnsafeBytes { try walk.supply($0, for: cid) }
         }
         return walk
-    }
-
-    // MARK: What is not complete
-
-    private func removeArrivals(from target: Directory, after error: any Error) throws {
-        defer { arrivals = [] }
-        // Those that have their names already are complete.
-        for arrival in arrivals {
-            do {
-                try target.openDirectory(at: arrival.way).removeTree(arrival.temporary)
-            } catch let removal {
-                throw CommandOutcome(
-                    CommandOutcome(error).code,
-                    "\(CommandOutcome(error).message ?? "interrupted"); partial files could not be "
-                        + "removed (\(removal)): delete the .ingest-* entries in \(target.file.path)"
-                )
-            }
-        }
     }
 }

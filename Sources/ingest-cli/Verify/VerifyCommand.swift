@@ -13,7 +13,8 @@ struct VerifyCommand: AsyncParsableCommand {
         abstract: "Read back a dataset and verify every block.",
         discussion: """
             Downloads all blocks under the root, checks each against its CID and checks that every \
-            link resolves. On failure, it lists the corrupt and missing blocks and exits with code 4.
+            link resolves. It continues past failures and names the affected paths. The exit code is 4 \
+            for corrupt or missing blocks, and 2 if blocks are only on unreachable peers.
 
             By default any intact replica satisfies the check. Use --from to check one peer.
 
@@ -40,15 +41,6 @@ struct VerifyCommand: AsyncParsableCommand {
     @OptionGroup var rootOptions: RootOptions
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
-    private struct Report: Encodable {
-        var root: String
-        var ok: Bool
-        var blocks = 0
-        var bytes = 0
-        var damaged: [String] = []
-        var missing: [String] = []
-    }
-
     func validate() throws {
         guard all != (root != nil) else { throw ValidationError("specify either a root or --all") }
         if let sample, sample < 1 { throw ValidationError("--sample must be at least 1") }
@@ -73,7 +65,7 @@ struct VerifyCommand: AsyncParsableCommand {
 
     private func verifyAll(_ client: ServiceClient) async throws {
         var failed: [String] = []
-        var count = 0
+        var (count, unavailableCount) = (0, 0)
         var next: String?
         repeat {
             let page = try await client.pins(named: nil, owner: nil, after: next)
@@ -84,6 +76,9 @@ struct VerifyCommand: AsyncParsableCommand {
                     let message = CommandOutcome(error).message ?? pin.cid
                     Console.shared.printError("ingest-cli: \(message)")
                     failed.append(pin.cid)
+                } catch let outcome as CommandOutcome where outcome.code == .refused {
+                    Console.notify(outcome.message ?? pin.cid)
+                    unavailableCount += 1
                 } catch is NoCopies {
                     continue
                 } catch ClientError.refused(let document) where document.code == 404 {
@@ -101,15 +96,28 @@ struct VerifyCommand: AsyncParsableCommand {
             throw CommandOutcome(
                 .verificationFailed, "\(failed.count) of \(count) roots failed verification")
         }
+        guard unavailableCount == 0 else {
+            throw CommandOutcome(
+                .refused, "\(unavailableCount) of \(count) roots have unavailable blocks")
+        }
         if !service.isJSON { try Console.shared.printLine("\(count) roots, all complete") }
     }
 
-    private func makeReport(_ root: CID, _ client: ServiceClient) async throws -> Report {
+    private func makeReport(_ root: CID, _ client: ServiceClient) async throws -> VerifyReport {
         var table = try await client.shardTable(root.description)
         var blocks = Blocks(client: client)
         if let from { blocks.peer = try Self.restrict(&table, to: from) }
-        if let sample { return try await readSome(sample, of: table, blocks) }
-        if from != nil { return try await readEach(root, table, blocks) }
+        if sample != nil || from != nil {
+            var report =
+                if let sample {
+                    try await readSome(sample, of: table, blocks)
+                } else {
+                    try await readEach(root, table, blocks)
+                }
+            var audit = TreeAudit(.nameKnownFaults, client)
+            if !report.faults.isEmpty { try await audit.run(root, &report) }
+            return report
+        }
         let meter = ProgressMeter()
         let total = table.shards.reduce(0) { $0 + Int(clamping: $1.payloadBytes) }
         return try await ProgressBar(isWanted: progress).showing(meter, totalByteCount: total) {
@@ -119,8 +127,7 @@ struct VerifyCommand: AsyncParsableCommand {
                 Console.shared.printError(
                     "ingest-cli: the download failed verification; checking each block individually"
                 )
-                let report = try await readEach(root, table, blocks)
-                if report.ok { return try await readAgain(root, client, meter) }
+                let report = try await audit(root, table, blocks)
                 // A root that was removed meanwhile is refused here: it has lost nothing.
                 _ = try await client.shardTable(report.root)
                 return report
@@ -130,16 +137,22 @@ struct VerifyCommand: AsyncParsableCommand {
 
     private func verify(_ root: CID, _ client: ServiceClient) async throws {
         let report = try await makeReport(root, client)
-        try print(report)
-        if !report.ok {
+        try report.print(isPartialCheck: sample != nil || from != nil)
+        if !report.faults.isEmpty {
             let remedy =
                 from == nil
-                ? "add the content again from its source"
+                ? "add the content again from its source, with --no-base"
                 : "the cluster repairs this replica if an intact one exists"
             throw CommandOutcome(
                 .verificationFailed,
-                "\(report.root): \(report.damaged.count) damaged and \(report.missing.count) missing "
+                "\(report.root): \(report.cids(.damaged).count) damaged and \(report.cids(.missing).count) missing "
                     + "blocks; \(remedy)")
+        }
+        if let outage = report.outage {
+            throw CommandOutcome(
+                .refused,
+                "\(report.root): \(report.unavailableCount.counting("block")) could not be checked: \(outage)"
+            )
         }
     }
 
@@ -168,14 +181,14 @@ struct VerifyCommand: AsyncParsableCommand {
 
     private func readAll(
         _ root: CID, _ client: ServiceClient, _ meter: ProgressMeter
-    ) async throws -> Report {
+    ) async throws -> VerifyReport {
         let workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
         let stream = try await client.openArchive(root, path: [], listsDuplicates: false)
         var archive = VerifiedArchive(stream, workers: workers, meter: meter)
         var completeness = try CARImport(
             roots: [root], scratch: ImportWorkshop.makeScratch(),
             seed: UInt64.random(in: 0...UInt64.max))
-        var report = Report(root: root.description, ok: true)
+        var report = VerifyReport(root: root.description, isJSON: service.isJSON)
         while let section = try await archive.next() {
             let addition = try section.block.withUnsafeBytes {
                 try completeness.add(section.cid, $0)
@@ -202,8 +215,8 @@ struct VerifyCommand: AsyncParsableCommand {
     /// Blocks at random, each as likely as any other. What is found damaged is; the rest may be.
     private func readSome(
         _ count: Int, of table: ShardTable, _ source: Blocks
-    ) async throws -> Report {
-        var report = Report(root: table.root, ok: true)
+    ) async throws -> VerifyReport {
+        var report = VerifyReport(root: table.root, isJSON: service.isJSON)
         let total = table.shards.reduce(0) { $0 + $1.blocks }
         guard total > 0 else { return report }
         let places = (0..<count).map { _ in UInt64.random(in: 0..<total) }.sorted()
@@ -213,10 +226,9 @@ struct VerifyCommand: AsyncParsableCommand {
             next = next.dropFirst(chosen.count)
             if !chosen.isEmpty {
                 // List nodes are made from the state and count as no block.
-                var lists = Report(root: table.root, ok: true)
-                let blocks = try await list(shard, source, &lists)
-                report.damaged += lists.damaged
-                report.missing += lists.missing
+                let counted = (report.blocks, report.bytes)
+                let blocks = try await list(shard, source, &report)
+                (report.blocks, report.bytes) = counted
                 for place in chosen where Int(place - start) < blocks.count {
                     try Task.checkCancellation()
                     try await read(blocks[Int(place - start)], source, &report)
@@ -224,7 +236,6 @@ struct VerifyCommand: AsyncParsableCommand {
             }
             start += shard.blocks
         }
-        report.ok = report.damaged.isEmpty && report.missing.isEmpty
         return report
     }
 
@@ -232,34 +243,34 @@ struct VerifyCommand: AsyncParsableCommand {
 
     private func readEach(
         _ root: CID, _ table: ShardTable, _ source: Blocks
-    ) async throws -> Report {
-        var report = Report(root: root.description, ok: true)
+    ) async throws -> VerifyReport {
+        var report = VerifyReport(root: root.description, isJSON: service.isJSON)
         for shard in table.shards {
             for cid in try await list(shard, source, &report) {
                 try Task.checkCancellation()
                 try await read(cid, source, &report)
             }
         }
-        report.ok = report.damaged.isEmpty && report.missing.isEmpty
         return report
     }
 
-    /// Every block of the shards is there. What ended the stream may have passed; a block that is in no
-    /// shard ends it again.
-    private func readAgain(
-        _ root: CID, _ client: ServiceClient, _ meter: ProgressMeter
-    ) async throws -> Report {
+    private func audit(_ root: CID, _ table: ShardTable, _ source: Blocks) async throws
+        -> VerifyReport
+    {
+        var report = VerifyReport(root: root.description, isJSON: service.isJSON)
+        var audit = TreeAudit(.verifyAll, source.client)
         do {
-            return try await readAll(root, client, meter)
-        } catch  where Self.isAboutContent(error) {
-            throw VerificationError.incomplete(
-                root: root, reason: "all blocks of its shards are intact, but \(error)")
+            try await audit.run(root, &report)
+        } catch let error as DAGReadError {
+            throw VerificationError.incomplete(root: root, reason: "\(error)")
         }
+        if audit.isTruncated { report.addFaults(of: try await readEach(root, table, source)) }
+        return report
     }
 
     /// The blocks of a shard, from its list nodes.
     private func list(
-        _ shard: ShardTable.Shard, _ source: Blocks, _ report: inout Report
+        _ shard: ShardTable.Shard, _ source: Blocks, _ report: inout VerifyReport
     ) async throws -> [CID] {
         guard let block = try await read(try CID(shard.cid), source, &report) else { return [] }
         let links = try ListNode.decode(block)
@@ -276,34 +287,17 @@ struct VerifyCommand: AsyncParsableCommand {
 
     @discardableResult
     private func read(
-        _ cid: CID, _ source: Blocks, _ report: inout Report
+        _ cid: CID, _ source: Blocks, _ report: inout VerifyReport
     ) async throws -> [UInt8]? {
         do {
             let block = try await source.client.loadVerifiedBlock(cid, from: source.peer)
             report.blocks += 1
             report.bytes += block.count
             return block
-        } catch ClientError.refused(let document) where document.code == 404 {
-            report.missing.append(cid.description)
-        } catch ClientError.refused(let document)
-            where document.type == ErrorCode.internalError.type
-        {
-            // The service refuses to send what it finds damaged.
-            report.damaged.append(cid.description)
-        } catch is VerificationError {
-            report.damaged.append(cid.description)
+        } catch {
+            try report.record(error, for: cid)
+            return nil
         }
-        return nil
-    }
-
-    private func print(_ report: Report) throws {
-        if service.isJSON { return try Console.shared.printLine(JSONBody.encode(report)) }
-        for cid in report.damaged { try Console.shared.printLine("damaged \(cid)") }
-        for cid in report.missing { try Console.shared.printLine("missing \(cid)") }
-        let whole = sample == nil && from == nil ? "complete" : "intact (partial check)"
-        let outcome = report.ok ? whole : "NOT complete"
-        try Console.shared.printLine(
-            "\(report.root) \(outcome): \(report.blocks) blocks, \(report.bytes) bytes verified")
     }
 }
 
