@@ -8,14 +8,19 @@ import Multiformats
 package final class EntryLog: BlockSink {
     package typealias Handler = @Sendable (ImportedEntry) throws -> Void
 
+    package let cache: HashCacheWriter?
     private let report: Handler
     private var held: ImportedEntry?
 
-    package init(_ report: @escaping Handler) { self.report = report }
+    package init(cache: HashCacheWriter? = nil, _ report: @escaping Handler) {
+        self.cache = cache
+        self.report = report
+    }
 
     package func put(_ cid: CID, _ block: BlockBytes) {}
 
     package func entryDone(_ entry: ImportedEntry) throws {
+        cache?.entryDone(entry)
         if let held { try report(held) }
         held = entry
     }

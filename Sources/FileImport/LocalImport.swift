@@ -2,11 +2,13 @@ import ImportPipeline
 import Importer
 import PosixIO
 
-/// Imports the input without sending it: for `--only-hash` and `--dry-run`.
+/// Imports the input without sending it.
 package struct LocalImport {
     let input: AddInput
     let pipeline: ImportPipeline
     let meter: ProgressMeter
+    /// Called for each file in order. A file whose root it returns is not read.
+    package var knownRoot: (WalkedEntry) throws -> HashedFile? = { _ in nil }
 
     package init(input: AddInput, pipeline: ImportPipeline, meter: ProgressMeter) {
         self.input = input
@@ -43,6 +45,7 @@ package struct LocalImport {
             pipeline.addSymlink(entry.path, target: target, metadata)
             meter.add(target.count)
         case .file(let file):
+            if let known = try knownRoot(entry) { return pipeline.addHashedFile(entry.path, known) }
             pipeline.beginFile(entry.path, metadata)
             let status = entry.status
             try await pipeline.appendContents(of: file, byteCount: status.byteCount) {

@@ -6,7 +6,7 @@ import PosixIO
 /// A piece of the form with what it holds.
 struct FormPiece: Sendable {
     enum Step: Sendable {
-        case beginFile(ImportPath, EntryMetadata)
+        case beginFile(ImportPath, EntryMetadata, FileStamp?)
         /// Bytes of the open file, as a range of the piece.
         case data(Range<Int>)
         case endFile
@@ -139,7 +139,8 @@ final class FormReader: @unchecked Sendable {
             piece.append(target)
             piece.steps.append(.symlink(described.path, target: target, described.metadata))
         case .file(let file):
-            piece.steps.append(.beginFile(described.path, described.metadata))
+            piece.steps.append(
+                .beginFile(described.path, described.metadata, FileStamp(entry.status)))
             open = OpenFile(file: file, status: entry.status)
         }
     }
@@ -151,7 +152,7 @@ final class FormReader: @unchecked Sendable {
         }
         isStarted = true
         appendHead(of: UploadEntry(kind: .file, path: path), to: &piece)
-        piece.steps.append(.beginFile(path, .none))
+        piece.steps.append(.beginFile(path, .none, nil))
         open = OpenFile(file: try stream.openFile(), status: nil, stream: stream)
         return true
     }

@@ -19,6 +19,7 @@ final class UploadBody: SourceBody, @unchecked Sendable {
     private let makeReader: () throws -> FormReader
     private let readers: WorkerPool
     private let pipeline: ImportPipeline
+    private let cache: HashCacheWriter?
     private var reader: FormReader
     private var ahead: [Completion<FormPiece?>] = []
     /// Pieces that this reader was asked for.
@@ -37,11 +38,12 @@ final class UploadBody: SourceBody, @unchecked Sendable {
     let byteCount: UInt64?
 
     init(
-        byteCount: UInt64?, pipeline: ImportPipeline,
+        byteCount: UInt64?, pipeline: ImportPipeline, cache: HashCacheWriter?,
         makeReader: @escaping () throws -> FormReader
     ) throws {
         self.byteCount = byteCount
         self.makeReader = makeReader
+        self.cache = cache
         self.pipeline = pipeline
         reader = try makeReader()
         readers = try WorkerPool(name: "read", threadCount: 1)
@@ -109,7 +111,9 @@ final class UploadBody: SourceBody, @unchecked Sendable {
     private func feed(_ piece: FormPiece) throws {
         for step in piece.steps {
             switch step {
-            case .beginFile(let path, let metadata): pipeline.beginFile(path, metadata)
+            case .beginFile(let path, let metadata, let stamp):
+                cache?.expect(path, stamp)
+                pipeline.beginFile(path, metadata)
             case .data(let range):
                 try piece.buffer.withBytes { bytes in
                     try pipeline.append(UnsafeRawBufferPointer(rebasing: bytes[range]))

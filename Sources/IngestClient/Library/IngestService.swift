@@ -41,8 +41,9 @@ public struct IngestService: Sendable {
                     "\(tree.includesHidden) \(tree.followsSymlinks)",
                 ]
                 identity += try tree.ignorePatterns + input.absolutePaths()
-                let context = try UploadContext(
+                var context = try UploadContext(
                     client, retryDuration: options.retryDuration, notify: onNotice)
+                (context.base, context.rehashes) = (options.base, options.rehashes)
                 let upload = SourceUpload(input, parameters, identity: identity, in: context)
                 let outcome = try await upload.run()
                 return ImportedTree(outcome.root, outcome.omissions)

@@ -13,6 +13,9 @@ public struct UploadOptions: Sendable {
 
     /// The dataset name. Pins with the same name and owner are versions of one dataset.
     public var name: String?
+    public var base = UploadBase.newestVersion
+    /// Reads every file, even if the hash cache lists it as unchanged.
+    public var rehashes = false
     public var redundancy: Redundancy?
     /// The size limit for the blocks of one shard.
     public var shardByteCount: Int?

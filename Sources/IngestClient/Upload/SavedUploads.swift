@@ -3,6 +3,7 @@ import Glibc
 import IngestAPI
 import Multiformats
 import PosixIO
+import Spill
 
 /// An upload that is open at a service, as this machine remembers it.
 struct SavedUpload: Codable {
@@ -11,28 +12,28 @@ struct SavedUpload: Codable {
     var seed: [UInt64]
     var bodyByteCount: UInt64
     var fingerprints: [UInt64]
+    /// Set for a partial CAR.
+    var base: Base?
+
+    struct Base: Codable {
+        var root: String
+        var isComplete: Bool
+    }
 }
 
 /// Remembers uploads that are open, one directory for each source with its options and service, below
 /// `$XDG_STATE_HOME/ingest-cli/uploads`. One process at a time has such a directory.
-final class SavedUploads {
+final class SavedUploads: Sendable {
     private let directory: String
     private let lock: DirectoryLock
     private var path: String { directory + "/upload.json" }
+    private var blocksPath: String { directory + "/base-blocks" }
 
     /// - Parameter words: What makes two adds the same.
     /// - Throws: `SourceError` when another process is at the same add; `IOError` when nothing can be
     ///   remembered here.
     init(_ words: [String]) throws {
-        guard
-            let home = environment("XDG_STATE_HOME")
-                ?? environment("HOME").map({ $0 + "/.local/state" })
-        else { throw IOError("find", "a home directory", .system(ENOENT)) }
-        var bytes: [UInt8] = []
-        for word in words { bytes.appendRun(Array(word.utf8)) }
-        let digest = try bytes.withUnsafeBytes { try BlockHasher(.sha2_256).digest($0) }
-        let name = digest[..<16].map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-        directory = "\(home)/ingest-cli/uploads/\(name)"
+        directory = try Self.directory(for: words)
         try FileSystem.makeDirectory(directory, permissions: 0o700)
         do {
             lock = try DirectoryLock(directory)
@@ -45,6 +46,36 @@ final class SavedUploads {
         }
     }
 
+    /// Whether an earlier process left an upload, without locking or creating anything.
+    static func exists(_ words: [String]) -> Bool {
+        // An upload that needs the state directory reports why it is unusable.
+        (try? FileSystem.loadStatus(directory(for: words) + "/upload.json")) != nil
+    }
+
+    private static func directory(for words: [String]) throws -> String {
+        guard
+            let home = environment("XDG_STATE_HOME")
+                ?? environment("HOME").map({ $0 + "/.local/state" })
+        else { throw IOError("find", "a home directory", .system(ENOENT)) }
+        var bytes: [UInt8] = []
+        for word in words { bytes.appendRun(Array(word.utf8)) }
+        let digest = try bytes.withUnsafeBytes { try BlockHasher(.sha2_256).digest($0) }
+        let name = digest[..<16].map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        return "\(home)/ingest-cli/uploads/\(name)"
+    }
+
+    /// - Returns: `nil` if the list is lost, so that the upload cannot be resumed.
+    func loadBlocks(of base: SavedUpload.Base, scratch: any ScratchSpace) -> BaseBlocks? {
+        do {
+            let blocks = BaseBlocks(
+                root: try CID(base.root), isComplete: base.isComplete, scratch: scratch)
+            try blocks.load(from: blocksPath)
+            return blocks
+        } catch {
+            return nil
+        }
+    }
+
     /// - Returns: `nil` when none is open, or when what is there is not ours.
     func load() throws -> SavedUpload? {
         guard try FileSystem.loadStatus(path) != nil else { return nil }
@@ -53,14 +84,23 @@ final class SavedUploads {
             SavedUpload.self, from: FileSystem.loadFile(path, byteLimit: 1 << 30))
     }
 
-    func save(_ upload: SavedUpload) throws {
+    func save(_ upload: SavedUpload, base: BaseBlocks?) throws {
+        var upload = upload
+        upload.base = base.map { .init(root: $0.root.description, isComplete: $0.isComplete) }
+        try base?.save(to: blocksPath)
         try FileSystem.saveFile(path, try JSONBody.encode(upload), permissions: 0o600)
+    }
+
+    /// Forgets the upload and keeps the lock.
+    func clear() throws {
+        try FileSystem.removeFile(path)
+        try FileSystem.removeFile(blocksPath)
     }
 
     /// There is nothing to go on with any more.
     func remove() throws {
         guard try FileSystem.loadStatus(directory) != nil else { return }
-        try FileSystem.removeFile(path)
+        try clear()
         try FileSystem.removeFile(directory + "/lock")
         do {
             try FileSystem.removeDirectory(directory)

@@ -19,6 +19,10 @@ package struct SourceUpload: Sendable {
     /// Where an open upload of this source may be remembered: what makes it the same.
     let identity: [String]
     var context: UploadContext
+    /// Set when only the blocks that a base lacks are sent.
+    var plan: VersionPlan?
+    /// The resume state, if an earlier process left one.
+    var lockedState: SavedUploads?
 
     package init(
         _ input: AddInput, _ parameters: AddParameters, identity: [String],
@@ -30,12 +34,14 @@ package struct SourceUpload: Sendable {
         self.context = context
     }
 
-    private var client: ServiceClient { context.client }
-    private var isArchive: Bool { parameters.format == .car }
+    var client: ServiceClient { context.client }
+    var isArchive: Bool { parameters.format == .car }
 
     package struct Outcome: Sendable {
-        package let root: ImportedEntry
+        package var root: ImportedEntry
         package let omissions: [WalkOmissions]
+        /// `nil` without a base.
+        package var version: VersionSummary?
     }
 
     /// What one upload is made with.
@@ -48,22 +54,39 @@ package struct SourceUpload: Sendable {
         let log: EntryLog
     }
 
-    /// Uploads, and reports all entries but the root.
-    package func run() async throws -> Outcome {
-        let manifest = try input.makeManifest(MultipartWriter(seed: (0, 0)), report: context.notify)
+    /// Sends `plan`, or else the whole source.
+    func send() async throws -> Outcome {
+        let manifest = try makeManifest()
         guard context.isResumable else {
             return try await inOneRequest(
                 try makeWork(manifest, isForm: true), isRepeatable: false)
         }
         guard let manifest else { return try await stream() }
         guard manifest.bodyByteCount >= Self.resumableByteCount else {
+            forget(lockedState)
             return try await sendSmall(try makeWork(manifest, isForm: true), manifest)
         }
-        let memory = try remember()
+        let memory = try lockedState ?? remember()
         let known = try await known(memory, manifest)
         return try await inPieces(
             try makeWork(manifest, isForm: !isArchive, seed: known?.seed), known?.upload,
             memory, fingerprints: manifest.fingerprints)
+    }
+
+    /// Resumes the upload in `lockedState`; `nil` if that is not possible.
+    func sendRemainder() async throws -> Outcome? {
+        guard let manifest = try makeManifest(), let known = try await known(lockedState, manifest)
+        else { return nil }
+        return try await inPieces(
+            try makeWork(manifest, isForm: !isArchive, seed: known.seed), known.upload, lockedState)
+    }
+
+    private func makeManifest() throws -> SourceManifest? {
+        guard let plan else {
+            return try input.makeManifest(MultipartWriter(seed: (0, 0)), report: context.notify)
+        }
+        return SourceManifest(
+            bodyByteCount: plan.summary.sentByteCount, fingerprints: plan.fingerprints)
     }
 
     /// What cannot be read again is kept in memory until the service has it.
@@ -109,7 +132,7 @@ package struct SourceUpload: Sendable {
         var (upload, memory) = (upload, memory)
         var retries = context.retries
         do {
-            let root = try await context.progress.showing(
+            let result = try await context.progress.showing(
                 meter, totalByteCount: byteCount.map { Int($0) }
             ) {
                 let id: String
@@ -135,7 +158,7 @@ package struct SourceUpload: Sendable {
                             try saved.save(
                                 SavedUpload(
                                     upload: id, seed: work.seed, bodyByteCount: byteCount,
-                                    fingerprints: fingerprints))
+                                    fingerprints: fingerprints), base: plan?.base)
                         } catch let error as IOError {
                             warnOfForgetting(error)
                             memory = nil
@@ -150,13 +173,13 @@ package struct SourceUpload: Sendable {
                     retries: retries, isWatched: context.progress.isShown)
                 let (root, answer) = try await transfer.run()
                 forget(memory)
-                let stored = try stored(root, answer)
+                let stored = try stored(root, answer, work)
                 // There is nothing to go on with, whatever becomes of the output.
                 upload = nil
                 return stored
             }
-            try work.log.closeBefore(root)
-            return Outcome(root: root, omissions: body.omissions)
+            try work.log.closeBefore(result.root)
+            return result
         } catch {
             await body.abandon()
             if let upload { throw await outcome(of: error, upload, memory) }
@@ -185,7 +208,7 @@ package struct SourceUpload: Sendable {
         var retries = context.retries
         let body = work.body
         do {
-            let root = try await context.progress.showing(
+            let result = try await context.progress.showing(
                 work.meter, totalByteCount: body.byteCount.map { Int($0) }
             ) {
                 let send = {
@@ -202,10 +225,10 @@ package struct SourceUpload: Sendable {
                     } else {
                         try await send()
                     }
-                return try stored(try await body.finish(), answer)
+                return try stored(try await body.finish(), answer, work)
             }
-            try work.log.closeBefore(root)
-            return Outcome(root: root, omissions: body.omissions)
+            try work.log.closeBefore(result.root)
+            return result
         } catch {
             // The caller sends the same body again in smaller requests.
             if isRepeatable, case ClientError.bodyTooLarge = error { throw error }
@@ -223,37 +246,60 @@ package struct SourceUpload: Sendable {
     ) throws -> Work {
         let seed = seed ?? [.random(in: 0...UInt64.max), .random(in: 0...UInt64.max)]
         let writer = MultipartWriter(seed: (high: seed[0], low: seed[1]))
-        let (meter, log) = (ProgressMeter(), EntryLog(context.onEntry))
+        let (meter, log) = (
+            ProgressMeter(), EntryLog(cache: try makeCacheWriter(manifest), context.onEntry)
+        )
         let body: any SourceBody
-        if isArchive {
+        if let plan {
+            body = try PartialArchiveBody(input, plan, form: isForm ? writer : nil)
+        } else if isArchive {
             body = try ArchiveBody(
                 input, manifest, form: isForm ? writer : nil)
         } else {
             body = try UploadBody(
                 byteCount: manifest?.bodyByteCount,
                 pipeline: try context.workshop.makePipeline(
-                    try parameters.importOptions(), sink: log)
+                    try parameters.importOptions(), sink: log), cache: log.cache
             ) { [input] in try FormReader(input, writer, manifest) }
         }
         return Work(
             seed: seed, contentType: writer.contentType, body: body, meter: meter, log: log)
     }
 
+    /// Small sources are not worth a cache entry.
+    private func makeCacheWriter(_ manifest: SourceManifest?) throws -> HashCacheWriter? {
+        guard let manifest else { return nil }
+        let isNamedTree = !parameters.pin.name.isEmpty && manifest.fingerprints.count > 1
+        guard isNamedTree || manifest.bodyByteCount >= Self.resumableByteCount else { return nil }
+        return try makeCache().map(HashCacheWriter.init)
+    }
+
     /// - Throws: When the service has stored another root than was found here.
-    private func stored(_ root: ImportedEntry, _ answer: AddedOutput) throws -> ImportedEntry {
+    private func stored(_ root: ImportedEntry, _ answer: AddedOutput, _ work: Work) throws
+        -> Outcome
+    {
         let text = answer.cid ?? "(none)"
         // A text that is no CID is a different root, whatever else is wrong with it.
         guard let found = try? CID(text), found.asV1 == root.cid.asV1 else {
             throw VerificationError.differentRoot(ours: root.cid, service: text)
         }
-        var root = root
-        if isArchive { root.cumulativeByteCount = answer.size ?? 0 }
-        return root
+        work.log.cache?.commit(root: root.cid, warn: context.notify)
+        var outcome = Outcome(root: root, omissions: work.body.omissions, version: plan?.summary)
+        guard plan == nil else { return outcome }
+        if isArchive { outcome.root.cumulativeByteCount = answer.size ?? 0 }
+        if let base = parameters.base, let stored = answer.storedBytes,
+            let reused = answer.reusedBytes
+        {
+            outcome.version = VersionSummary(
+                base: try CID(base), files: nil, sentByteCount: UInt64(work.meter.byteCount),
+                storedByteCount: stored, reusedByteCount: reused)
+        }
+        return outcome
     }
 
     // MARK: - Uploads of processes before this one
 
-    private func remember() throws -> SavedUploads? {
+    func remember() throws -> SavedUploads? {
         do {
             return try SavedUploads(identity)
         } catch let error as IOError {
@@ -282,10 +328,16 @@ package struct SourceUpload: Sendable {
         guard let memory, let saved = try memory.load(), saved.seed.count == 2 else { return nil }
         let old = SourceManifest(
             bodyByteCount: saved.bodyByteCount, fingerprints: saved.fingerprints)
-        if let change = try input.firstChange(since: old, now: manifest) {
+        let change: String? =
+            if plan == nil {
+                try input.firstChange(since: old, now: manifest)?.what
+            } else {
+                old.fingerprints == manifest.fingerprints ? nil : "its new blocks differ"
+            }
+        if let change {
             context.notify(
                 "aborting upload \(saved.upload) and starting over because the source changed: "
-                    + change.what)
+                    + change)
             await abort(saved.upload)
             return nil
         }
@@ -339,7 +391,7 @@ package struct SourceUpload: Sendable {
     }
 
     /// Nobody can send its rest any more. A service that cannot be told gives it up by itself, later.
-    private func abort(_ upload: String) async {
+    func abort(_ upload: String) async {
         // Not cancelled with what is cancelled here.
         await Task { [client] in try? await client.abortUpload(upload) }.value
     }

@@ -10,6 +10,9 @@ package struct UploadContext: Sendable {
     let notify: NoticeHandler
     /// When `false`, an upload is a single request without retries.
     package var isResumable = true
+    package var base = UploadBase.newestVersion
+    /// Reads every file, even if the hash cache lists it as unchanged.
+    package var rehashes = false
     package var progress: any ProgressDisplay = HiddenProgress()
     /// Receives every entry except the root.
     package var onEntry: EntryLog.Handler = { _ in }

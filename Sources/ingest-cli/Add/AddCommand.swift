@@ -26,6 +26,9 @@ struct AddCommand: AsyncParsableCommand {
             pinned root again keeps the pin options that you omit, except that the pin becomes \
             permanent without --expire-in.
 
+            With a base, only the blocks that it lacks are sent and stored, and the root is that of \
+            a full upload. With --name, the default base is the newest version of that name.
+
             Examples:
               ingest-cli add --name photos --rmin 2 --rmax 2 ./photos
               tar -c logs | ingest-cli add -Q --expire-in 30d -
@@ -112,6 +115,7 @@ struct AddCommand: AsyncParsableCommand {
     var progress: Bool?
 
     @OptionGroup(title: "CID options") var importFlags: ImportFlags
+    @OptionGroup(title: "Version options") var versionFlags: VersionFlags
     @OptionGroup(title: "Pin options") var pinFlags: PinFlags
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
@@ -129,6 +133,9 @@ struct AddCommand: AsyncParsableCommand {
             throw ValidationError("--stdin-name must be a file name without a directory")
         }
         if jobs < 1 || jobs > 64 { throw ValidationError("--jobs must be between 1 and 64") }
+        if onlyHash && versionFlags.base != nil {
+            throw ValidationError("--only-hash works offline; use --dry-run to compare with --base")
+        }
         if onlyHash && dryRun {
             throw ValidationError("--only-hash and --dry-run cannot be combined")
         }
@@ -153,8 +160,12 @@ struct AddCommand: AsyncParsableCommand {
                 try await hash(inputs, parameters, bar)
             } else if dryRun {
                 try await service.withClient { client in
-                    try await DryRun(parameters: parameters, client: client, isJSON: service.isJSON)
-                        .run(inputs, bar: bar, report)
+                    var context = try makeContext(client, bar)
+                    context.onEntry = { _ in }
+                    let plan = DryRun(
+                        parameters: parameters, client: client, context: context,
+                        isJSON: service.isJSON)
+                    return try await plan.run(inputs, bar: bar, report)
                 }
             } else {
                 try await service.withClient { client in
@@ -262,6 +273,8 @@ struct AddCommand: AsyncParsableCommand {
             bytesPerSecond: limitUpload.map { try FlagValue.rate($0, flag: "--limit-upload") },
             notify: Console.notify)
         context.isResumable = resume == .auto
+        context.base = versionFlags.uploadBase
+        context.rehashes = versionFlags.rehash
         context.progress = bar
         context.onEntry = style.printEntry
         return context

@@ -1,5 +1,6 @@
 import Importer
 import IngestAPI
+import IngestClient
 import Multiformats
 
 /// Which lines an add prints.
@@ -16,6 +17,20 @@ enum AddOutputStyle {
     /// Prints an entry below the root, unless only the root is wanted.
     func printEntry(_ entry: ImportedEntry) throws {
         if self != .rootOnly { try Console.shared.printLines(line(entry)) }
+    }
+
+    /// Prints the root of an upload, and how it differs from its base.
+    func printRoot(_ outcome: SourceUpload.Outcome) throws {
+        var text = line(outcome.root)
+        let report = outcome.version.map(VersionReport.init)
+        if self == .json, let report {
+            let field = try Array(",\"version\":".utf8) + JSONBody.encode(report)
+            text.insert(contentsOf: field, at: text.count - "}\n".utf8.count)
+        }
+        try Console.shared.printLines(text)
+        guard self == .full, let report else { return }
+        try Console.shared.flush()
+        for line in report.lines(isDryRun: false) { Console.shared.printError(line) }
     }
 
     func line(_ entry: ImportedEntry) -> [UInt8] {

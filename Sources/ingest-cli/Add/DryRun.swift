@@ -9,6 +9,7 @@ import ShardPlanner
 struct DryRun {
     let parameters: AddParameters
     let client: ServiceClient
+    let context: UploadContext
     let isJSON: Bool
 
     /// - Parameter report: Tells what was left out; whether that makes the plan partial.
@@ -16,22 +17,40 @@ struct DryRun {
     func run(
         _ inputs: [AddInput], bar: ProgressBar, _ report: ([WalkOmissions]) -> Bool
     ) async throws -> Bool {
-        let workshop = try ImportWorkshop()
         var isPartial = false
         for input in inputs {
-            let sink = PlanSink(shardLimit: parameters.shardByteLimit, scratch: workshop.scratch)
-            let meter = ProgressMeter()
-            let job = LocalImport(
-                input: input,
-                pipeline: try workshop.makePipeline(try parameters.importOptions(), sink: sink),
-                meter: meter)
-            let (root, omissions) = try await bar.showing(meter, totalByteCount: nil, job.run)
+            let sink = PlanSink(
+                shardLimit: parameters.shardByteLimit, scratch: context.workshop.scratch)
+            let version = try await compareWithBase(input, sink)
+            let (root, omissions) =
+                if let version { (version.root, version.omissions) } else {
+                    try await hash(input, sink, bar)
+                }
             if report(omissions) { isPartial = true }
             var plan = try sink.finish(root: root.cid)
             let peers = try await place(&plan)
-            try print(plan, peers)
+            try print(plan, peers, version.map { VersionReport($0.summary) })
         }
         return isPartial
+    }
+
+    private func compareWithBase(_ input: AddInput, _ sink: PlanSink) async throws -> VersionPlan? {
+        do {
+            let upload = SourceUpload(input, parameters, identity: [], in: context)
+            return try await upload.preview(newBlocks: sink)
+        } catch ClientError.unreachable where context.base == .newestVersion {
+            Console.notify("the plan ignores earlier versions, because the service is unreachable")
+            return nil
+        }
+    }
+
+    private func hash(
+        _ input: AddInput, _ sink: PlanSink, _ bar: ProgressBar
+    ) async throws -> (ImportedEntry, [WalkOmissions]) {
+        let meter = ProgressMeter()
+        let pipeline = try context.workshop.makePipeline(parameters.importOptions(), sink: sink)
+        let job = LocalImport(input: input, pipeline: pipeline, meter: meter)
+        return try await bar.showing(meter, totalByteCount: nil, job.run)
     }
 
     /// Asks the service where the shards would go. Without one, that is left open: no reason to keep the
@@ -40,6 +59,7 @@ struct DryRun {
     /// - Returns: The peers, for their names.
     private func place(_ plan: inout ShardPlan) async throws -> [PeerDocument] {
         let sizes = plan.shards.map(\.fileByteCount)
+        if sizes.isEmpty { return [] }
         do {
             let answer = try await client.plan(fileByteCounts: sizes, parameters.pin.queryItems)
             var peers: [PeerDocument] = []
@@ -61,13 +81,17 @@ struct DryRun {
 
     // MARK: Printing
 
-    private func print(_ plan: ShardPlan, _ documents: [PeerDocument]) throws {
+    private func print(_ plan: ShardPlan, _ documents: [PeerDocument], _ version: VersionReport?)
+        throws
+    {
         if isJSON {
-            return try Console.shared.printLine(JSONBody.encode(PlanDocument(plan)))
+            return try Console.shared.printLine(JSONBody.encode(PlanDocument(plan, version)))
         }
         let names = Dictionary(documents.map { ($0.id, $0.peername) }) { first, _ in first }
         try Console.shared.printLine("root         \(plan.root)")
-        try Console.shared.printLine("cluster DAG  \(plan.clusterDAG)")
+        for line in version?.lines(isDryRun: true) ?? ["cluster DAG  \(plan.clusterDAG)"] {
+            try Console.shared.printLine(line)
+        }
         try Console.shared.printLine("profile      \(parameters.profile.rawValue)")
         var table = TextTable(["SHARD", "CID", "BLOCKS", "BYTES", "FILE BYTES", "PEERS"])
         table.rightAligned = [0, 2, 3, 4]
@@ -104,17 +128,20 @@ private struct PlanDocument: Encodable {
     }
 
     var root: String
-    var clusterDAG: String
+    /// Absent with a base: it also lists the reused shards, which only the service knows.
+    var clusterDAG: String?
+    var version: VersionReport?
     var shards: [Shard]
 
     enum CodingKeys: String, CodingKey {
-        case root, shards
+        case root, shards, version
         case clusterDAG = "cluster_dag"
     }
 
-    init(_ plan: ShardPlan) {
+    init(_ plan: ShardPlan, _ version: VersionReport?) {
+        self.version = version
         root = plan.root.description
-        clusterDAG = plan.clusterDAG.description
+        clusterDAG = version == nil ? plan.clusterDAG.description : nil
         shards = plan.shards.map {
             Shard(
                 number: $0.number, cid: $0.cid.description, blocks: $0.blockCount,

@@ -28,7 +28,7 @@ struct UploadQueue {
             while let (index, result) = try await group.next() {
                 switch result {
                 case .success(let outcome):
-                    try roots.add(outcome.root, at: index)
+                    try roots.add(outcome, at: index)
                     added.append(outcome.root.cid)
                     if report(outcome.omissions) { isPartial = true }
                 case .failure(let error): failures.append(error)
@@ -67,7 +67,7 @@ struct UploadQueue {
 
 /// Prints roots as they come, or, where nothing else tells which is which, in their order.
 private struct OrderedRoots {
-    private var roots: [ImportedEntry?]
+    private var roots: [SourceUpload.Outcome?]
     private var printedCount = 0
     private let style: AddOutputStyle
 
@@ -76,7 +76,7 @@ private struct OrderedRoots {
         self.style = style
     }
 
-    mutating func add(_ root: ImportedEntry, at index: Int) throws {
+    mutating func add(_ root: SourceUpload.Outcome, at index: Int) throws {
         guard style == .rootOnly else { return try print(root) }
         roots[index] = root
         while printedCount < roots.count, let next = roots[printedCount] {
@@ -93,7 +93,7 @@ private struct OrderedRoots {
         printedCount = roots.count
     }
 
-    private func print(_ root: ImportedEntry) throws {
-        try Console.shared.printLines(style.line(root))
+    private func print(_ root: SourceUpload.Outcome) throws {
+        try style.printRoot(root)
     }
 }

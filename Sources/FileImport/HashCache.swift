@@ -1,0 +1,75 @@
+import Glibc
+import Synchronization
+
+/// The on-disk record of the root of each file in the latest import of a source.
+///
+/// The file is a sequence of frames: a 4-byte length, a SHA-256 checksum and a payload. The first
+/// frame holds the import's root and is padded; the last is empty. The others hold records in the
+/// order of the walk, so reading and writing are sequential and need constant memory.
+package struct HashCache: Sendable {
+    static let headerByteCount = 256
+    static let frameHeadByteCount = 36
+    private static let formatVersion = 1
+    private static let lifetimeSeconds: Int64 = 180 * 86_400
+    private static let hasPruned = Atomic(false)
+
+    let directory: String
+    private let home: String
+    private let identity: [UInt8]
+    private let treeNumbers: [[UInt8]: Int]
+
+    /// `$XDG_CACHE_HOME/ingest-cli/hashes`, or `nil` without a home directory.
+    package static var defaultHome: String? {
+        let base = environment("XDG_CACHE_HOME") ?? environment("HOME").map { $0 + "/.cache" }
+        return base.map { $0 + "/ingest-cli/hashes" }
+    }
+
+    package init(_ input: AddInput, _ options: ImportOptions, home: String) throws {
+        var bytes = Array("\(Self.formatVersion) \(options)".utf8)
+        for path in try input.absolutePaths() {
+            let names = path.split(separator: "/").filter { $0 != "." }
+            bytes.appendRun(Array(names.joined(separator: "/").utf8))
+        }
+        identity = try Self.digest(bytes)
+        self.home = home
+        directory = "\(home)/\(Hexadecimal.text(identity.prefix(16)))"
+        treeNumbers = Dictionary(zip(input.trees.map(\.name), 0...)) { first, _ in first }
+    }
+
+    var path: String { directory + "/files" }
+
+    /// Keys sort bytewise in the order of the walk.
+    func key(of path: ImportPath) -> [UInt8] {
+        let number = treeNumbers.count == 1 ? 0 : path.components.first.flatMap { treeNumbers[$0] }
+        var key: [UInt8] = []
+        key.reserveCapacity(128)
+        withUnsafeBytes(of: UInt32(number ?? 0).bigEndian) { key.append(contentsOf: $0) }
+        for name in path.components.dropFirst() {
+            key.append(0)
+            key.append(contentsOf: name)
+        }
+        return key
+    }
+
+    /// The checksum covers the identity, so the cache of another source or profile is invalid.
+    func frameHead(_ payload: [UInt8]) throws -> [UInt8] {
+        let length = withUnsafeBytes(of: UInt32(payload.count).bigEndian) { Array($0) }
+        return try length + Self.digest(identity + payload)
+    }
+
+    /// Removes the caches that have not been written for half a year, once per process.
+    func pruneOthers() throws {
+        guard !Self.hasPruned.exchange(true, ordering: .relaxed) else { return }
+        let (parent, now) = (try Directory(home), Int64(time(nil)))
+        for name in try parent.loadNames() {
+            guard let status = try parent.loadStatus(name),
+                now - status.modifiedSeconds > Self.lifetimeSeconds
+            else { continue }
+            try FileSystem.removeTree("\(home)/\(String(decoding: name, as: UTF8.self))")
+        }
+    }
+
+    private static func digest(_ bytes: [UInt8]) throws -> [UInt8] {
+        try bytes.withUnsafeBytes { try BlockHasher(.sha2_256).digest($0) }
+    }
+}

@@ -1,0 +1,119 @@
+import FileImport
+import Importer
+import IngestAPI
+import Multiformats
+import PosixIO
+
+/// The partial CAR of a `VersionPlan` as a request body that can start at any offset.
+///
+/// `@unchecked Sendable`: the transport requests one piece at a time, and `begin` is called only
+/// between requests.
+final class PartialArchiveBody: SourceBody, @unchecked Sendable {
+    private let input: AddInput
+    private let plan: VersionPlan
+    private let readers: WorkerPool
+    private let opening: [UInt8]
+    private let closing: [UInt8]
+    private let length: UInt64
+    /// The body offsets of the next section and of the first byte to send.
+    private var position: UInt64 = 0
+    private var start: UInt64 = 0
+    private var recipeOffset: UInt64 = 0
+    private var source: ArchiveRecipe.File?
+    private var file: FileDescriptor?
+    private var parent: (names: ArraySlice<[UInt8]>, directory: Directory)?
+
+    /// - Parameter form: Wraps the CAR in a multipart form; `nil` sends it bare.
+    init(_ input: AddInput, _ plan: VersionPlan, form: MultipartWriter?) throws {
+        var (form, head, end) = (form, [UInt8](), [UInt8]())
+        let path = try ImportPath(components: [Array("version.car".utf8)])
+        form?.appendHead(of: UploadEntry(kind: .file, path: path), to: &head)
+        form?.appendEnd(to: &end)
+        head += CARHeader(roots: [plan.root.cid]).encoded
+        self.input = input
+        self.plan = plan
+        opening = head
+        closing = end
+        length = UInt64(head.count + end.count) + plan.recipe.byteCount
+        readers = try WorkerPool(name: "read", threadCount: 1)
+    }
+
+    var byteCount: UInt64? { length }
+
+    var omissions: [WalkOmissions] { plan.omissions }
+
+    func begin(at offset: UInt64) {
+        start = offset
+        if offset < position { (position, recipeOffset) = (0, 0) }
+    }
+
+    func next() async throws -> TransferBuffer? {
+        guard max(position, start) < length else { return nil }
+        return try await readers.run { [self] in try nextPiece() }
+    }
+
+    func finish() -> ImportedEntry { plan.root }
+
+    func abandon() {}
+
+    private func nextPiece() throws -> TransferBuffer {
+        var piece = TransferBuffer(capacity: 2 * FormReader.pieceByteCount)
+        while position < length, piece.byteCount < FormReader.pieceByteCount / 2 {
+            let section = try nextSection()
+            let end = position + UInt64(section.byteCount)
+            defer { position = end }
+            guard end > start else { continue }
+            piece.append(section.head)
+            if !section.content.isEmpty { try read(section.content, into: &piece) }
+            piece.append(section.tail)
+            if position < start { piece.dropFirst(Int(start - position)) }
+        }
+        return piece
+    }
+
+    private func nextSection() throws -> ArchiveRecipe.Section {
+        if position == 0 { return ArchiveRecipe.Section(head: opening) }
+        while let step = try plan.recipe.step(at: &recipeOffset) {
+            switch step {
+            case .file(let next): (source, file) = (next, nil)
+            case .section(let section): return section
+            }
+        }
+        return ArchiveRecipe.Section(head: closing)
+    }
+
+    private func read(_ range: Range<Int>, into piece: inout TransferBuffer) throws {
+        guard let source else { preconditionFailure("a file step precedes its sections") }
+        do {
+            let file = try self.file ?? openSource(source.path)
+            self.file = file
+            let count = try piece.append(atMost: range.count) {
+                try file.fill($0, at: range.lowerBound)
+            }
+            guard count == range.count,
+                try ArchiveRecipe.File(source.path, file.loadStatus()) == source
+            else { throw FileChanged(path: file.path) }
+        } catch let error as IOError where error.isAboutKind {
+            throw SourceChanged(by: error)
+        }
+    }
+
+    /// Opens one name at a time, because a whole path may exceed PATH_MAX.
+    private func openSource(_ path: ImportPath) throws -> FileDescriptor {
+        let (names, follows) = (path.components, input.followsSymlinks)
+        let name = names[names.count - 1]
+        if let parent, parent.names == names.dropLast() {
+            return try parent.directory.openFile(name, followingLinks: follows)
+        }
+        guard let top = input.trees.first(where: { $0.name == names[0] })?.argument.bytes else {
+            preconditionFailure("every path starts with the name of a tree")
+        }
+        if names.count == 1 { return try Directory.current.openFile(top, followingLinks: true) }
+        var directory = try Directory.current.openDirectory(top, followingLinks: true)
+        for inner in names.dropFirst().dropLast() {
+            directory = try directory.openDirectory(inner, followingLinks: follows)
+        }
+        parent = (names.dropLast(), directory)
+        return try directory.openFile(name, followingLinks: follows)
+    }
+}

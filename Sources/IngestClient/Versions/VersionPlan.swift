@@ -1,0 +1,15 @@
+import FileImport
+import Importer
+
+/// A hashed source, and the partial CAR that turns its base into it.
+///
+/// `@unchecked Sendable`: one upload owns it, and reads its scratch files one call at a time.
+package struct VersionPlan: @unchecked Sendable {
+    package let root: ImportedEntry
+    package let omissions: [WalkOmissions]
+    package let summary: VersionSummary
+    let base: BaseBlocks
+    let recipe: ArchiveRecipe
+    /// Equal for plans that produce the same CAR.
+    let fingerprints: [UInt64]
+}

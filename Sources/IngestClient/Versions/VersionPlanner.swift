@@ -1,0 +1,150 @@
+import FileImport
+import ImportPipeline
+import Importer
+import Multiformats
+import Spill
+
+/// Imports a source locally and collects the blocks that its base lacks.
+///
+/// The plan depends only on the source and the base's blocks, never on the cache: a file is skipped
+/// only if none of its blocks would be sent.
+final class VersionPlanner: BlockSink {
+    private struct PendingFile {
+        let file: ArchiveRecipe.File
+        /// Whether the cache describes the base, so that `cached` is the file's CID there.
+        let isCacheOfBase: Bool
+        let cached: CID?
+    }
+
+    private let options: ImportOptions
+    private let base: BaseBlocks
+    private let log: EntryLog
+    private let workshop: ImportWorkshop
+    private let recipe: ArchiveRecipe
+    private let keys: CIDKeys
+    private let planned: SpillTable
+    /// Files that the pipeline has received and not finished. Leaves belong to the first.
+    private var pending: ArraySlice<PendingFile> = []
+    private var fileOffset = 0
+    private var isFileInRecipe = false
+    private var counts = VersionSummary.FileCounts()
+    private var storedByteCount: UInt64 = 0
+    private var fingerprint: UInt64 = 0
+
+    var cache: HashCacheReader?
+    /// Compares paths when the cache does not describe the base.
+    var listing: BaseListing?
+    /// Also receives each block of the partial CAR.
+    var newBlocks: (any BlockSink)?
+
+    init(_ options: ImportOptions, base: BaseBlocks, log: EntryLog, workshop: ImportWorkshop) throws
+    {
+        let seed = UInt64.random(in: 0...UInt64.max)
+        self.options = options
+        self.base = base
+        self.log = log
+        self.workshop = workshop
+        recipe = try ArchiveRecipe(scratch: workshop.scratch)
+        keys = CIDKeys(seed: seed)
+        planned = SpillTable(scratch: workshop.scratch, memoryEntryLimit: 1 << 16, seed: seed)
+    }
+
+    /// - Parameter meter: Counts the bytes that are read.
+    func plan(_ input: AddInput, meter: ProgressMeter) async throws -> VersionPlan {
+        var job = LocalImport(
+            input: input, pipeline: try workshop.makePipeline(options, sink: self), meter: meter)
+        job.knownRoot = knownRoot
+        let (root, omissions) = try await job.run()
+        try log.closeBefore(root)
+        let summary = VersionSummary(
+            base: base.root, files: input.stream == nil ? counts : nil,
+            // A stream cannot be read twice, so all of it is sent.
+            sentByteCount: input.stream != nil
+                ? root.fileByteCount
+                : UInt64(CARHeader(roots: [root.cid]).encoded.count) + recipe.byteCount,
+            storedByteCount: storedByteCount,
+            reusedByteCount: max(root.cumulativeByteCount, storedByteCount) - storedByteCount)
+        return VersionPlan(
+            root: root, omissions: omissions, summary: summary, base: base, recipe: recipe,
+            fingerprints: [root.cid.multihashKey32.word0, fingerprint])
+    }
+
+    // MARK: Files
+
+    private func knownRoot(_ entry: WalkedEntry) throws -> HashedFile? {
+        let stamp = FileStamp(entry.status)
+        let record = cache?.record(for: entry.path)
+        log.cache?.expect(entry.path, stamp)
+        pending.append(
+            PendingFile(
+                file: ArchiveRecipe.File(entry.path, entry.status),
+                isCacheOfBase: cache?.root?.asV1 == base.root.asV1, cached: record?.file.cid))
+        guard let record, record.matches(stamp), base.isComplete || record.file.cid.codec == .raw,
+            try base.contains(record.file.cid)
+        else { return nil }
+        return record.file
+    }
+
+    func entryDone(_ entry: ImportedEntry) async throws {
+        try log.entryDone(entry)
+        guard entry.kind == .file, let done = pending.popFirst() else { return }
+        (fileOffset, isFileInRecipe) = (0, false)
+        var previous = done.cached
+        if !done.isCacheOfBase { previous = try await cidInBase(of: done, now: entry.cid) }
+        if previous == nil {
+            counts.new += 1
+        } else if previous?.asV1 == entry.cid.asV1 {
+            counts.unchanged += 1
+        } else {
+            counts.changed += 1
+        }
+    }
+
+    private func cidInBase(of done: PendingFile, now cid: CID) async throws -> CID? {
+        do {
+            let names = done.file.path.components.dropFirst(options.wrap ? 0 : 1)
+            if let listing { return try await listing.cid(at: names) }
+        } catch  where error is ClientError || error is VerificationError {
+            // The counts must not fail an upload, e.g. with a token that cannot read the base.
+            listing = nil
+        }
+        return try base.contains(cid) ? cid : nil
+    }
+
+    // MARK: Blocks
+
+    func put(_ cid: CID, _ block: BlockBytes) async throws {
+        let content = contentRange(cid, block)
+        defer { fileOffset += content.count }
+        guard try !base.contains(cid),
+            try planned.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
+        else { return }
+        if !content.isEmpty, !isFileInRecipe, let current = pending.first {
+            try recipe.append(.file(current.file))
+            isFileInRecipe = true
+        }
+        var section = ArchiveRecipe.Section(
+            head: [], content: fileOffset..<fileOffset + content.count)
+        CARWriter.appendSectionHead(cid, blockByteCount: block.byteCount, to: &section.head)
+        section.head.append(contentsOf: block.prefix)
+        section.head.append(contentsOf: block.payload[..<content.lowerBound])
+        section.tail.append(
+            contentsOf: UnsafeRawBufferPointer(rebasing: block.payload[content.upperBound...]))
+        section.tail.append(contentsOf: block.suffix)
+        try recipe.append(.section(section))
+        storedByteCount += UInt64(block.byteCount)
+        fingerprint = fingerprint &* 0x100_0000_01B3 &+ cid.multihashKey32.word0
+        try await newBlocks?.put(cid, block)
+    }
+
+    /// The part of the block's payload that can be read again from the current file.
+    private func contentRange(_ cid: CID, _ block: BlockBytes) -> Range<Int> {
+        // Inlined leaves never arrive here, so the offsets of the leaves after them are unknown.
+        guard options.inlineLimit ?? 0 < options.chunker.minimumChunkByteCount else { return 0..<0 }
+        if cid.codec == .raw || !block.prefix.isEmpty { return 0..<block.payload.count }
+        // A node with links starts with them, not with the Data tag.
+        guard block.payload.first == 0x0a else { return 0..<0 }
+        // Symlinks and empty directories are not leaves of a file.
+        return (try? UnixFSLeaf.payloadRange(of: block.payload, cid: cid)) ?? 0..<0
+    }
+}

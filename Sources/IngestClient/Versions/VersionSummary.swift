@@ -1,0 +1,19 @@
+import Multiformats
+
+/// How an upload differs from its base.
+package struct VersionSummary: Equatable, Sendable {
+    /// Regular files, compared by path and CID.
+    package struct FileCounts: Equatable, Sendable {
+        package var new = 0
+        package var changed = 0
+        package var unchanged = 0
+    }
+
+    package let base: CID
+    /// `nil` for a stream or a CAR file, which only the service compares with the base.
+    package var files: FileCounts?
+    package var sentByteCount: UInt64
+    /// The bytes of new blocks, before replication or parity.
+    package var storedByteCount: UInt64
+    package var reusedByteCount: UInt64
+}
