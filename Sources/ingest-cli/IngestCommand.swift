@@ -20,7 +20,7 @@ struct IngestCommand: AsyncParsableCommand {
         version: Version.text,
         subcommands: [
             AddCommand.self, GetCommand.self, CatCommand.self, LsCommand.self, ShardsCommand.self,
-            PinCommand.self,
+            PinCommand.self, VersionsCommand.self, DiffCommand.self, PruneCommand.self,
             StatusCommand.self, UploadsCommand.self, PeersCommand.self, VerifyCommand.self,
             ScrubCommand.self, ReceiptCommand.self, RebalanceCommand.self, ReadOnlyCommand.self,
             TokensCommand.self, HealthCommand.self, DoctorCommand.self, VersionCommand.self,
