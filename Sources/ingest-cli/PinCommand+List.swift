@@ -106,6 +106,7 @@ extension PinCommand {
         }
 
         private static func replicas(of pin: GlobalPinInfo) -> String? {
+            if let erasure = pin.erasure { return erasure }
             guard let low = pin.replicationFactorMin, let high = pin.replicationFactorMax else {
                 return nil
             }
@@ -121,7 +122,9 @@ extension PinCommand {
             ("cid", pin.cid),
             ("type", pin.type.rawValue),
             ("name", pin.name),
-            ("copies", "\(pin.replicationFactorMin) to \(pin.replicationFactorMax)"),
+            pin.erasure.map { ("erasure", $0) } ?? (
+                "copies", "\(pin.replicationFactorMin) to \(pin.replicationFactorMax)"
+            ),
             ("allocations", pin.userAllocations.joined(separator: " ")),
             ("peers", pin.allocations.joined(separator: " ")),
             ("shard size", pin.shardSize == 0 ? "" : "\(pin.shardSize)"),

@@ -16,6 +16,7 @@ extension PinCommand {
 
                 Examples:
                   ingest-cli pin update photos --rmin 2 --rmax 2
+                  ingest-cli pin update photos --erasure 4+2
                   ingest-cli pin update photos --name archive --no-expiry
                 """)
 
@@ -34,6 +35,12 @@ extension PinCommand {
             name: [.customLong("rmax"), .customLong("replication-max")], parsing: .unconditional,
             help: "Target number of replicas; -1 for one on every peer.")
         var replicationMax: Int?
+
+        @Option(
+            help: ArgumentHelp(
+                "Convert to K data and M parity fragments, e.g. 4+2. --rmin and --rmax convert "
+                    + "back to replicas.", valueName: "K+M"))
+        var erasure: String?
 
         @Option(help: "Comma-separated IDs of the only peers that may hold replicas.")
         var allocations: String?
@@ -80,7 +87,7 @@ extension PinCommand {
 
         private func changes() throws -> [QueryItem] {
             let values: [(String, String?)] = [
-                ("name", name), ("user-allocations", allocations),
+                ("name", name), ("erasure", erasure), ("user-allocations", allocations),
                 ("replication-min", replicationMin?.description),
                 ("replication-max", replicationMax?.description),
                 ("expire-in", expireIn), ("expire-at", expireAt),

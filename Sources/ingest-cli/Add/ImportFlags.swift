@@ -123,6 +123,16 @@ struct PinFlags: ParsableArguments {
         help: "Target number of replicas; -1 for every peer.")
     var replicationMax: Int?
 
+    @Option(
+        help: ArgumentHelp(
+            "Store each shard as K data and M parity fragments on distinct hosts, e.g. 4+2.",
+            valueName: "K+M"))
+    var erasure: String?
+
+    @Option(
+        help: "Minimum number of fragments for the upload to succeed, at least K+1. Default: K+M.")
+    var erasureMin: Int?
+
     @Option(help: "Restrict replicas to these peers (comma-separated peer IDs).")
     var allocations: String?
 
@@ -139,6 +149,8 @@ struct PinFlags: ParsableArguments {
             ("shard-size", shardByteCount.map(String.init)),
             ("replication-min", replicationMin.map(String.init)),
             ("replication-max", replicationMax.map(String.init)),
+            ("erasure", erasure),
+            ("erasure-min", erasureMin.map(String.init)),
             ("user-allocations", allocations),
             ("expire-in", expireIn),
         ]

@@ -18,13 +18,14 @@ struct ReplicaWarning {
     }
 
     private func message(for roots: [CID]) async throws -> String? {
-        guard !roots.isEmpty, try await client.identity().clusterPeers.count > 1 else { return nil }
+        guard !roots.isEmpty, pin.erasure == nil, try await client.identity().clusterPeers.count > 1
+        else { return nil }
         var affected: [CID] = []
         do {
             // The pin decides, not the request: adding a root again keeps its replicas.
             for root in roots {
                 let stored = try await client.allocation(root.description, owner: nil)
-                if stored.replicationFactorMax == 1 { affected.append(root) }
+                if stored.replicationFactorMax == 1, stored.erasure == nil { affected.append(root) }
             }
         } catch ClientError.refused(let document) where document.status == 403 {
             return try await messageWithoutReadScope()
