@@ -87,6 +87,7 @@ extension SourceUpload {
     private func partial(_ plan: VersionPlan) -> SourceUpload {
         var upload = self
         upload.plan = plan
+        upload.parameters.totals = plan.totals
         upload.parameters.format = .car
         upload.parameters.overrides = ImportOptions.Overrides()
         upload.parameters.base = plan.base.root.description

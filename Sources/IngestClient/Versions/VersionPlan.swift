@@ -1,5 +1,6 @@
 import FileImport
 import Importer
+import IngestAPI
 
 /// A hashed source, and the partial CAR that turns its base into it.
 ///
@@ -8,6 +9,8 @@ package struct VersionPlan: @unchecked Sendable {
     package let root: ImportedEntry
     package let omissions: [WalkOmissions]
     package let summary: VersionSummary
+    /// The size of the whole tree, which the service cannot derive from a partial CAR.
+    let totals: AddParameters.Totals
     let base: BaseBlocks
     let recipe: ArchiveRecipe
     /// Equal for plans that produce the same CAR.

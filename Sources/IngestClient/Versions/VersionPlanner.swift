@@ -1,6 +1,7 @@
 import FileImport
 import ImportPipeline
 import Importer
+import IngestAPI
 import Multiformats
 import Spill
 
@@ -29,6 +30,7 @@ final class VersionPlanner: BlockSink {
     private var isFileInRecipe = false
     private var counts = VersionSummary.FileCounts()
     private var storedByteCount: UInt64 = 0
+    private var contentByteCount: UInt64 = 0
     private var fingerprint: UInt64 = 0
 
     var cache: HashCacheReader?
@@ -64,8 +66,12 @@ final class VersionPlanner: BlockSink {
                 : UInt64(CARHeader(roots: [root.cid]).encoded.count) + recipe.byteCount,
             storedByteCount: storedByteCount,
             reusedByteCount: max(root.cumulativeByteCount, storedByteCount) - storedByteCount)
+        var totals = AddParameters().totals
+        totals.contentByteCount = Int(clamping: contentByteCount)
+        totals.fileCount = counts.new + counts.changed + counts.unchanged
         return VersionPlan(
-            root: root, omissions: omissions, summary: summary, base: base, recipe: recipe,
+            root: root, omissions: omissions, summary: summary, totals: totals, base: base,
+            recipe: recipe,
             fingerprints: [root.cid.multihashKey32.word0, fingerprint])
     }
 
@@ -89,6 +95,7 @@ final class VersionPlanner: BlockSink {
         try log.entryDone(entry)
         guard entry.kind == .file, let done = pending.popFirst() else { return }
         (fileOffset, isFileInRecipe) = (0, false)
+        contentByteCount += entry.fileByteCount
         var previous = done.cached
         if !done.isCacheOfBase { previous = try await cidInBase(of: done, now: entry.cid) }
         if previous == nil {
