@@ -13,7 +13,7 @@ class Client:
         self.program, self.address = bench.options.cli, api.url
         # Uploads that are open are remembered there.
         self._state = bench.directory / 'state'
-        self._variables = {'XDG_STATE_HOME': str(self._state)}
+        self._variables = {'XDG_STATE_HOME': str(self._state), 'XDG_CACHE_HOME': str(bench.directory / 'cache')}
         if token := dict(api.headers).get('Authorization', '').removeprefix('Bearer '):
             file = bench.directory / 'token-of-the-client'
             file.write_text(token)

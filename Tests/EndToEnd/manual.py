@@ -47,7 +47,8 @@ class Shell:
         self._environment = {
             **{name: value for name, value in os.environ.items() if not name.startswith('INGEST')},
             'PATH': f'{programs}:{os.environ["PATH"]}', 'INGESTD_BIN': str(programs),
-            'TMPDIR': str(bench.directory), 'XDG_STATE_HOME': str(bench.directory)}
+            'TMPDIR': str(bench.directory), 'XDG_STATE_HOME': str(bench.directory),
+            'XDG_CACHE_HOME': str(bench.directory / 'cache')}
         if daemon:
             self._environment['INGEST_API'] = daemon.api.url
 

@@ -1,0 +1,66 @@
+import Multiformats
+import Testing
+
+@testable import FileImport
+@testable import IngestClient
+
+struct VersionPlanTests {
+    private func read(_ body: PartialArchiveBody, from offset: Int) async throws -> [UInt8] {
+        body.begin(at: UInt64(offset))
+        var bytes: [UInt8] = []
+        while let piece = try await body.next() { bytes += piece.withBytes { Array($0) } }
+        return bytes
+    }
+
+    @Test(arguments: [
+        "chunker=size-100", "chunker=size-100&raw-leaves=false&max-file-links=3",
+        "chunker=size-100&layout=trickle&cid-version=0&raw-leaves=false",
+        "chunker=size-100&preserve-mode=true&preserve-mtime=true",
+        "chunker=rabin-16-32-64&inline=true", "chunker=size-100&inline=true&hash=blake3",
+        "wrap-with-directory=true&max-directory-links=2",
+    ])
+    func thePartialCARHoldsExactlyTheNewBlocksFromAnyOffset(query: String) async throws {
+        let (place, old, new) = (try TemporaryDirectory(), MemoryBlocks(), MemoryBlocks())
+        let (tree, text) = (try FileTree(place, query), "\(Array(0..<300))")
+        for name in ["same", "d/edited"] { try place.write(name, name + text) }
+        let workshop = try ImportWorkshop()
+        let base = BaseBlocks(
+            root: try await old.add(tree), isComplete: true, scratch: workshop.scratch)
+        for cid in old.blocks.keys {
+            var key = [UInt8](repeating: 0, count: 32)
+            key.withUnsafeMutableBytes { cid.multihashKey32.write(to: $0) }
+            try base.add(Array(key[..<5]))
+            try base.add(Array(key[5...]))
+        }
+        try place.write("d/edited", "d/edited" + text.replacing("150", with: "xxx") + text)
+        for name in ["d/e/small", "twin"] { try place.write(name, String(text.suffix(60))) }
+        try place.write("empty", "")
+        let root = try await new.add(tree)
+
+        let planner = try VersionPlanner(
+            tree.options(), base: base, log: EntryLog { _ in }, workshop: workshop)
+        let plan = try await planner.plan(tree.makeInput(), meter: ProgressMeter())
+        let body = try PartialArchiveBody(tree.makeInput(), plan, form: nil)
+        let archive = try await read(body, from: 0)
+        var (reader, sent) = (CARReader(), [CID: [UInt8]]())
+        for case .section(let section) in try archive.withUnsafeBytes({ try reader.feed($0) }) {
+            #expect(sent[section.cid] == nil)
+            sent[section.cid] = section.block
+        }
+        #expect(plan.root.cid == root)
+        #expect(sent == new.blocks.filter { old.blocks[$0.key] == nil })
+        #expect(plan.summary.sentByteCount == UInt64(archive.count))
+        for offset in stride(from: archive.count, to: 0, by: -397) {
+            #expect(try await read(body, from: offset) == Array(archive[offset...]))
+        }
+        withExtendedLifetime(place) {}
+    }
+
+    @Test func theLibraryComputesTheRootOfKubo() async throws {
+        let place = try TemporaryDirectory()
+        try place.write(".hidden", "x")
+        let root = try await FileTree(place.path, profile: .unixfsV0_2015).computeRoot()
+        #expect("\(root.cid)" == "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn")
+        #expect(root.skippedHiddenCount == place.names.count)
+    }
+}
