@@ -8,11 +8,15 @@ package struct BlockPrefetch {
     private static let heldLimit = 3 * windowCount
 
     let client: ServiceClient
+    private let dataset: CID?
     private var underWay: [CID: Task<[UInt8], any Error>] = [:]
     /// The keys of `underWay`, oldest first.
     private var order: [CID] = []
 
-    package init(_ client: ServiceClient) { self.client = client }
+    package init(_ client: ServiceClient, in dataset: CID?) {
+        self.client = client
+        self.dataset = dataset
+    }
 
     /// - Parameter soon: What will be wanted after it.
     package mutating func block(_ cid: CID, soon: [CID]) async throws -> [UInt8] {
@@ -24,12 +28,14 @@ package struct BlockPrefetch {
                 underWay.removeValue(forKey: order.remove(at: stale))?.cancel()
             }
             // Not children of a group, because they outlive this call; `cancel` ends them.
-            underWay[one] = Task { [client] in try await client.loadVerifiedBlock(one) }
+            underWay[one] = Task { [client, dataset] in
+                try await client.loadVerifiedBlock(one, in: dataset)
+            }
             order.append(one)
         }
         order.removeAll { $0 == cid }
         guard let task = underWay.removeValue(forKey: cid) else {
-            return try await client.loadVerifiedBlock(cid)
+            return try await client.loadVerifiedBlock(cid, in: dataset)
         }
         return try await withTaskCancellationHandler {
             try await task.value
@@ -45,9 +51,11 @@ package struct BlockPrefetch {
 
 extension ServiceClient {
     /// One block, verified.
-    package func loadVerifiedBlock(_ cid: CID, from peer: String? = nil) async throws -> [UInt8] {
+    package func loadVerifiedBlock(_ cid: CID, in dataset: CID? = nil, from peer: String? = nil)
+        async throws -> [UInt8]
+    {
         if let data = cid.identityData { return data }
-        let block = try await loadBlock(cid, from: peer)
+        let block = try await loadBlock(cid, in: dataset, from: peer)
         guard try block.withUnsafeBytes({ try BlockVerifier().verify(cid, $0) }) else {
             throw VerificationError.wrongBytes(cid)
         }

@@ -29,9 +29,14 @@ extension ServiceClient {
 
     /// The bytes of a block as the service sends them; nothing has been verified.
     ///
-    /// - Parameter peer: The ID of the peer whose copies are read; `nil` when any will do.
-    package func loadBlock(_ cid: CID, from peer: String? = nil) async throws -> [UInt8] {
+    /// - Parameters:
+    ///   - dataset: The root whose index locates the block, which saves a search.
+    ///   - peer: The ID of the peer whose copies are read; `nil` when any will do.
+    package func loadBlock(_ cid: CID, in dataset: CID? = nil, from peer: String? = nil)
+        async throws -> [UInt8]
+    {
         var query = [QueryItem(name: "format", value: "raw")]
+        if let dataset { query.append(QueryItem(name: "root", value: "\(dataset)")) }
         if let peer { query.append(QueryItem(name: "from", value: peer)) }
         let response = try await execute(
             request(.GET, APIPath.content(of: cid.description), query))
@@ -48,14 +53,15 @@ extension ServiceClient {
     ///
     /// - Parameter listsDuplicates: Whether a block that occurs again comes again.
     package func openArchive(
-        _ root: CID, path: [[UInt8]], listsDuplicates: Bool
+        _ root: CID, path: [[UInt8]], listsDuplicates: Bool, in dataset: CID? = nil
     ) async throws -> ContentStream {
         let target = ([APIPath.content(of: root.description)] + path.map(escaped))
             .joined(separator: "/")
-        let query = [
+        var query = [
             QueryItem(name: "format", value: "car"),
             QueryItem(name: "car-dups", value: listsDuplicates ? "y" : "n"),
         ]
+        if let dataset { query.append(QueryItem(name: "root", value: "\(dataset)")) }
         let response = try await execute(request(.GET, target, query))
         return ContentStream(response.body, self)
     }

@@ -25,7 +25,7 @@ struct LsCommand: AsyncParsableCommand {
     func run() async throws {
         try await service.withClient { client in
             let path = try await ContentPath(content, owner: rootOptions.owner, client)
-            var blocks = BlockPrefetch(client)
+            var blocks = BlockPrefetch(client, in: path.root)
             do {
                 try await list(path, &blocks)
             } catch {

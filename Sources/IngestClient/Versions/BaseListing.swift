@@ -16,7 +16,7 @@ final class BaseListing {
     init(root: CID, _ client: ServiceClient, scratch: any ScratchSpace) throws {
         self.root = root
         self.scratch = scratch
-        blocks = BlockPrefetch(client)
+        blocks = BlockPrefetch(client, in: root)
         hasher = try BlockHasher(.sha2_256)
         entries = SpillTable(scratch: scratch, memoryEntryLimit: 1 << 16)
     }

@@ -8,6 +8,8 @@ import PosixIO
 /// Downloads a DAG or a shard as a CARv1, verifying each block and that none is missing.
 struct ArchiveExport {
     let root: CID
+    /// The root that `root` was resolved from.
+    let dataset: CID
     let client: ServiceClient
     let meter: ProgressMeter
 
@@ -41,7 +43,7 @@ struct ArchiveExport {
     ///
     /// - Returns: The file's length in bytes.
     private func complete(_ file: FileDescriptor) async throws -> Int {
-        let (source, verifier) = (try BlockSource(client, meter), BlockVerifier())
+        let (source, verifier) = (try BlockSource(client, in: dataset, meter), BlockVerifier())
         let header = CARHeader(roots: [root]).encoded
         try file.writeAll(header, at: 0)
         var offset = header.count
@@ -95,7 +97,8 @@ struct ArchiveExport {
 
     func stream(_ emit: ([UInt8]) throws -> Void) async throws {
         let workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
-        let content = try await client.openArchive(root, path: [], listsDuplicates: false)
+        let content = try await client.openArchive(
+            root, path: [], listsDuplicates: false, in: dataset)
         var archive = VerifiedArchive(content, workers: workers, meter: meter)
         var completeness = try CARImport(
             roots: [root], scratch: ImportWorkshop.makeScratch(),

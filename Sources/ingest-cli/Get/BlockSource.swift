@@ -10,6 +10,7 @@ final class BlockSource: BlockSupply {
     /// Nil while blocks are requested individually.
     private var archive: VerifiedArchive?
     private let client: ServiceClient
+    private let dataset: CID
     private var blocks: BlockPrefetch
     /// What the blocks so far link to and nobody has asked for, the next one last.
     private var upcoming: [CID] = []
@@ -22,18 +23,22 @@ final class BlockSource: BlockSupply {
     private let keepsGoing: Bool
 
     /// - Parameter keepsGoing: A corrupt archive is abandoned, so that only its bad blocks fail.
-    init(_ client: ServiceClient, _ meter: ProgressMeter, keepsGoing: Bool = false) throws {
+    init(_ client: ServiceClient, in dataset: CID, _ meter: ProgressMeter, keepsGoing: Bool = false)
+        throws
+    {
         self.client = client
+        self.dataset = dataset
         self.meter = meter
         self.keepsGoing = keepsGoing
         workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
-        blocks = BlockPrefetch(client)
+        blocks = BlockPrefetch(client, in: dataset)
     }
 
     deinit { blocks.cancel() }
 
     func openArchive(_ root: CID, path: [[UInt8]]) async throws {
-        let stream = try await client.openArchive(root, path: path, listsDuplicates: true)
+        let stream = try await client.openArchive(
+            root, path: path, listsDuplicates: true, in: dataset)
         archive = VerifiedArchive(stream, workers: workers, meter: meter)
     }
 
@@ -100,7 +105,7 @@ final class BlockSource: BlockSupply {
             } catch let error as ClientError where error.isOfService {
                 // The others have failed as well, or will.
                 blocks.cancel()
-                blocks = BlockPrefetch(client)
+                blocks = BlockPrefetch(client, in: dataset)
                 try await retries.wait(after: error)
             } catch ClientError.refused(let document)
                 where document.type == ErrorCode.internalError.type

@@ -15,13 +15,16 @@ struct Download {
         _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter, resumes: Bool = false,
         onUnreadable: ((UnreadablePath) throws -> Void)? = nil
     ) async throws {
+        let dataset = path.root
         var path = path
         // The HTTP client drops a URL path that is not UTF-8, so such a path is resolved here.
         if path.names.contains(where: { String(validating: $0, as: UTF8.self) == nil }) {
-            let terminal = try await path.terminal { try await client.loadVerifiedBlock($0) }
+            let terminal = try await path.terminal {
+                try await client.loadVerifiedBlock($0, in: dataset)
+            }
             (path.root, path.names) = (terminal, [])
         }
-        let source = try BlockSource(client, meter, keepsGoing: onUnreadable != nil)
+        let source = try BlockSource(client, in: dataset, meter, keepsGoing: onUnreadable != nil)
         // Otherwise the restorer opens archives for the subtrees that it needs.
         if !resumes, onUnreadable == nil {
             try await source.openArchive(path.root, path: path.names)

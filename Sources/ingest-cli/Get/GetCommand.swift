@@ -109,8 +109,8 @@ struct GetCommand: AsyncParsableCommand {
     private func getArchive(
         _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter
     ) async throws {
-        let cid = try await path.terminal { try await client.loadVerifiedBlock($0) }
-        let export = ArchiveExport(root: cid, client: client, meter: meter)
+        let cid = try await path.terminal { try await client.loadVerifiedBlock($0, in: path.root) }
+        let export = ArchiveExport(root: cid, dataset: path.root, client: client, meter: meter)
         if writesToStandardOutput {
             return try await export.stream { try Console.shared.print($0) }
         }

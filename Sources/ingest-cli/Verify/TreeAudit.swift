@@ -32,22 +32,22 @@ struct TreeAudit {
     private let keys: CIDKeys
     private let seen: SpillTable
     private var blocks: BlockPrefetch
-    private var stack: [Step] = []
+    private var stack: [Step]
     private var faultCount = 0
     /// A lost block may have had links, so the blocks below it were not checked.
     private(set) var isTruncated = false
 
-    init(_ purpose: Purpose, _ client: ServiceClient) {
+    init(_ purpose: Purpose, of root: CID, _ client: ServiceClient) {
         let seed = UInt64.random(in: 0...UInt64.max)
         self.purpose = purpose
+        stack = [.visit(Link(cid: root, path: [], isLeaf: root.codec == .raw))]
         keys = CIDKeys(seed: seed)
         seen = SpillTable(scratch: ImportWorkshop.makeScratch(), seed: seed)
-        blocks = BlockPrefetch(client)
+        blocks = BlockPrefetch(client, in: root)
     }
 
-    mutating func run(_ root: CID, _ report: inout VerifyReport) async throws {
+    mutating func run(_ report: inout VerifyReport) async throws {
         defer { blocks.cancel() }
-        stack = [.visit(Link(cid: root, path: [], isLeaf: root.codec == .raw))]
         while let step = stack.popLast() {
             try Task.checkCancellation()
             switch step {

@@ -105,7 +105,7 @@ struct VerifyCommand: AsyncParsableCommand {
 
     private func makeReport(_ root: CID, _ client: ServiceClient) async throws -> VerifyReport {
         var table = try await client.shardTable(root.description)
-        var blocks = Blocks(client: client)
+        var blocks = Blocks(client: client, root: root)
         if let from { blocks.peer = try Self.restrict(&table, to: from) }
         if sample != nil || from != nil {
             var report =
@@ -114,8 +114,8 @@ struct VerifyCommand: AsyncParsableCommand {
                 } else {
                     try await readEach(root, table, blocks)
                 }
-            var audit = TreeAudit(.nameKnownFaults, client)
-            if !report.faults.isEmpty { try await audit.run(root, &report) }
+            var audit = TreeAudit(.nameKnownFaults, of: root, client)
+            if !report.faults.isEmpty { try await audit.run(&report) }
             return report
         }
         let meter = ProgressMeter()
@@ -206,6 +206,7 @@ struct VerifyCommand: AsyncParsableCommand {
     /// Asks for blocks one by one.
     private struct Blocks {
         let client: ServiceClient
+        let root: CID
         /// The ID of the peer whose copies are read; `nil` when any will do.
         var peer: String?
     }
@@ -258,9 +259,9 @@ struct VerifyCommand: AsyncParsableCommand {
         -> VerifyReport
     {
         var report = VerifyReport(root: root.description, isJSON: service.isJSON)
-        var audit = TreeAudit(.verifyAll, source.client)
+        var audit = TreeAudit(.verifyAll, of: root, source.client)
         do {
-            try await audit.run(root, &report)
+            try await audit.run(&report)
         } catch let error as DAGReadError {
             throw VerificationError.incomplete(root: root, reason: "\(error)")
         }
@@ -290,7 +291,8 @@ struct VerifyCommand: AsyncParsableCommand {
         _ cid: CID, _ source: Blocks, _ report: inout VerifyReport
     ) async throws -> [UInt8]? {
         do {
-            let block = try await source.client.loadVerifiedBlock(cid, from: source.peer)
+            let block = try await source.client.loadVerifiedBlock(
+                cid, in: source.root, from: source.peer)
             report.blocks += 1
             report.bytes += block.count
             return block

@@ -29,7 +29,8 @@ struct DiffCommand: AsyncParsableCommand {
         try await service.withClient { client in
             let before = try await resolve(old, client)
             let after = try await resolve(new, client)
-            var blocks = BlockPrefetch(client)
+            // Resolving made both indexes recent, so the service tries them first.
+            var blocks = BlockPrefetch(client, in: nil)
             defer { blocks.cancel() }
             let diff = TreeDiff(load: { try await blocks.block($0, soon: $1) }, report: show)
             try await diff.compare(before, after)
@@ -38,9 +39,9 @@ struct DiffCommand: AsyncParsableCommand {
 
     private func resolve(_ argument: RawArgument, _ client: ServiceClient) async throws -> CID {
         let path = try await ContentPath(argument, owner: rootOptions.owner, client)
-        let cid = try await path.terminal { try await client.loadVerifiedBlock($0) }
+        let cid = try await path.terminal { try await client.loadVerifiedBlock($0, in: path.root) }
         // The comparison loads neither equal roots nor raw blocks, but an unknown root is an error.
-        _ = try await client.loadVerifiedBlock(cid)
+        _ = try await client.loadVerifiedBlock(cid, in: path.root)
         return cid
     }
 
