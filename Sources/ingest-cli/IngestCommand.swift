@@ -21,9 +21,11 @@ struct IngestCommand: AsyncParsableCommand {
         subcommands: [
             AddCommand.self, GetCommand.self, CatCommand.self, LsCommand.self, ShardsCommand.self,
             PinCommand.self, VersionsCommand.self, DiffCommand.self, PruneCommand.self,
+            CompactCommand.self,
             StatusCommand.self, UploadsCommand.self, PeersCommand.self, VerifyCommand.self,
             ScrubCommand.self, ReceiptCommand.self, RebalanceCommand.self, ReadOnlyCommand.self,
-            TokensCommand.self, HealthCommand.self, DoctorCommand.self, VersionCommand.self,
+            TokensCommand.self, HealthCommand.self, WorkersCommand.self, DoctorCommand.self,
+            VersionCommand.self,
             CompletionCommand.self,
         ])
 
