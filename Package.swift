@@ -166,7 +166,7 @@ let package = Package(
             name: "IngestClient",
             dependencies: [
                 "AsyncSupport", "FileImport", "ImportPipeline", "Importer", "IngestAPI",
-                "Multiformats", "PosixIO", "ShardPlanner",
+                "Multiformats", "PosixIO", "ShardPlanner", "Spill",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
