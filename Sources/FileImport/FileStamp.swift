@@ -1,4 +1,5 @@
 import Glibc
+import PosixIO
 
 /// The attributes that change whenever a file's content does.
 package struct FileStamp: Equatable, Sendable {

@@ -1,4 +1,7 @@
 import Glibc
+import Importer
+import Multiformats
+import PosixIO
 import Synchronization
 
 /// The on-disk record of the root of each file in the latest import of a source.

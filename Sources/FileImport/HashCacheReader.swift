@@ -1,3 +1,7 @@
+import Importer
+import Multiformats
+import PosixIO
+
 /// Looks files up in a `HashCache`, in the order of the walk.
 package struct HashCacheReader {
     package struct Record {

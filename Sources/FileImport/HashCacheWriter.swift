@@ -1,3 +1,7 @@
+import Importer
+import Multiformats
+import PosixIO
+
 /// Writes the next `HashCache` during an import. A failure is reported only by `commit`, because
 /// the import does not depend on the cache.
 ///
