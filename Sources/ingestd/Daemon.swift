@@ -40,16 +40,15 @@ struct Daemon: Sendable {
     let log: Logger
     /// Held for the life of the process.
     private let lock: DirectoryLock
-    private let peer: LocalPeer
-    private let api: APIResponder
+    let peer: LocalPeer
+    let api: APIService
     /// `nil` for a machine that is alone.
     private let cluster: ClusterConnection?
     private let responder: PeerResponder?
-    private let scrubber: Scrubber
     /// `nil` where no traces are wanted.
     private let tracer: RequestTracer?
-    /// `nil` for a machine that is alone.
-    private let repairer: Repairer?
+    /// Started once the peer is ready.
+    private let workers: [any BackgroundWorker]
 
     /// - Parameter replacesStorage: What this peer had is lost; it goes on with an empty disk.
     init(
@@ -61,8 +60,9 @@ struct Daemon: Sendable {
         guard try FileSystem.loadStatus(directory)?.kind == .directory else {
             throw DaemonError.noDataDirectory(directory)
         }
+        DaemonMetrics.bootstrap()
         lock = try DirectoryLock(directory)
-        let cores = try WorkerPool(name: "work", threadCount: ProcessorCount.available)
+        let disk = try WorkerPool(name: "disk", threadCount: max(8, ProcessorCount.available))
         let scratchDirectory = directory + "/scratch"
         try FileSystem.makeDirectory(scratchDirectory)
         let scratch = DiskScratch(directory: scratchDirectory)
@@ -81,7 +81,7 @@ struct Daemon: Sendable {
         if let tracer { InstrumentationSystem.bootstrap(tracer) }
         let cluster = try configuration.cluster.map { settings in
             try ClusterConnection(
-                configuration, settings, identity: identity, workers: cores, log: log)
+                configuration, settings, identity: identity, workers: disk, log: log)
         }
         self.cluster = cluster
         let client = cluster?.peers
@@ -90,12 +90,12 @@ struct Daemon: Sendable {
             logger: log)
         let store = try ShardStore(
             dataDirectory: directory, pool: SegmentPool(spareCount: Self.spareBufferCount),
-            workers: cores, scratch: scratch)
+            workers: disk, scratch: scratch)
         let storage = LocalStorage(
-            store: store, roots: try RootRecords(dataDirectory: directory, workers: cores),
-            received: try ReceivedShards(dataDirectory: directory, store: store, workers: cores),
+            store: store, roots: try RootRecords(dataDirectory: directory, workers: disk),
+            received: try ReceivedShards(dataDirectory: directory, store: store, workers: disk),
             journals: try UploadJournals(dataDirectory: directory), scratch: scratch,
-            workers: cores,
+            workers: disk,
             hashers: try WorkerPool(name: "hash", threadCount: ProcessorCount.available))
         peer = LocalPeer(
             identity: identity,
@@ -108,7 +108,7 @@ struct Daemon: Sendable {
             history: LogArchive(
                 id: identity.peer, driver: driver,
                 snapshots: try SnapshotFiles(dataDirectory: directory), client: client,
-                keptCommandCount: configuration.cluster?.keptCommandCount ?? 0, workers: cores,
+                keptCommandCount: configuration.cluster?.keptCommandCount ?? 0, workers: disk,
                 log: log),
             storage: storage, client: client,
             gauge: CapacityGauge(
@@ -118,31 +118,23 @@ struct Daemon: Sendable {
             log: log)
         // A process that was killed may have made directories without coming to this.
         try FileSystem.synchronizeDirectory(directory)
-        scrubber = try Scrubber(
-            peer: peer, dataDirectory: directory,
-            bytesPerSecond: configuration.scrubBytesPerSecond, period: configuration.scrubPeriod)
-        var reader = BlockReader(
-            store: store, workers: cores,
-            listNode: { [peer] in await StateRoutes.listNode($0, of: peer) }, peer: peer.id)
-        let local = reader
-        reader.remote = client.map { [peer] in RemoteBlocks(peer: peer, client: $0) }
-        repairer = cluster.map { [peer, scrubber, reader] cluster in
-            Repairer(
-                peer: peer, scrubber: scrubber, client: cluster.peers,
-                bytesPerSecond: cluster.settings.repairBytesPerSecond,
-                loadBlock: { try await reader.block($0) })
-        }
-        api = APIResponder(
-            peer: peer, scrubber: scrubber, client: client,
-            whoVotes: { try await cluster?.managed?.voters() ?? [:] },
-            reader: reader, configuration: configuration,
-            slabs: SlabPool(spareCount: Self.spareBufferCount), log: log)
+        let reader = BlockReader(
+            peer: peer.id, driver: driver, storage: storage, network: client, log: log)
+        let jobs = try BackgroundJobs(configuration, peer: peer, reader: reader)
+        api = APIService(
+            peer: peer, settings: APISettings(configuration), reader: reader,
+            scrubber: jobs.scrubber, compactor: jobs.compactor, workers: peer.workers,
+            slabs: SlabPool(spareCount: Self.spareBufferCount),
+            voters: { try await cluster?.managed?.voters() ?? [:] })
+        workers = jobs.all
+        let reads = PeerReadService(
+            reader: reader, makeReadable: { [peer] in try await peer.reconciler.makeReadable() })
         responder = cluster.map { [peer, api] cluster in
             PeerResponder(
-                peer: peer, intake: ShardIntake(peer: peer), reader: local,
-                info: { cluster.info },
-                forwarded: { await api.respond(toForwarded: $0, $1, context: $2) }, log: log
-            )
+                peer: peer, intake: ShardIntake(peer.transfers), reader: reader,
+                reads: { try await reads.respond(to: $0) }, info: { cluster.info },
+                forwarded: { await api.responder.respond(toForwarded: $0, $1, context: $2) },
+                log: log)
         }
     }
 
@@ -162,8 +154,10 @@ struct Daemon: Sendable {
     /// Serves until SIGTERM or SIGINT, then lets requests under way finish.
     func run() async throws {
         let application = Application(
-            responder: TracedResponder(inner: api, tracer: tracer),
-            server: try serverBuilder(tls: configuration.certificate?.serverConfiguration),
+            responder: TracedResponder(inner: api.responder, tracer: tracer),
+            server: try .ingest(
+                tls: configuration.certificate?.serverConfiguration,
+                idleTimeout: configuration.idleTimeout, isPeerPort: false),
             configuration: ApplicationConfiguration(
                 address: .hostname(configuration.host, port: configuration.port),
                 serverName: "ingestd/" + Version.text, reuseAddress: true,
@@ -230,17 +224,7 @@ struct Daemon: Sendable {
     @Sendable private func workBesides() async throws {
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await api.uploads.sweep() }
-            group.addTask { try await Housekeeper(peer: peer).run() }
-            group.addTask { try await scrubber.run() }
-            if let settings = configuration.backups {
-                group.addTask {
-                    try await RegularBackups(
-                        settings: settings, dataDirectory: configuration.dataDirectory, peer: peer,
-                        metrics: api.metrics, log: log
-                    ).run()
-                }
-            }
-            if let repairer { group.addTask { try await repairer.run() } }
+            group.addTask { try await peer.workers.run(workers) }
             if let etcd = cluster?.managed {
                 group.addTask { try await etcd.steer(by: peer.driver) }
             }
@@ -265,8 +249,9 @@ struct Daemon: Sendable {
         let settings = cluster.settings
         let server = Application(
             responder: TracedResponder(inner: responder, tracer: tracer),
-            server: try serverBuilder(
-                tls: cluster.credentials.serverConfiguration, besides: { [SilenceHandler()] }),
+            server: try .ingest(
+                tls: cluster.credentials.serverConfiguration,
+                idleTimeout: configuration.idleTimeout, isPeerPort: true),
             configuration: ApplicationConfiguration(
                 address: .hostname(settings.host, port: settings.port),
                 serverName: "ingestd/" + Version.text, reuseAddress: true,
@@ -284,33 +269,6 @@ struct Daemon: Sendable {
             server: server, address: "\(settings.host):\(settings.port)", setting: .peerListen)
     }
 
-    private func serverBuilder(
-        tls: TLSConfiguration?,
-        besides more: @escaping @Sendable () -> [any RemovableChannelHandler] = { [] }
-    ) throws -> HTTPServerBuilder {
-        let seconds = configuration.idleTimeout.components.seconds
-        let handlers: @Sendable () -> [any RemovableChannelHandler] = {
-            [
-                FormerVersions(), ReceiveTuningHandler(),
-                SilentClientHandler(patience: .seconds(seconds)),
-                StalledReaderHandler(patience: .seconds(seconds)),
-                PipelinedRequestsHandler(), MalformedRequestHandler(), InterimHandler(),
-                UnreadBodyHandler(),
-            ] + more()
-        }
-        let http = HTTPServerBuilder { responder in
-            ClosingChannel(
-                http: HTTP1Channel(
-                    responder: responder,
-                    configuration: .init(
-                        additionalChannelHandlers: handlers(),
-                        httpDecoderConfiguration: .init(
-                            maxHeaderFieldSize: 64 << 10, maxHeaderListSize: 128 << 10,
-                            maxHeaderFieldCount: 256))))
-        }
-        guard let tls else { return http }
-        return try .tls(http, tlsConfiguration: tls)
-    }
 }
 
 enum DaemonError: Error, CustomStringConvertible {
@@ -321,62 +279,5 @@ enum DaemonError: Error, CustomStringConvertible {
         case .noDataDirectory(let path):
             "data directory \(path) does not exist; create it with: ingestd init --data \(path)"
         }
-    }
-}
-
-/// The log, the state and the shard files. The group stops it after the server, so that uploads under
-/// way can finish.
-private struct PeerService: Service {
-    let peer: LocalPeer
-    /// Tells where this peer is, once that is known.
-    let places: AsyncStream<PeerPlace>
-    /// Done once the peer is ready.
-    let work: @Sendable () async throws -> Void
-    /// Done when others have removed the peer.
-    let beforeLeaving: @Sendable () async throws -> Void
-    let whenReady: @Sendable () -> Void
-
-    func run() async throws {
-        try await cancelWhenGracefulShutdown {
-            do {
-                var known = places.makeAsyncIterator()
-                // The wait also ends when the group does.
-                guard let place = await known.next() else { return }
-                try await peer.run(
-                    at: place, besides: work, whenReady: whenReady, whenReadable: whenReady,
-                    beforeLeaving: beforeLeaving)
-            } catch is CancellationError {}
-        }
-    }
-}
-
-/// Runs a job until the daemon shuts down.
-private struct JobService: Service {
-    let job: @Sendable () async throws -> Void
-
-    func run() async throws {
-        try await cancelWhenGracefulShutdown {
-            do { try await job() } catch is CancellationError {}
-        }
-    }
-}
-
-/// Starts a service once a stream has ended.
-private struct WaitingService: Service {
-    let ready: AsyncStream<Void>
-    let service: any Service
-
-    init(until ready: AsyncStream<Void>, then service: any Service) {
-        self.ready = ready
-        self.service = service
-    }
-
-    func run() async throws {
-        await cancelWhenGracefulShutdown {
-            for await _ in ready {}
-        }
-        // The wait also ends when the group does: it was told to stop, or what it waited for failed.
-        if Task.isCancelled || Task.isShuttingDownGracefully { return }
-        try await service.run()
     }
 }

@@ -4,19 +4,14 @@ import IngestServer
 import Logging
 import Multiformats
 import PosixIO
+import Telemetry
 
 /// Saves a backup every so often, and removes the oldest.
 struct RegularBackups: BackgroundWorker {
-    struct Settings: Sendable {
-        let directory: String
-        let interval: Duration
-        let keptCount: Int
-    }
-
     /// The most time between two looks: the clock may have been set meanwhile.
     private static let pause = Duration.seconds(60)
 
-    let settings: Settings
+    let settings: BackupSchedule
     let dataDirectory: String
     let peer: PeerID
     let workers: WorkerPool

@@ -44,11 +44,11 @@ struct DiskSeamTests {
             "CShims/include/CShims.h: int cshims_link_unnamed(int descriptor, const char *path);",
         ],
         "a pipe or the terminal": [
-            "ingest-cli/Console.swift: let count = Glibc.write(number, bytes.baseAddress! + done, bytes.count - done)",
+            "ingest-cli/Support/Console.swift: let count = Glibc.write(number, bytes.baseAddress! + done, bytes.count - done)",
             "ingest-cli/Interrupts.swift: _ = write(end, &byte, 1)",
             "PosixIO/StandardStreams.swift: _ = Glibc.open(\"/dev/null\", access)",
             "PosixIO/StandardStreams.swift: for (number, access) in [O_WRONLY, O_RDONLY, O_RDWR].enumerated()",
-            "ingest-cli/Progress.swift: guard ioctl(STDERR_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else { return 80 }",
+            "ingest-cli/Support/Progress.swift: guard ioctl(STDERR_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else { return 80 }",
             "ingestd/StateCommand.swift: FileHandle.standardError.write(Data(\"Error: \\(error)\\n\".utf8))",
             "ingestd/JSONLogHandler.swift: try? FileHandle.standardError.write(contentsOf: Data(line(event, at: .now)))",
         ],

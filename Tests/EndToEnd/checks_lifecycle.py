@@ -368,7 +368,7 @@ def idle_connections_do_not_hold_up_stopping(bench):
 
 def operations():
     """(method, path, scopes of which a token needs one) of all that the description of the API has."""
-    description = pathlib.Path(__file__).resolve().parents[2] / 'Sources' / 'ingestd' / 'Description' / 'openapi.yaml'
+    description = pathlib.Path(__file__).resolve().parents[2] / 'Sources' / 'WebAssets' / 'Description' / 'openapi.yaml'
     path = method = None
     for line in description.read_text().split('\ncomponents:')[0].splitlines():
         if match := re.fullmatch(r'  (/\S*):', line):

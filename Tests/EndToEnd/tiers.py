@@ -102,7 +102,6 @@ _FULL = [
     'standard_input_survives_the_network_and_the_daemon',
     'the_api_answers_as_it_is_described',
     'the_client_goes_on_whatever_is_killed',
-    'the_page_shows_ten_thousand_shards_on_fifty_peers',
     'uploads_at_once_share_the_rate_and_their_roots_keep_the_order',
     'what_comes_through_a_peer_that_is_behind_comes_whole',
     'what_follows_a_head_that_was_passed_on_is_answered',
@@ -125,7 +124,6 @@ EXCLUSIVE = {
     'checks_soak',
     'each_synchronisation_that_is_left_out_loses_something',
     'the_death_of_the_leading_machine_stops_writing_only_for_a_moment',
-    'the_page_shows_ten_thousand_shards_on_fifty_peers',
     'uploads_at_once_share_the_rate_and_their_roots_keep_the_order',
     'who_asks_too_often_is_told_to_wait',
 }

@@ -115,6 +115,10 @@ package final class CapacityLedger: Sendable {
             let own = written.filter { file, _ in
                 state.reservation(file.upload, number: file.number)?.peers.contains(id) == true
             }
+            // The staged file of a coded shard is spool; the reservation covers only a fragment.
+            let replicas = own.filter { file, _ in
+                state.reservation(file.upload, number: file.number)?.fragmentNumbers.isEmpty == true
+            }
             let record = state.peer(id)
             let removedByteCount = removed.reduce(0) { sum, drop in
                 sum + state.droppedByteCount(of: drop.shard, on: id, through: drop.generation)
@@ -123,7 +127,7 @@ package final class CapacityLedger: Sendable {
                 capacityByteCount: record?.capacityByteCount ?? 0,
                 usedByteCount: (record?.usedByteCount ?? 0) - removedByteCount,
                 reservedByteCount: record?.reservedByteCount ?? 0,
-                writtenByteCount: own.values.reduce(0, +),
+                writtenByteCount: replicas.values.reduce(0, +),
                 returningByteCount: returning.compactMap {
                     state.shard($0)?.description.fileByteCount
                 }.max() ?? 0)

@@ -15,7 +15,6 @@ package final class LivenessMonitor: Sendable {
     let reconciler: Reconciler
     let capacity: CapacityGauge
     let maxVersion: Int
-    let gracePeriod: Duration
     let timers: Timers
     let log: Logger
     private let signs = Mutex<[PeerID: LifeSign]>([:])
@@ -25,7 +24,7 @@ package final class LivenessMonitor: Sendable {
 
     package init(
         id: PeerID, driver: any ReplicatedState, client: (any PeerNetwork)?, workers: WorkerPool,
-        reconciler: Reconciler, capacity: CapacityGauge, maxVersion: Int, gracePeriod: Duration,
+        reconciler: Reconciler, capacity: CapacityGauge, maxVersion: Int,
         timers: Timers, log: Logger
     ) {
         self.id = id
@@ -35,7 +34,6 @@ package final class LivenessMonitor: Sendable {
         self.reconciler = reconciler
         self.capacity = capacity
         self.maxVersion = maxVersion
-        self.gracePeriod = gracePeriod
         self.timers = timers
         self.log = log
     }
@@ -59,7 +57,7 @@ package final class LivenessMonitor: Sendable {
             group.addTask {
                 // A report that this peer is gone may cross with its new lease.
                 for await hints in await self.driver.effects()
-                where hints.isIncomplete || hints.effects.contains(.membership) {
+                where hints.isIncomplete || hints.changes.membership {
                     try await self.sayUp()
                 }
             }
@@ -72,7 +70,7 @@ package final class LivenessMonitor: Sendable {
     func watchMembership() async throws {
         // The first hints are incomplete: a removal before now is seen as well.
         for await hints in await driver.effects()
-        where hints.isIncomplete || hints.effects.contains(.membership) {
+        where hints.isIncomplete || hints.changes.membership {
             guard try await isMember() else { throw PeerRemoved(peer: id) }
         }
     }
@@ -101,25 +99,6 @@ package final class LivenessMonitor: Sendable {
         guard reconciler.hasSwept else { return }
         let isDown = try await driver.read { [id] in $0.peer(id).map { $0.status != .up } ?? false }
         if isDown { try await driver.appendPersistently(.setPeerStatus(id, .up), logger: log) }
-    }
-
-    /// The first shard of an upload that only lost peers have.
-    package func strandedShard(of upload: UploadID, shardCount: Int) async throws -> Int? {
-        let now = LogTime.wallClock().millisecondsSinceEpoch
-        let patience = UInt64(gracePeriod / .milliseconds(1))
-        return try await driver.read { state in
-            let lost = state.members.filter { member in
-                guard case .down(let since) = member.status else { return false }
-                return now >= since.millisecondsSinceEpoch + patience
-            }
-            if lost.isEmpty { return nil }
-            let peers = Set(lost.map(\.peer))
-            return (0..<shardCount).first { number in
-                state.sealedShard(upload, number: number).map {
-                    state.lacksGoodCopy($0.description.cid, lost: peers)
-                } ?? false
-            }
-        }
     }
 
     /// Tells the state of members that are not there, also of those that went while nobody looked.

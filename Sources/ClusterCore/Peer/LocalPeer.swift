@@ -23,6 +23,7 @@ package final class LocalPeer: Sendable {
     package let clock: ClusterClock
     package let versions: VersionGate
     package let receipts: ReceiptIssuer
+    package let transfers: TransferEnvironment
     package let workers = WorkerRegistry()
     package let log: Logger
     let currentPhase = Mutex(PeerPhase.starting)
@@ -46,8 +47,7 @@ package final class LocalPeer: Sendable {
         self.log = log
         let live = LiveUploads()
         reconciler = Reconciler(
-            peer: identity.peer, driver: driver, store: storage.store, roots: storage.roots,
-            received: storage.received, live: live, workers: storage.workers, log: log)
+            peer: identity.peer, driver: driver, storage: storage, live: live, log: log)
         claims = ReplicaClaims(
             id: identity.peer, driver: driver, store: storage.store, received: storage.received,
             live: live, workers: storage.workers, reconciler: reconciler, log: log)
@@ -57,9 +57,12 @@ package final class LocalPeer: Sendable {
         liveness = LivenessMonitor(
             id: identity.peer, driver: driver, client: client, workers: storage.workers,
             reconciler: reconciler, capacity: gauge, maxVersion: settings.maxVersion,
-            gracePeriod: settings.gracePeriod, timers: settings.timers, log: log)
+            timers: settings.timers, log: log)
         clock = ClusterClock(id: identity.peer, driver: driver, client: client, log: log)
         versions = VersionGate(driver: driver, maxVersion: settings.maxVersion, log: log)
+        transfers = TransferEnvironment(
+            identity: identity, storageID: settings.storageID, driver: driver, storage: storage,
+            network: client, claims: claims, capacity: capacity, reconciler: reconciler, log: log)
         receipts = ReceiptIssuer(
             identity: identity, driver: driver, client: client, store: storage.store, log: log)
     }
@@ -136,7 +139,7 @@ package final class LocalPeer: Sendable {
 
     private func makeWorkers() -> [any BackgroundWorker] {
         [
-            reconciler,
+            reconciler, reconciler.recorder,
             ClosureWorker(name: "capacity", capacity.reportCapacity),
             ClosureWorker(name: "liveness", liveness.reportLostPeers),
             ClosureWorker(name: "log-trim") { [history, settings, log] monitor in

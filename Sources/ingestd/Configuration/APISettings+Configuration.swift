@@ -6,6 +6,7 @@ extension APISettings {
             maxUploads: configuration.maxUploads, uploadLease: configuration.uploadLease,
             defaultReplicas: configuration.cluster?.copyCount ?? 1)
         if let tokens = configuration.tokens { fileTokens = { tokens.file.content } }
+        defaultErasure = configuration.cluster?.erasure
         hostNames = configuration.apiNames
         requestRate = configuration.requestRate
         certificateExpiry = { configuration.certificate?.content.end }

@@ -31,8 +31,8 @@ struct ClusterConfiguration: Sendable {
     var keptCommandCount: Int
     /// How long a peer must be down until its shards get new copies.
     var gracePeriod: Duration
-    /// `nil` when this peer makes no new copies.
-    var repairBytesPerSecond: Int?
+    /// The code for uploads that specify no redundancy; it takes precedence over `copyCount`.
+    var erasure: ErasureParameters?
 
     /// The file with the secret in the data directory of a peer that was made for a cluster.
     static func secretFile(in directory: String) -> String { directory + "/cluster.secret" }
@@ -46,6 +46,11 @@ struct ClusterConfiguration: Sendable {
         let urls = access.endpoints
         guard !path.isEmpty else {
             guard urls.isEmpty else { throw ConfigurationError.halfCluster }
+            guard try values.erasure() == nil else {
+                throw ConfigurationError.value(
+                    .erasure, given: values.text(.erasure),
+                    allowed: "no value on a standalone daemon")
+            }
             return nil
         }
         let tls = [Setting.etcdAuthority, .etcdCertificate, .etcdKey].first {
@@ -84,8 +89,7 @@ struct ClusterConfiguration: Sendable {
         gracePeriod = try values.duration(.gracePeriod, in: .seconds(1)...(.seconds(30 * 86_400)))
         copyCount = try values.integer(.copies, in: 1...ReplicationFactors.maximum)
         keptCommandCount = try values.integer(.keptCommands, in: 10...1_000_000)
-        let rate = try values.byteCount(.repairRate) ?? 0
-        repairBytesPerSecond = rate == 0 ? nil : rate
+        erasure = try values.erasure()
         do throws(IdentityError) {
             secret = try ClusterSecret.load(from: path)
         } catch {
@@ -112,5 +116,15 @@ struct ClusterConfiguration: Sendable {
     func address(port: Int, machineName: String) -> String {
         if let advertised { return advertised }
         return "\(advertisedHost(machineName: machineName)):\(port)"
+    }
+}
+
+extension SettingValues {
+    fileprivate func erasure() throws -> ErasureParameters? {
+        let given = text(.erasure)
+        do { return given.isEmpty ? nil : try ErasureParameters(parsing: given) } catch {
+            throw ConfigurationError.value(
+                .erasure, given: given, allowed: "K+M, e.g. 4+2 (\(error))")
+        }
     }
 }

@@ -62,12 +62,14 @@ struct DaemonConfiguration: Sendable {
     /// `nil` when copies are not read for damage.
     var scrubBytesPerSecond: Int?
     var scrubPeriod: Duration
+    /// `nil` if this peer moves no data in the background.
+    var repairBytesPerSecond: Int?
     var logLevel: Logger.Level
     var logsJSON: Bool
     /// Where spans are sent; `nil` for nowhere.
     var tracesEndpoint: String?
     /// `nil` where an operator sees to them.
-    var backups: RegularBackups.Settings?
+    var backups: BackupSchedule?
     var zone: String?
     var hostTag: String?
     /// `nil` for a machine that is alone.
@@ -99,6 +101,8 @@ struct DaemonConfiguration: Sendable {
         let scrubRate = try values.byteCount(.scrubRate) ?? 0
         scrubBytesPerSecond = scrubRate == 0 ? nil : scrubRate
         scrubPeriod = try values.duration(.scrubPeriod, in: .seconds(1)...(.seconds(31_536_000)))
+        let repairRate = try values.byteCount(.repairRate) ?? 0
+        repairBytesPerSecond = repairRate == 0 ? nil : repairRate
         let level = values.text(.logLevel)
         guard let logLevel = Logger.Level(rawValue: level) else {
             throw ConfigurationError.value(
@@ -113,7 +117,7 @@ struct DaemonConfiguration: Sendable {
         logsJSON = format == "json"
         tracesEndpoint = try values.webAddress(.tracesEndpoint)
         let backupDirectory = values.text(.backupDirectory)
-        let backups = RegularBackups.Settings(
+        let backups = BackupSchedule(
             directory: backupDirectory,
             interval: try values.duration(
                 .backupInterval, in: .seconds(1)...(.seconds(31_536_000))),

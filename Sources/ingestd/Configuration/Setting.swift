@@ -125,6 +125,12 @@ struct Setting: Sendable {
             HOST:PORT at which other peers reach this peer. Empty: cluster.listen, with the host
             name in place of 0.0.0.0.
             """)
+    static let erasure = Setting(
+        name: "cluster.erasure", defaultValue: "",
+        help: """
+            Default erasure code for uploads through this peer, e.g. 4+2. It takes precedence over
+            cluster.copies.
+            """)
     static let copies = Setting(
         name: "cluster.copies", defaultValue: "1",
         help: """
@@ -150,7 +156,8 @@ struct Setting: Sendable {
     static let repairRate = Setting(
         name: "cluster.repair-rate", defaultValue: "100MiB",
         help: """
-            Maximum bytes per second that this peer sends for repair and rebalancing. 0: disabled.
+            Maximum bytes per second that this peer moves for repair, rebalancing, conversion,
+            compaction and index backfill. 0: disabled.
             """)
     static let capacity = Setting(
         name: "storage.capacity", defaultValue: "",
@@ -206,7 +213,7 @@ struct Setting: Sendable {
         clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdUser, etcdPasswordFile,
         etcdCompact, etcdClientListen,
         etcdPeerListen, etcdQuota, peerListen, advertise,
-        copies, maxVersion, keptCommands, gracePeriod, repairRate, capacity,
+        copies, erasure, maxVersion, keptCommands, gracePeriod, repairRate, capacity,
         headroom, scrubRate, scrubPeriod,
         backupDirectory, backupInterval, backupCount,
         logLevel, logFormat, tracesEndpoint,

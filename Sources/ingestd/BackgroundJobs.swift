@@ -1,0 +1,41 @@
+import ClusterCore
+import Telemetry
+
+/// Creates the workers that maintain the stored data.
+struct BackgroundJobs {
+    let scrubber: Scrubber
+    let compactor: Compactor
+    private(set) var all: [any BackgroundWorker]
+
+    init(_ configuration: DaemonConfiguration, peer: LocalPeer, reader: BlockReader) throws {
+        let (timers, log) = (configuration.timers, peer.log)
+        let budget = RepairBudget(bytesPerSecond: configuration.repairBytesPerSecond)
+        scrubber = try Scrubber(
+            peer: peer.id, driver: peer.driver, store: peer.storage.store, claims: peer.claims,
+            bytesPerSecond: configuration.scrubBytesPerSecond, period: configuration.scrubPeriod,
+            log: log)
+        compactor = Compactor(
+            peer.commits, reader: reader, budget: budget, interval: timers.housekeeping)
+        all = [
+            scrubber, compactor,
+            Housekeeper(
+                peer: peer.id, driver: peer.driver, clock: peer.clock, versions: peer.versions,
+                recorder: peer.reconciler.recorder, interval: timers.housekeeping, log: log),
+            IndexBackfill(
+                reader: reader, budget: budget, timers: timers,
+                publish: { try await IndexPublisher(peer.commits).publish($0, for: $1) }),
+        ]
+        if let network = peer.client {
+            all.append(
+                Repairer(
+                    peer.transfers, network: network, reader: reader, scrubber: scrubber,
+                    budget: budget, gracePeriod: peer.settings.gracePeriod, timers: timers))
+        }
+        if let settings = configuration.backups {
+            all.append(
+                RegularBackups(
+                    settings: settings, dataDirectory: configuration.dataDirectory, peer: peer.id,
+                    workers: peer.storage.workers, metrics: DaemonMetrics(), log: log))
+        }
+    }
+}
