@@ -71,14 +71,6 @@ extension PinsetState {
         return progress
     }
 
-    /// Bytes of the blocks of all roots whose metadata has an entry, and of the sealed shards of open uploads that
-    /// have it, but for one.
-    package func payloadByteCount(
-        ofPinsWith key: String, _ value: String, besides upload: UploadID
-    ) -> Int {
-        chargedByteCount(ofToken: value, besides: upload)
-    }
-
     /// The reservation of an open upload's shard; `nil` when there is none, or it is sealed.
     package func reservation(_ id: UploadID, number: Int) -> Reservation? {
         guard openUploads.contains(id), let entries = manifests[id]?.entries,
@@ -100,6 +92,9 @@ extension PinsetState {
 
     /// Sealed shards, of visible roots and of open uploads.
     package var shardCount: Int { placements.count(of: .data) }
+    package var codedShardCount: Int {
+        placements.groups { !$0.codings.isEmpty }.reduce(0) { $0 + $1.members.count }
+    }
     package var fragmentCount: Int { placements.count(of: .fragment) }
     /// Visible roots.
     package var rootCount: Int { roots.count }

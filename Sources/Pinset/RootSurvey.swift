@@ -19,7 +19,6 @@ package struct RootSurvey: Equatable, Sendable {
     package var singleReplicaCount = 0
     /// A shard that several roots share counts once for each.
     package var shards = ShardCensus()
-    package var codedShardCount = 0
     /// That of the weakest readable shard.
     package var toleratedFailures: FailureTolerance?
     /// Ordered by CID.
@@ -60,9 +59,6 @@ extension PinsetState {
             strength(of: $0, offline: offline) > 0
         }
         survey.toleratedFailures = tolerance(of: readable, offline: offline)
-        for group in pinned where !group.placement.codings.isEmpty {
-            survey.codedShardCount += group.members.count
-        }
         survey.rootCount = roots.count
         survey.singleReplicaCount = rootIndex.singleReplicaCount
         survey.shards.total = rootIndex.shardCount

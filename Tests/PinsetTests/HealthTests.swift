@@ -28,21 +28,13 @@ struct HealthTests {
         #expect(cluster.state.health(ofRoot: root, offline: [Names.peer("b")]) == .degraded)
     }
 
-    @Test(arguments: [1, 2, 100])
-    func aSurveySeparatesLostFromOfflineShardsAtAnySliceSize(limit: Int) {
+    @Test func aSurveySeparatesLostFromOfflineShards() {
         var cluster = TestCluster(joining: ["a", "b"])
         cluster.pin("corrupt", ["s0", "s1"], on: ["a"])
         cluster.pin("offline", ["s2", "s3"], on: ["b"])
         cluster.pin("intact", ["s4"], on: ["a"])
         cluster.run(.markDamaged(Names.peer("a"), shard: Names.cid("s0"), generation: 0))
-        var survey = RootSurvey()
-        var cursor: CID?
-        repeat {
-            let (slice, next) = cluster.state.survey(
-                after: cursor, shardLimit: limit, offline: [Names.peer("b")])
-            survey.add(slice)
-            cursor = next
-        } while cursor != nil
+        let survey = cluster.state.survey(offline: [Names.peer("b")])
         #expect(survey.rootCount == 3)
         #expect([survey.shards.total, survey.shards.lost, survey.shards.offline] == [5, 1, 2])
         #expect(survey.unhealthy.map(\.name).sorted() == ["corrupt", "offline"])

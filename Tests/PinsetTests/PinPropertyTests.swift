@@ -131,7 +131,9 @@ private struct PinRun {
         #expect(restored.digest() == cluster.state.digest())
         #expect(restored.roots == cluster.state.roots)
         #expect(restored.manifests == cluster.state.manifests)
-        #expect(restored.rootsByName == cluster.state.rootsByName)
+        #expect(
+            restored.versions(named: nil, owner: nil)
+                == cluster.state.versions(named: nil, owner: nil))
     }
 
     private func mayReplace(_ root: String, _ caller: PinCaller) -> Bool {

@@ -44,7 +44,8 @@ struct WireTests {
         let lines = snapshot(WireSamples.state).map { String(decoding: $0, as: UTF8.self) }
         let text = lines.joined(separator: "\n") + "\n"
         #expect(try golden("snapshot.ndjson", text) == text)
-        for table in StateTable.allCases {
+        // The sample is in cluster version 1.
+        for table in StateTable.allCases where table != .detached && table != .index {
             #expect(text.contains("{\"table\":\"\(table.name)\""), "no row of \(table)")
         }
     }

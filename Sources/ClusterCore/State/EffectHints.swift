@@ -26,7 +26,11 @@ package struct EffectHints: Equatable, Sendable {
 ///
 /// The first element comes at once and is incomplete, since a consumer begins with a full look.
 package struct EffectStream: AsyncSequence, Sendable {
-    let inbox: EffectInbox
+    private let inbox: EffectInbox
+
+    package init(inbox: EffectInbox) {
+        self.inbox = inbox
+    }
 
     package struct AsyncIterator: AsyncIteratorProtocol {
         let inbox: EffectInbox
