@@ -40,7 +40,9 @@ extension PinsetState {
         for move in arrived { balance.leave(move) }
         while plan.moves.count < limit, let move = nextMove(&balance) {
             plan.moves.append(move)
-            balance.make(move)
+            // Two fragments of one shard could be sent to the same host, so only one of them moves.
+            let shard = shards[move.shard]?.fragmentOf.flatMap { shards[$0.shard] }
+            balance.make(move, settling: shard?.codings.flatMap(\.fragments) ?? [move.shard])
         }
         return plan
     }
@@ -93,7 +95,8 @@ extension PinsetState {
             }
         }
         for (byteCount, cid) in copies where balance.evens(byteCount, from: from, to: to) {
-            guard let shard = shards[cid], isNeededByRoot(cid), shard.replicationMax >= 0,
+            guard !balance.settled.contains(cid), let shard = shards[cid], isNeededByRoot(cid),
+                shard.replicationMax >= 0,
                 peersAllowed(for: shard)?.contains(to) != false
             else { continue }
             let holders = goodHolders(of: shard)
@@ -111,7 +114,9 @@ extension PinsetState {
 /// How full peers are once the moves so far are made.
 private struct Balance {
     private var peers: [PeerID: (usedByteCount: Int, capacityByteCount: Int)]
-    /// Copies that have not moved yet, the largest first.
+    /// Files that the plan does not move again.
+    private(set) var settled: Set<CID> = []
+    /// The largest first.
     private var copies: [PeerID: [(byteCount: Int, shard: CID)]] = [:]
 
     init(_ records: [PeerRecord]) {
@@ -150,10 +155,9 @@ private struct Balance {
         peers[move.from]?.usedByteCount -= move.fileByteCount
     }
 
-    mutating func make(_ move: CopyMove) {
+    mutating func make(_ move: CopyMove, settling files: [CID]) {
         leave(move)
         peers[move.to]?.usedByteCount += move.fileByteCount
-        // Each shard moves once.
-        for peer in copies.keys { copies[peer]?.removeAll { $0.shard == move.shard } }
+        settled.formUnion(files)
     }
 }
