@@ -6,7 +6,7 @@ struct IndexHeader: Sendable {
     /// Every shard has a version 1 dag-cbor CID with a sha2-256 digest.
     static let shardByteCount = 36
     /// "ingidx", then the format version.
-    static let magic: UInt64 = 0x696e_6769_6478_0001
+    private static let magic: UInt64 = 0x696e_6769_6478_0001
 
     let root: Key32
     let shardCount: Int

@@ -42,14 +42,6 @@ package enum IndexPage {
         return (cid, cursor.position + prefixByteCount)
     }
 
-    /// Whether a raw block looks like the first page of an index file. A file's chunk can too.
-    package static func canStartFile(_ block: UnsafeRawBufferPointer) -> Bool {
-        guard block.count > prefixByteCount, block.count <= blockByteCount else { return false }
-        let number = block.word(at: 0)
-        if number == 0 { return block.count >= 16 && block.word(at: 1) == IndexHeader.magic }
-        return number < 1 << 32 && number % UInt64(maximumCountPerFile) == 0
-    }
-
     static func prefix(_ number: Int) -> [UInt8] {
         withUnsafeBytes(of: UInt64(number).bigEndian) { Array($0) }
     }

@@ -1,0 +1,87 @@
+import Multiformats
+import NIOCore
+import Pinset
+import ShardPlanner
+import ShardStorage
+import Testing
+
+@testable import ClusterCore
+
+struct RangeReadingTests {
+    private let files: [StoredFile]
+
+    init() throws {
+        files = try (UInt8(0)..<6).map { number in
+            let cid = try BlockHasher(.sha2_256).cid(version: .v1, codec: .dagCBOR, [number])
+            return StoredFile(
+                peer: try PeerID(publicKey: Array(repeating: number, count: 32)),
+                copy: ShardCopyID(shard: cid, generation: Int(number)))
+        }
+    }
+
+    @Test func onlyNearbyRangesOfOneFileShareARun() {
+        let spans: [(Int, Range<Int>)] = [
+            (0, 140..<200), (1, 100..<150), (0, 0..<100), (0, 9000..<9100), (0, 10..<20),
+        ]
+        let coalesced = CoalescedRanges(spans.map { FileRange(file: files[$0.0], range: $0.1) })
+        let expected: [Range<Int>] = [0..<200, 100..<150, 0..<200, 9000..<9100, 0..<200]
+        #expect(coalesced.runs.count == 3)
+        #expect(coalesced.runNumbers.map { coalesced.runs[$0].range } == expected)
+    }
+
+    @Test func aDegradedReadFetchesOnlyTheBytesItDecodes() throws {
+        let layout = FragmentLayout(dataCount: 2, parityCount: 1, shardByteCount: 4 << 20)
+        let route = ShardRoute.fragments(layout, [0: files[0], 2: files[2]])
+        let parts = try #require(route.parts(of: 300_000..<300_100))
+        #expect(parts.map(\.file) == [files[0], files[2]])
+        #expect(parts.allSatisfy { $0.range.count == 100 })
+        let tooFew = ShardRoute.fragments(layout, [0: files[0]])
+        #expect(tooFew.parts(of: 200..<300)?.count == 1)
+        #expect(tooFew.parts(of: 300_000..<300_100) == nil)
+    }
+
+    @Test(arguments: 0..<5, 0..<5)
+    func theSearchIsolatesAnyTwoCorruptFragments(first: Int, second: Int) {
+        let corrupt: Set<StoredFile> = [files[first], files[second]]
+        var search = SuspectSearch()
+        while let excluded = search.next() {
+            let used = Set(files.filter { !excluded.contains($0) }.prefix(4))
+            guard used.count == 4 else { continue }
+            if used.isDisjoint(with: corrupt) {
+                #expect(excluded.isSubset(of: corrupt))
+                return
+            }
+            search.suspect(used)
+        }
+        Issue.record("no attempt avoided the corrupt fragments")
+    }
+
+    @Test func requestsRoundTripAndMalformedOnesAreRejected() throws {
+        let copy = files[3].copy
+        let requests: [PeerReadRequest] = [
+            .ranges([.init(copy: copy, range: 110..<70_000)]), .inspect(copy),
+            .search(copy.shard, minimumIndex: LogIndex(rawValue: 300)),
+        ]
+        for request in requests {
+            var bytes = request.encoded
+            #expect(try PeerReadRequest(decoding: bytes) == request)
+            bytes.moveWriterIndex(to: bytes.writerIndex - 1)
+            #expect(throws: InvalidReadMessage.self) { try PeerReadRequest(decoding: bytes) }
+        }
+        let large = PeerReadRequest.ranges([.init(copy: copy, range: 0..<9_000_000)])
+        #expect(throws: InvalidReadMessage.self) { try PeerReadRequest(decoding: large.encoded) }
+    }
+
+    @Test func aFullBudgetRefusesReadAheadAndSurvivesCancelledWaiters() async throws {
+        let budget = ReadBudget(limit: 3_000_000, readAheadLimit: 1_000_000)
+        var held = [try await budget.reserve(2_000_000)]
+        #expect(budget.reserveAhead(1) == nil)
+        let cancelled = Task { try await budget.reserve(2_000_000).byteCount }
+        cancelled.cancel()
+        await #expect(throws: CancellationError.self) { try await cancelled.value }
+        let waiting = Task { try await budget.reserve(2_000_000).byteCount }
+        #expect(budget.usedByteCount == held[0].byteCount)
+        held.removeAll()
+        #expect(try await waiting.value == 2_000_000)
+    }
+}
