@@ -37,6 +37,8 @@ package struct PinRecord: Equatable, Sendable {
     package var root: CID
     /// The shard size limit of the root; `nil` for a single shard of any size.
     package var shardLimitByteCount: Int?
+    /// The erasure code of the root; `nil` for the cluster DAG pin.
+    package var erasure: ErasureScheme?
 }
 
 /// A place in the list of all pins, which is ordered by root; each root has its meta pin, its

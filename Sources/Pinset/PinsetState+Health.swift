@@ -26,20 +26,6 @@ package struct ShardCensus: Equatable, Sendable {
 
     package init() {}
 
-    /// - Parameter replicas: The acceptable number of readable replicas per shard.
-    package init(_ shards: [ShardRecord], replicas: ClosedRange<Int>, offline peers: Set<PeerID>) {
-        total = shards.count
-        for shard in shards {
-            switch shard.copies.count(where: { $0.isGood && !peers.contains($0.peer) }) {
-            case 0 where shard.copies.contains(where: \.isGood): offline += 1
-            case 0: lost += 1
-            case ..<replicas.lowerBound: underReplicated += 1
-            case replicas: break
-            default: overReplicated += 1
-            }
-        }
-    }
-
     /// Counts shards by their strength on the online peers and on all peers.
     mutating func add(_ count: Int, online: Int, stored: Int, healthy: ClosedRange<Int>) {
         total += count

@@ -108,7 +108,8 @@ extension PinsetState {
             shardByteCount: 0, mode: root.options.mode, timestamp: root.pinnedAt,
             expireAt: root.options.expireAt, metadata: root.options.metadata,
             origins: root.options.origins, root: root.root,
-            shardLimitByteCount: root.options.shardLimitByteCount)
+            shardLimitByteCount: root.options.shardLimitByteCount,
+            erasure: position == 1 ? nil : root.options.policy.erasure)
         switch position {
         case 0:
             pin.reference = root.clusterDAG

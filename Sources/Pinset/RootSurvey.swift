@@ -27,14 +27,6 @@ package struct RootSurvey: Equatable, Sendable {
     package var corrupt: [PeerID: Set<CID>] = [:]
 
     package init() {}
-
-    package mutating func add(_ slice: RootSurvey) {
-        rootCount += slice.rootCount
-        singleReplicaCount += slice.singleReplicaCount
-        shards.add(slice.shards)
-        unhealthy += slice.unhealthy
-        for (peer, cids) in slice.corrupt { corrupt[peer, default: []].formUnion(cids) }
-    }
 }
 
 extension PinsetState {
@@ -68,11 +60,5 @@ extension PinsetState {
             }
         }
         return survey
-    }
-
-    package func survey(
-        after cursor: CID?, shardLimit: Int, offline: Set<PeerID>
-    ) -> (slice: RootSurvey, next: CID?) {
-        (survey(offline: offline), nil)
     }
 }

@@ -94,7 +94,7 @@ package struct ReceiptIssuer: Sendable {
                 }
             )
         }
-        guard known == receipt, Set(copies).isSubset(of: store.copies) else {
+        guard known == receipt, copies.allSatisfy(store.contains) else {
             throw ReceiptRefused(root: receipt.root)
         }
         return try identity.sign(Array(receipt.statement.utf8), for: .rootReceipt)
