@@ -1,5 +1,6 @@
 import ClusterCore
 import DatasetIndex
+import Importer
 import Multiformats
 import NIOCore
 import ShardPlanner
@@ -13,8 +14,8 @@ package final class UploadBase {
 
         /// The skeleton is conclusive only for a block that the base also stored as dag-pb.
         var mayHaveLinks: Bool {
-            cid.codec == .dagCBOR
-                || (cid.codec == .dagPB && (entry.hasNode || entry.codec != .dagPB))
+            cid.codec == .dagPB && entry.codec == .dagPB
+                ? entry.hasNode : DAGLinks.canHold(cid.codec)
         }
     }
 

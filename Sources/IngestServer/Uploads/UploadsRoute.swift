@@ -4,6 +4,7 @@ import Hummingbird
 import Importer
 import IngestAPI
 import Multiformats
+import PeerTransport
 import Pinset
 import ShardPlanner
 import Telemetry
@@ -274,7 +275,10 @@ struct UploadsRoute: Sendable {
     private func elsewhere(
         _ id: UploadID, _ request: Request, _ context: APIContext
     ) async throws -> Response? {
-        guard let client = maker.client, let other = try await otherCoordinator(of: id) else {
+        // Forwarding relays HTTP as it is, so it needs the HTTP transport itself.
+        guard let client = maker.client as? PeerClient,
+            let other = try await otherCoordinator(of: id)
+        else {
             return nil
         }
         let forwarded = ForwardedRequest(request: request, context: context)
