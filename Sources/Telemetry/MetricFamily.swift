@@ -98,7 +98,7 @@ package enum MetricFamily: String, CaseIterable, Sendable {
         case .codedShards: "Shards in the cluster that have fragments."
         case .fragments: "Erasure-coded fragments on this peer."
         case .toleratedFailures:
-            "Further failures that every readable root survives, by domain: host or zone. -1 without such roots."
+            "Further failures that every readable shard survives, by domain: host or zone. -1 without such shards."
         case .workerBacklog: "Items waiting for a background job, by worker."
         case .workerErrors: "Errors of a background job, by worker."
         }

@@ -72,7 +72,7 @@ struct StatusSnapshot {
         if let conversion { lines.append(conversion) }
         if let tolerated = dataset?.toleratedFailures { lines.append("survives: \(tolerated)") }
         if let tolerated = report?.toleratedFailures, peers.count > 1 {
-            lines.append("every readable root survives: \(tolerated)")
+            lines.append("all readable data survives: \(tolerated)")
         }
         if let shards {
             lines.append(

@@ -17,7 +17,7 @@ package struct HealthReport: Equatable, Sendable, Codable {
     package var voters: [String: Bool]?
     /// Shards that are stored as fragments.
     package var codedShards: Int?
-    /// The minimum over all readable roots; `nil` if there are none.
+    /// The minimum over all readable shards; `nil` if there are none.
     package var toleratedFailures: ToleratedFailures?
 
     private enum CodingKeys: String, CodingKey {
