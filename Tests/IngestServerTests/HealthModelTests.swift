@@ -39,6 +39,12 @@ struct HealthModelTests {
         #expect(report.issues.isEmpty && report.notes.isEmpty)
     }
 
+    @Test func aMissingCodecDegradesThePeerThatLacksIt() {
+        let report = assess { $0.codecFailure = "install libisal2" }
+        #expect(report.issues.map(\.code) == ["erasure_unavailable"])
+        #expect(report.issues.first?.peers == [ids[0].description])
+    }
+
     @Test func oneVoterDegradesThreePeersButNotTwo() {
         let three = assess { $0.voters = .known([ids[0]: true]) }
         #expect(three.health == "degraded")
@@ -136,7 +142,7 @@ struct HealthModelTests {
         #expect(report.issues.map(\.code) == ["nearly_full", "no_capacity", "read_only"])
         for (current, value) in [(report, 1), (HealthModel(healthy).report, 0)] {
             metrics.record(current)
-            let text = metrics.registry.text()
+            let text = metrics.text()
             #expect(text.contains("ingestd_health{state=\"degraded\"} \(value)\n"))
             #expect(text.contains("ingestd_health_issues{code=\"read_only\"} \(value)\n"))
         }

@@ -1,4 +1,5 @@
 import ClusterCore
+import ErasureCoding
 import HTTPTypes
 import ImportPipeline
 import Importer
@@ -28,13 +29,6 @@ struct Problem: Error, Sendable {
     var uploadOffsets: (expected: Int, provided: Int)?
     /// The upload that it is about, where the client may not know that.
     var upload: UploadID?
-
-    /// A client that goes on with an upload elsewhere than where it stands.
-    init(_ code: ErrorCode, at offset: Int, insteadOf provided: Int) {
-        self.init(
-            code, "the upload offset is \(offset), not \(provided); resume from that offset")
-        uploadOffsets = (offset, provided)
-    }
 
     init(
         _ code: ErrorCode, _ message: String, retryAfterSeconds: Int? = nil,
@@ -81,6 +75,7 @@ struct Problem: Error, Sendable {
         case let error as ShardIntakeError: self.init(.conflict, "\(error)")
         case let error as UploadInterrupted: self.init(.bodyCut, "\(error)")
         case is InvalidReadMessage: self.init(.badRequest, "\(error)")
+        case ErasureError.libraryMissing: self.init(.erasureUnavailable, "\(error)")
         case is UpgradeRequired: self.init(.upgradeRequired, "\(error)")
         case is HistoryInUse: self.init(.unavailable, "\(error)", retryAfterSeconds: 1)
         case is StateReplayError: self.init(.notFound, "\(error)")

@@ -30,7 +30,7 @@ struct HealthModel {
                 Dictionary(uniqueKeysWithValues: voters.map { ($0.key.description, $0.value) })
             })
         report.toleratedFailures = observed.roots.toleratedFailures.map { ToleratedFailures($0) }
-        report.codedShards = observed.roots.codedShardCount
+        report.codedShards = observed.codedShardCount
         return report
     }
 

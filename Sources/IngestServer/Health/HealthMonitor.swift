@@ -57,7 +57,7 @@ struct HealthMonitor: Sendable {
         observed.roots = try await driver.read { [offline = observed.offline] in
             $0.survey(offline: offline)
         }
-        if observed.roots.codedShardCount > 0 || defaultErasure != nil {
+        if observed.codedShardCount > 0 || defaultErasure != nil {
             do {
                 try ErasureCodec.checkAvailable()
             } catch {
@@ -95,6 +95,7 @@ struct HealthMonitor: Sendable {
         let policy = try AllocationPolicy(defaultRedundancy())
         return try await driver.read { [id = localID] state in
             var observed = HealthObservations(observer: id, members: state.members)
+            observed.codedShardCount = state.codedShardCount
             observed.drainStalls = state.drainStalls
             observed.clusterVersion = state.clusterVersion
             observed.isReadOnly = state.modes.contains(.readOnly)

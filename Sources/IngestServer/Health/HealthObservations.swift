@@ -23,6 +23,7 @@ struct HealthObservations: Sendable {
     var hasQuorum = true
     var voters = Voters.unmanaged
     var roots = RootSurvey()
+    var codedShardCount = 0
     var drainStalls: [DrainStall] = []
     var clusterVersion = ClusterVersion.newest
     var isReadOnly = false

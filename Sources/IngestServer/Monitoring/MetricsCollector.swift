@@ -19,7 +19,7 @@ struct MetricsCollector: Sendable {
     let certificateExpiry: @Sendable () -> Int?
 
     func scrape() async throws -> String {
-        record(try await monitor.report(refresh: false))
+        metrics.record(try await monitor.report(refresh: false))
         try await driver.read { recordState($0) }
         let endings = await driver.endings(of: localID)
         for ending in UploadRecord.Ending.allCases {
@@ -27,22 +27,6 @@ struct MetricsCollector: Sendable {
         }
         recordProcess()
         return metrics.text()
-    }
-
-    private func record(_ report: HealthReport) {
-        for state in Health.allCases.map(\.rawValue) {
-            metrics.set(.health, report.health == state ? 1 : 0, labels: [("state", state)])
-            metrics.set(.rootsByHealth, report.roots[state] ?? 0, labels: [("state", state)])
-        }
-        for code in HealthIssue.Code.allCases.map(\.rawValue) {
-            let count = report.issues.count { $0.code == code }
-            metrics.set(.healthIssues, count, labels: [("code", code)])
-        }
-        metrics.set(.unavailableShards, report.shards.unavailable)
-        metrics.set(.codedShards, report.codedShards ?? 0)
-        let tolerated = report.toleratedFailures
-        metrics.set(.toleratedFailures, tolerated?.hosts ?? -1, labels: [("domain", "host")])
-        metrics.set(.toleratedFailures, tolerated?.zones ?? -1, labels: [("domain", "zone")])
     }
 
     private func recordState(_ state: PinsetState) {
@@ -80,5 +64,23 @@ struct MetricsCollector: Sendable {
         metrics.set(.residentMemory, ProcessFigures.residentByteCount)
         metrics.set(.allocatedMemory, ProcessFigures.allocatedByteCount)
         metrics.set(.openFiles, ProcessFigures.openFileCount)
+    }
+}
+
+extension DaemonMetrics {
+    func record(_ report: HealthReport) {
+        for state in Health.allCases.map(\.rawValue) {
+            self.set(.health, report.health == state ? 1 : 0, labels: [("state", state)])
+            self.set(.rootsByHealth, report.roots[state] ?? 0, labels: [("state", state)])
+        }
+        for code in HealthIssue.Code.allCases.map(\.rawValue) {
+            let count = report.issues.count { $0.code == code }
+            self.set(.healthIssues, count, labels: [("code", code)])
+        }
+        self.set(.unavailableShards, report.shards.unavailable)
+        self.set(.codedShards, report.codedShards ?? 0)
+        let tolerated = report.toleratedFailures
+        self.set(.toleratedFailures, tolerated?.hosts ?? -1, labels: [("domain", "host")])
+        self.set(.toleratedFailures, tolerated?.zones ?? -1, labels: [("domain", "zone")])
     }
 }

@@ -27,8 +27,7 @@ extension GlobalPinInfo {
         // Every peer derives the cluster DAG from its state.
         default: break
         }
-        let scheme = pin.type == .clusterDAG ? nil : root?.options.policy.erasure
-        let noun = scheme == nil ? "replica" : "fragment"
+        let noun = pin.erasure == nil ? "replica" : "fragment"
 
         func status(on peer: PeerID) -> (PinState, String) {
             if offline.contains(peer) {
@@ -63,7 +62,7 @@ extension GlobalPinInfo {
             allocations: pin.allocations.map(\.description), origins: pin.origins, created: created,
             metadata: pin.metadata.dictionary, peerMap: peerMap)
         health = census.health.rawValue
-        erasure = scheme?.description
+        erasure = pin.erasure?.description
         size = state.root(pin.cid).map { UInt64(clamping: $0.contentByteCount) }
         replicationFactorMin = pin.replicationFactorMin
         replicationFactorMax = pin.replicationFactorMax

@@ -89,6 +89,7 @@ struct PinRoutes: Sendable {
             }
         var document = PinDocument(cid: pin.cid.description, type: kind)
         document.name = pin.name
+        document.erasure = pin.erasure?.description
         document.replicationFactorMin = pin.replicationFactorMin
         document.replicationFactorMax = pin.replicationFactorMax
         document.mode = pin.mode == .recursive ? "recursive" : "direct"
@@ -133,13 +134,7 @@ struct PinRoutes: Sendable {
         try await checkIsWritable()
         try await versions.require(version: 2, for: "updating a pin")
         let change = try PinChange(parameters, now: try await clock.synchronizeClusterTime())
-        if change.erasure != nil {
-            do {
-                try ErasureCodec.checkAvailable()
-            } catch {
-                throw Problem(.erasureUnavailable, "\(error)")
-            }
-        }
+        if change.erasure != nil { try ErasureCodec.checkAvailable() }
         let root = try await driver.read(.linearizable) { $0.root(cid)?.root ?? cid }
         try await driver.perform(.updatePin(root, change, by: caller))
         try await recorder.record(root)
