@@ -131,8 +131,9 @@ package final class BlockStream {
     private func start(_ blockCount: Int, memory: ReadBudget.Reservation) {
         let blocks = Array(planned.prefix(blockCount))
         planned.removeFirst(blockCount)
+        let source = dataset
         // Unstructured, because it outlives this call. `deinit` cancels it.
-        let task = Task { [dataset] in try await Self.fetch(blocks, from: dataset) }
+        let task = Task { @Sendable in try await BlockStream.fetch(blocks, from: source) }
         batches.append(Batch(task: task, memory: memory))
     }
 
