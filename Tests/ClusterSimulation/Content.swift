@@ -1,47 +1,112 @@
 import Multiformats
 import Pinset
+import SeededRandom
 import ShardPlanner
 
-/// A block of an upload; its value stands for its bytes.
-typealias Unit = UInt64
+/// A block whose bytes are represented by a number.
+struct Block: Hashable {
+    /// Large, so that the production reservation sizes matter.
+    static let fullByteCount = 16 << 20
+    static let smallByteCount = 1000
 
-/// What an upload is to become.
-struct UploadPlan {
-    static let unitByteCount = 1000
-    /// Blocks of a full shard.
-    static let shardUnitCount = 4
-
-    let id: UploadID
-    let unitCount: Int
-    let policy: AllocationPolicy
-    let isResumable: Bool
-    /// How much is to come was said at the start; without that, reservations grow.
-    let isLengthKnown: Bool
-
-    var shardCount: Int { (unitCount + Self.shardUnitCount - 1) / Self.shardUnitCount }
+    let value: UInt64
+    var byteCount = Block.fullByteCount
 }
 
-enum Content {
-    static func fileByteCount(_ unitCount: Int) -> Int {
-        unitCount * UploadPlan.unitByteCount + 100
-    }
+/// One version of a dataset. Consecutive versions share about half of their blocks.
+struct Dataset {
+    static let shardLimitByteCount = 4 * Block.fullByteCount + 1
 
-    static func shard(_ units: [Unit]) -> ShardDescription {
-        ShardDescription(
-            cid: cid(.dagCBOR, units), blockCount: units.count,
-            payloadByteCount: units.count * UploadPlan.unitByteCount,
-            fileByteCount: fileByteCount(units.count), depth: 1)
-    }
+    let name: String
+    let blocks: [Block]
+    let root: CID
 
-    static func root(_ units: [Unit]) -> CID { cid(.dagPB, units) }
-
-    private static func cid(_ codec: Codec, _ units: [Unit]) -> CID {
-        do {
-            return try BlockHasher(.sha2_256).cid(
-                version: .v1, codec: codec,
-                units.flatMap { withUnsafeBytes(of: $0.bigEndian, Array.init) })
-        } catch {
-            fatalError("sha2-256 is always there: \(error)")
+    init(family: Int, version: Int) {
+        name = "dataset-\(family)"
+        var blocks = (0..<[8, 3, 10][family]).map { position -> Block in
+            let values = (0...version).map {
+                Content.hash([UInt64(family), UInt64(position), UInt64($0)])
+            }
+            return Block(value: values.last { $0.isMultiple(of: 2) } ?? values[0])
         }
+        // The root node. After a full shard, it makes one that is too small for erasure coding.
+        blocks.append(
+            Block(value: Content.hash(blocks.map(\.value)), byteCount: Block.smallByteCount))
+        self.blocks = blocks
+        root = Content.cid(.dagPB, blocks.map(\.value))
+    }
+}
+
+/// The shard of each block of a layout.
+typealias BlockIndex = [Block: CID]
+
+/// Remembers what each CID stands for, so that simulated files need no bytes.
+final class Content {
+    private var shards: [CID: [Block]] = [:]
+    private var indexes: [Block: BlockIndex] = [:]
+
+    func blocks(of shard: CID) -> [Block] { shards[shard] ?? [] }
+
+    func index(in shard: CID) -> BlockIndex? { blocks(of: shard).first.flatMap { indexes[$0] } }
+
+    func shard(_ blocks: [Block]) -> ShardDescription {
+        let cid = Self.cid(.dagCBOR, blocks.map(\.value))
+        shards[cid] = blocks
+        return ShardDescription(
+            cid: cid, blockCount: blocks.count, payloadByteCount: blocks.byteCount,
+            fileByteCount: blocks.fileByteCount, depth: 1)
+    }
+
+    /// Encodes an index as one block. Equal indexes give equal blocks.
+    func page(of index: BlockIndex) -> Block {
+        var sum: UInt64 = 0
+        for (block, shard) in index { sum &+= Self.hash([block.value, Self.word(of: shard)]) }
+        let page = Block(value: sum, byteCount: Block.smallByteCount)
+        indexes[page] = index
+        return page
+    }
+
+    static func fragments(of shard: ShardDescription, _ scheme: ErasureScheme) -> [ShardDescription]
+    {
+        let layout = scheme.simulatedLayout(shard.fileByteCount)
+        let words = [word(of: shard.cid), UInt64(scheme.dataCount), UInt64(scheme.parityCount)]
+        return (0..<scheme.fragmentCount).map {
+            ShardDescription(
+                cid: cid(.dagCBOR, words + [UInt64($0)]), blockCount: layout.blockCount,
+                payloadByteCount: layout.payloadByteCount, fileByteCount: layout.fileByteCount,
+                depth: layout.depth)
+        }
+    }
+
+    static func hash(_ words: [UInt64]) -> UInt64 {
+        words.reduce(0) { hash, word in
+            var generator = SeededGenerator(seed: hash ^ word)
+            return generator.next()
+        }
+    }
+
+    static func cid(_ codec: Codec, _ words: [UInt64]) -> CID {
+        var generator = SeededGenerator(seed: hash(words))
+        return generator.bytes(32).withUnsafeBytes {
+            CID(version: .v1, codec: codec, hashFunction: .sha2_256, digest: $0)
+        }
+    }
+
+    private static func word(of cid: CID) -> UInt64 {
+        cid.withDigest { $0.loadUnaligned(as: UInt64.self) }
+    }
+}
+
+extension Sequence<Block> {
+    var byteCount: Int { reduce(0) { $0 + $1.byteCount } }
+
+    /// The framing makes a full shard exceed its first reservation.
+    var fileByteCount: Int { byteCount + byteCount / 50 + 200 }
+}
+
+extension ErasureScheme {
+    func simulatedLayout(_ shardByteCount: Int) -> FragmentLayout {
+        FragmentLayout(
+            dataCount: dataCount, parityCount: parityCount, shardByteCount: shardByteCount)
     }
 }

@@ -1,45 +1,19 @@
+import Pinset
+
 /// What a run was made of.
 struct Counts: CustomStringConvertible {
     /// What never happens is not checked, so in many runs each of these must.
     enum Kind: String, CaseIterable {
-        case event = "events"
-        case crash = "crashes"
-        case powerCut = "of them power cuts"
-        case lateCommand = "commands of processes that have died"
-        case cutLink = "links cut"
-        case commit = "commits"
-        case resumedUpload = "uploads resumed"
-        case reclaimedCopy = "copies of theirs found again"
-        case abortedUpload = "given up by their coordinators"
-        case suspendedUpload = "left to a later session"
-        case orphan = "ended as nobody's"
-        case abandonedUpload = "ended as abandoned"
-        case refusedUpload = "refused for space"
-        case fullDisk = "met a full disk"
-        case extendedReservation = "reservations extended"
-        case refusedExtension = "not extended"
-        case movedShard = "shards allocated again"
-        case avoidedPeer = "of them around silent peers"
-        case renewedCopy = "copies renewed"
-        case linkedCopy = "of them under two names"
-        case releasedCopy = "removed as nobody's"
-        case droppedCopy = "dropped"
-        case rottenCopy = "damaged by their disks"
-        case damagedCopy = "found damaged"
-        case repairedCopy = "repaired"
-        case relievedRepair = "of them in the place of others"
-        case movedCopy = "moved"
-        case takenBackCopy = "taken back from a peer that was given up"
-        case unpin = "removals of roots"
-        case election = "elections"
-        case voterStep = "steps of voters"
-        case join = "peers joined"
-        case removedPeer = "removed"
-        case returnedPeer = "back"
-        case lostPeer = "lost"
-        case foundPeer = "of them found again"
-        case lostEtcd = "etcds lost"
-        case freedPeer = "freed of a member that nobody knows"
+        case event, crash, powerCut, lateCommand, cutLink, fullDisk
+        case commit, resumedUpload, suspendedUpload, abandonedUpload, refusedUpload
+        case extendedReservation, reallocatedShard, streamedFile, supersededTransfer
+        case renewedFile, droppedFile, postponedDrop, damagedReplica, damagedFragment, foundDamage
+        case repairedReplica, rebuiltFragment, movedFile, adoptedFile
+        case codedShard, encodedShard, decodedShard, retiredForm, read, degradedRead
+        case attachedIndex, backfilledIndex, reusedShards, compaction
+        case unpin, expiry, restoredRoot, updatedPin
+        case election, voterStep, join, removedPeer, returnedPeer, lostPeer, foundPeer, lostEtcd
+        case freedPeer
     }
 
     private var values: [Kind: Int] = [:]
@@ -53,12 +27,35 @@ struct Counts: CustomStringConvertible {
     }
 
     /// One seed in some hundreds comes to these.
-    private static let rare: Set<Kind> = [.freedPeer, .takenBackCopy]
+    private static let rare: Set<Kind> = [.freedPeer, .adoptedFile]
 
     /// What has not happened once in many runs.
     var missing: [Kind] { Kind.allCases.filter { self[$0] == 0 && !Self.rare.contains($0) } }
 
     var description: String {
         Kind.allCases.map { "\(self[$0]) \($0.rawValue)" }.joined(separator: ", ")
+    }
+}
+
+extension Counts.Kind {
+    init?(_ command: Command) {
+        switch command {
+        case .commitUpload: self = .commit
+        case .extendReservation: self = .extendedReservation
+        case .reallocateShard: self = .reallocatedShard
+        case .confirmDropped: self = .droppedFile
+        case .markDamaged: self = .foundDamage
+        case .sealFragments: self = .codedShard
+        case .retireForms: self = .retiredForm
+        case .attachIndex: self = .attachedIndex
+        case .reuseShards: self = .reusedShards
+        case .switchLayouts: self = .compaction
+        case .unpin, .removeRoot: self = .unpin
+        case .expirePins: self = .expiry
+        case .restoreRoot: self = .restoredRoot
+        case .updatePin: self = .updatedPin
+        case .forgetPeer: self = .removedPeer
+        default: return nil
+        }
     }
 }

@@ -1,41 +1,49 @@
-/// A deliberate error of the peers under simulation. The checks must catch each of them.
+/// A deliberate fault in the events or actions of a production workflow, or in one of its adapters.
+/// The invariants must catch each one.
 enum Mistake: String, CaseIterable, Sendable {
-    // Shards on their way
     case receiptBeforeSync
     case receiptBeforeName
     case forgetsMarker
-    // The log
+    case forgetsStreamMarker
+    case trustsStreams
+    case forgesReceipt
+    case sendsWrongFragment
     case appliesTwice
     case skipsCommand
     case savesWithoutRequests
-    // What is on disk
     case confirmsBeforeRemoval
     case confirmsBeforeSync
     case forgetsDrops
+    case dropsDuringReads
+    case neverPublishes
     case releasesListedCopies
-    case keepsReplacedCopies
+    case keepsUnlistedCopies
     case sweepsClaimedCopies
     case sweepsTooEarly
-    case claimsNewestOnly
-    case renamesClaimedCopies
     case trustsFormerNames
-    // Uploads
+    case leavesOrphans
     case skipsReservation
     case writesBeyondReservation
     case acknowledgesBeforeSync
     case acknowledgesBeforeJournal
     case dropsJournalRecord
     case takesWrongOffset
-    case forgesReceipt
     case answersBeforeCommit
     case commitsBeforeRecord
-    case leavesOrphans
-    case leavesLateCommits
-    // Repair
+    case leavesStaging
+    case neverBackfills
+    case omitsReusedShard
+    case neverExpires
+    case neverCompacts
+    case compactionOmitsShard
+    case compactionKeepsIndex
     case neverRepairs
+    case neverRebuilds
     case neverScrubs
     case forgetsToEndRepairs
-    // Members
+    case dropsUnverified
+    case retiresUnverified
+    case trustsSwappedFragments
     case removesWithoutQuorum
     case leavesAtOnce
     case neverHandsOver
@@ -43,63 +51,59 @@ enum Mistake: String, CaseIterable, Sendable {
     case believesOldLists
     case keepsFormerMember
 
-    /// A seed that catches an error which few do. It is tried first; who changes the world may have to
-    /// search again.
-    var likelySeed: UInt64? {
-        switch self {
-        case .sweepsTooEarly: 188
-        case .trustsFormerNames: 40
-        case .claimsNewestOnly: 1140
-        case .believesOldLists: 85
-        case .leavesLateCommits: 1791
-        default: nil
-        }
-    }
-
-    /// What is wrong, for people.
     var explanation: String {
         switch self {
-        case .receiptBeforeSync: "a receiver signs before the bytes of its file are synced"
-        case .receiptBeforeName: "a receiver signs before the name of its file is synced"
-        case .forgetsMarker: "a receiver makes no note of a shard before its first byte"
+        case .receiptBeforeSync: "a receiver signs before its file is synced"
+        case .receiptBeforeName: "a peer signs before the name of its file is synced"
+        case .forgetsMarker: "a receiver writes no marker for a sealed shard"
+        case .forgetsStreamMarker: "a receiver writes no marker for a stream"
+        case .trustsStreams: "a receiver does not verify a stream"
+        case .forgesReceipt: "a failed transfer is reported as stored"
+        case .sendsWrongFragment: "every peer receives fragment 0"
         case .appliesTwice: "a peer applies a command twice"
-        case .skipsCommand: "a peer leaves out a command"
-        case .savesWithoutRequests: "a peer does not save which requests it has answered"
-        case .confirmsBeforeRemoval: "a peer confirms a drop whose file is still there"
-        case .confirmsBeforeSync: "a peer confirms a drop that a power cut would undo"
-        case .forgetsDrops: "a peer does not drop what nobody needs"
-        case .releasesListedCopies: "a peer removes copies of an ended upload that the state lists"
-        case .keepsReplacedCopies: "a file stays whose place in the state a later copy has taken"
-        case .sweepsClaimedCopies: "a start removes what an open upload has brought"
+        case .skipsCommand: "a peer skips a command"
+        case .savesWithoutRequests: "a peer does not save the outcomes of requests"
+        case .confirmsBeforeRemoval: "a drop is confirmed without deleting its file"
+        case .confirmsBeforeSync: "a drop is confirmed before the deletion is synced"
+        case .forgetsDrops: "dropped files are never deleted"
+        case .dropsDuringReads: "a drop ignores the reads of a removed root"
+        case .neverPublishes: "received shards never become readable"
+        case .releasesListedCopies: "a released file is deleted although the state lists it"
+        case .keepsUnlistedCopies: "a released file stays although the state does not list it"
+        case .sweepsClaimedCopies: "startup deletes the files of open uploads"
         case .sweepsTooEarly:
-            "a start removes files before uploads of the former process have ended"
-        case .claimsNewestOnly:
-            "a start claims only the newest of several copies that open uploads have brought"
-        case .renamesClaimedCopies:
-            "a copy gets another name while a second upload relies on the first"
-        case .trustsFormerNames: "a start relies on names that a killed process has not synced"
-        case .skipsReservation: "a coordinator writes a shard that no space was promised for"
-        case .writesBeyondReservation: "a coordinator writes more of a shard than was promised"
+            "startup deletes files before it aborts the previous process's uploads"
+        case .trustsFormerNames: "startup does not sync the shard directory"
+        case .leavesOrphans: "the uploads of a previous process stay open"
+        case .skipsReservation: "a coordinator does not reserve its second shard"
+        case .writesBeyondReservation: "a coordinator does not extend a reservation"
         case .acknowledgesBeforeSync: "an offset is acknowledged before the shard file is synced"
         case .acknowledgesBeforeJournal: "an offset is acknowledged before the journal has it"
-        case .dropsJournalRecord: "a record of the journal is left out"
-        case .takesWrongOffset: "bytes of a wrong offset are taken"
-        case .forgesReceipt: "a peer that did not answer is counted as a holder"
-        case .answersBeforeCommit: "a root is told before it is committed"
+        case .dropsJournalRecord: "a block is missing from the journal"
+        case .takesWrongOffset: "a request with a wrong offset is accepted"
+        case .answersBeforeCommit: "a root is returned without being committed"
         case .commitsBeforeRecord: "a root is committed before its record is written"
-        case .leavesOrphans: "uploads of a former process are not ended"
-        case .leavesLateCommits:
-            "the files of an upload stay that a command of a former process has completed"
-        case .neverRepairs: "lost copies are not made again"
-        case .neverScrubs: "nobody looks whether files are damaged"
-        case .forgetsToEndRepairs: "the upload of a repair is not ended"
-        case .removesWithoutQuorum: "a vote is taken away that the others need to agree"
-        case .leavesAtOnce: "a removed peer stops while its vote is needed"
-        case .neverHandsOver: "a removed peer leads on"
-        case .votesAfterLoss: "a member that has lost its data votes as before"
-        case .believesOldLists:
-            "a peer without data takes its member for new by the list of one that is behind"
-        case .keepsFormerMember: "a peer keeps what its etcd had when it was removed"
+        case .leavesStaging: "an aborted upload keeps its staging files"
+        case .neverBackfills: "missing indexes are not rebuilt"
+        case .omitsReusedShard: "a version does not reference a shard that it reuses"
+        case .neverExpires: "expired pins stay"
+        case .neverCompacts: "compaction measures every block as live"
+        case .compactionOmitsShard: "a compacted layout lacks one of its shards"
+        case .compactionKeepsIndex: "a compacted layout keeps the old block locations"
+        case .neverRepairs: "repair sends no replicas"
+        case .neverRebuilds: "repair rebuilds no fragments"
+        case .neverScrubs: "files are never scrubbed"
+        case .forgetsToEndRepairs: "a failed repair keeps its reservation"
+        case .dropsUnverified: "a replica is dropped without reading the remaining one"
+        case .retiresUnverified: "a conversion drops the replicas without verifying the fragments"
+        case .trustsSwappedFragments:
+            "a fragment is rebuilt without checking its sources or its CID"
+        case .removesWithoutQuorum: "a voter is removed although the others have no quorum"
+        case .leavesAtOnce: "a removed peer exits while its vote is needed"
+        case .neverHandsOver: "a removed peer keeps the leadership"
+        case .votesAfterLoss: "a member that lost its data votes under its old ID"
+        case .believesOldLists: "a member without data trusts a stale member list"
+        case .keepsFormerMember: "a removed member keeps its etcd data"
         }
     }
 }

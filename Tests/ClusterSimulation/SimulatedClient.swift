@@ -1,197 +1,144 @@
+import ClusterCore
 import Multiformats
 import Pinset
-import SeededRandom
 import ShardPlanner
 
-/// Somebody who uploads datasets and removes some of them again.
-final class SimulatedClient: CustomStringConvertible {
-    private enum Job {
-        case upload(dataset: Int, isResumable: Bool, copies: Int)
-        case unpin(dataset: Int)
-    }
+/// Adds, reads, updates and removes datasets through any peer.
+final class SimulatedClient {
+    private static let attemptLimit = 40
 
-    private static let patience = 4000
-    private static let attemptLimit = 60
-    /// Requests without an answer after which another peer is asked.
-    private static let silenceLimit = 3
-
-    private let number: Int
+    let tasks: TaskScope
+    let number: Int
+    private(set) var isDone = false
     private unowned let world: World
-    private var jobs: [Job] = []
-    private var plan: UploadPlan?
-    private var units: [Unit] = []
-    private var coordinator: SimulatedPeer?
-    private var attempts = 0
-    private var silentCount = 0
-    private var question = 0
-    /// Largest offset that was told for this upload.
-    private var acknowledged = 0
-    private var isOpened = false
-    private var lastAnswer = "nothing"
-
-    var isDone: Bool { jobs.isEmpty }
-    var description: String {
-        "client \(number) waits, with \(jobs.count) to do, after \(lastAnswer)"
-    }
 
     init(_ number: Int, in world: World) {
         self.number = number
         self.world = world
-        for _ in 0..<world.random(3...8) {
-            let dataset = world.random(world.datasets)
-            if world.random(0...3) == 0 {
-                jobs.append(.unpin(dataset: dataset))
-            } else {
-                jobs.append(
-                    .upload(
-                        dataset: dataset, isResumable: world.random(0...2) > 0,
-                        copies: world.random(1...3)))
-            }
-        }
+        tasks = TaskScope(in: world)
     }
-
-    /// Blocks of a dataset. Neighbours have their first shards in common.
-    private static func units(ofDataset number: Int) -> [Unit] {
-        let count = 3 + number * 3
-        return (0..<count).map { index in
-            let family = index < 4 ? number / 2 : number
-            var generator = SeededGenerator(seed: UInt64(family * 1000 + index))
-            return generator.next()
-        }
-    }
-
-    // MARK: Jobs
 
     func begin() {
-        plan = nil
-        attempts = 0
-        guard let job = jobs.first else { return }
-        switch job {
-        case .upload: open()
-        case .unpin(let dataset): unpin(Content.root(Self.units(ofDataset: dataset)))
+        tasks.spawn { [self] () async throws -> Void in
+            for _ in 0..<world.random(5...12) where world.isFaulty {
+                try await attempt { try await runJob() }
+                try await tasks.sleep(world.random(10...8000), "next job")
+            }
+            isDone = true
         }
     }
 
-    private func next() {
-        jobs.removeFirst()
-        question += 1
-        world.after(world.random(10...6000), "next job") { [self] in begin() }
-    }
-
-    private func unpin(_ root: CID) {
-        ask(world.anyAddress(), "unpin", orElse: begin, then: unpinned) { $0.unpin(root, $1) }
-    }
-
-    private func unpinned(_: Outcome) {
-        next()
-    }
-
-    private func open() {
-        guard case .upload(let dataset, let isResumable, let copies) = jobs.first else { return }
-        attempts += 1
-        guard attempts <= Self.attemptLimit else {
-            return world.report("client \(number) cannot get dataset \(dataset) in")
+    private func runJob() async throws {
+        let pinned = world.truth.allRoots.map(\.root)
+        guard !pinned.isEmpty else { return try await add() }
+        let root = world.pick(pinned)
+        switch world.random(0...11) {
+        case 0: try await perform(.unpin(root))
+        case 1:
+            try await perform(.removeRoot(root, until: world.anyAddress().time(in: 10_000)))
+            try await tasks.sleep(world.random(0...15_000), "undo")
+            try await perform(.restoreRoot(root))
+        case 2, 3: try await update(root, to: world.pick(world.scenario.redundancies))
+        case 4, 5:
+            world.provokeRemoval(ofRoot: root)
+            try await tasks.call(world.anyAddress(), "get", timeout: 3000) {
+                try await $0.reader.read(root)
+            }
+        case 6 where world.scenario.usesBases:
+            world.anyPeer()?.daemon?.compactor.isPurgeRequested = true
+        default: try await add()
         }
-        units = Self.units(ofDataset: dataset)
-        acknowledged = 0
-        isOpened = false
-        coordinator = world.anyAddress()
-        silentCount = 0
-        guard let policy = try? AllocationPolicy(replicationMin: 1, replicationMax: copies) else {
-            return
+    }
+
+    private func perform(_ command: Command) async throws {
+        _ = try await tasks.call(world.anyAddress(), "command", timeout: 4000) {
+            try await $0.perform(command)
         }
-        plan = UploadPlan(
-            id: UploadID(high: world.random.next(), low: world.random.next()),
-            unitCount: units.count, policy: policy, isResumable: isResumable,
-            isLengthKnown: world.random(0...1) == 0)
-        openAgain()
     }
 
-    private func openAgain() {
-        guard let plan, let coordinator else { return }
-        guard silentCount <= Self.silenceLimit else { return open() }
-        ask(coordinator, "open", orElse: openAgain, then: heard) { $0.open(plan, $1) }
+    private func update(_ root: CID, to redundancy: Redundancy) async throws {
+        guard world.truth.clusterVersion >= 2 else { return }
+        var change = PinChange()
+        switch redundancy {
+        case .replicas(let min, let max):
+            change.replicationMin = min
+            change.replicationMax = max
+        case .erasure(let scheme, let minimum):
+            change.erasure = scheme
+            change.minimumFragments = minimum
+        }
+        try await perform(.updatePin(root, change, by: PinCaller(token: nil, isAdmin: true)))
     }
 
-    private func look() {
-        guard let plan, let door else { return }
-        // One request cannot be gone on with: it is sent again.
-        guard plan.isResumable || silentCount <= Self.silenceLimit else { return open() }
-        ask(door, "head", orElse: look, then: heard) { $0.tell(plan.id, $1) }
+    // MARK: Uploads
+
+    /// Retries until the dataset is pinned or the cluster has refused it twice.
+    private func add() async throws {
+        let dataset = world.pick(world.scenario.datasets)
+        var refusalCount = 0
+        for _ in 0..<Self.attemptLimit {
+            let request = makeRequest(for: dataset)
+            switch try await attempt({ try await upload(request, to: world.anyAddress()) }) {
+            case .success(.complete(let upload, let root)):
+                return world.checkCommitted(upload, root: root, of: dataset)
+            case .failure(let failure) where Self.isRefusal(failure): refusalCount += 1
+            default: break
+            }
+            if refusalCount == 2 { return world.count(.refusedUpload) }
+            try await tasks.sleep(world.random(1000...5000), "start over")
+        }
+        world.report("client \(number) cannot add \(dataset.root)")
     }
 
-    /// Every peer passes requests on to the one that takes the upload.
-    private var door: SimulatedPeer? {
-        guard plan?.isResumable == true,
-            silentCount > Self.silenceLimit || world.random(0...9) == 0
-        else { return coordinator }
-        return world.anyAddress()
+    private func makeRequest(for dataset: Dataset) -> SimulatedUploads.Request {
+        let versions = world.truth.versions(named: dataset.name, owner: nil).map(\.root)
+        let hasBase = world.scenario.usesBases && !versions.isEmpty && world.random(0...5) > 0
+        return SimulatedUploads.Request(
+            dataset: dataset, redundancy: world.pick(world.scenario.redundancies),
+            base: hasBase ? world.pick(versions) : nil,
+            declaresLength: !hasBase && world.random(0...1) == 0,
+            lifetime: world.random(0...5) == 0 ? world.random(10_000...40_000) : nil)
     }
 
-    private func heard(_ answer: UploadAnswer) {
-        guard let plan, let door else { return }
-        lastAnswer = "\(answer)"
-        switch answer {
-        case .refused:
-            // There may be room later; a client gives up after a while.
-            guard attempts < 3 else {
-                world.count(.refusedUpload)
-                return next()
+    private func upload(_ request: SimulatedUploads.Request, to peer: SimulatedPeer) async throws
+        -> SimulatedUploads.Status
+    {
+        guard world.random(0...1) == 0 else {
+            return try await tasks.call(peer, "add", timeout: 25_000) {
+                try await $0.uploads.add(request)
             }
-            let goesOn = isOpened && plan.isResumable && world.random(0...1) == 0
-            world.after(world.random(1000...5000), "try again") { [self] in
-                guard goesOn else { return open() }
-                attempts += 1
-                look()
-            }
-        case .gone:
-            world.after(world.random(100...3000), "start over") { [self] in open() }
-        case .complete(let root):
-            if root != Content.root(units) {
-                return world.report("client \(number) was told of another root than its own")
-            }
-            world.checkCommitted(plan.id, root: root)
-            next()
-        case .offset(let offset):
-            if plan.isResumable, offset < acknowledged {
-                return world.report("offset \(acknowledged) was told, and now it is \(offset)")
-            }
-            acknowledged = max(acknowledged, offset)
-            isOpened = true
-            if offset == units.count {
-                return ask(door, "finish", orElse: look, then: heard) {
-                    $0.finish(plan.id, $1)
+        }
+        let upload = try await tasks.call(peer, "open", timeout: 5000) {
+            try await $0.uploads.open(request)
+        }
+        var (acknowledged, failureCount) = (0, 0)
+        while true {
+            let offset = acknowledged
+            let blocks = Array(request.dataset.blocks.dropFirst(offset).prefix(world.random(1...6)))
+            let result = try await attempt {
+                try await tasks.call(peer, "patch", timeout: 5000) {
+                    try await $0.uploads.append(blocks, at: offset, to: upload)
                 }
             }
-            let new = Array(units[offset...].prefix(world.random(1...5)))
-            ask(door, "patch", orElse: look, then: heard) {
-                $0.append(new, at: offset, to: plan.id, $1)
+            switch result {
+            case .success(.offset(let current)):
+                if current < offset {
+                    world.report("offset \(offset) was acknowledged, and is now \(current)")
+                }
+                acknowledged = current
+            case .success(let status): return status
+            case .failure(let failure):
+                failureCount += Self.isRefusal(failure) ? 5 : 1
+                guard failureCount < 10 else { throw failure }
+                try await tasks.sleep(world.random(200...3000), "resume")
             }
         }
     }
 
-    /// Asks a peer, and does something else when no answer comes.
-    private func ask<Answer>(
-        _ peer: SimulatedPeer, _ label: StaticString, orElse giveUp: @escaping () -> Void,
-        then: @escaping (Answer) -> Void,
-        _ body: @escaping (SimulatedPeer, @escaping (Answer) -> Void) -> Void
-    ) {
-        question += 1
-        let number = question
-        world.send(from: nil, to: peer, label) { [world] peer in
-            body(peer) { answer in
-                world.answer("answer") { [self] in
-                    guard question == number else { return }
-                    question += 1
-                    silentCount = 0
-                    then(answer)
-                }
-            }
-        }
-        world.after(Self.patience + world.random(0...1000), "no answer to a client") { [self] in
-            guard question == number else { return }
-            silentCount += 1
-            giveUp()
+    private static func isRefusal(_ failure: Failure) -> Bool {
+        switch failure {
+        case .refused, .commit(.pinnedLonger), .commit(.expiryPassed): true
+        default: false
         }
     }
 }

@@ -2,16 +2,7 @@ import Multiformats
 import Pinset
 import SeededRandom
 import ShardPlanner
-
-/// A shard file's name: the shard and the drop it was made after.
-struct Copy: Hashable, Comparable {
-    let shard: CID
-    let generation: Int
-
-    static func < (left: Copy, right: Copy) -> Bool {
-        (left.shard, left.generation) < (right.shard, right.generation)
-    }
-}
+import ShardStorage
 
 /// One shard of an upload.
 struct Place: Hashable, Comparable {
@@ -25,32 +16,36 @@ struct Place: Hashable, Comparable {
 
 /// What a peer's disk has, and what of it a power cut would leave.
 struct SimulatedDisk {
-    struct File {
-        var units: [Unit]
-        var isSynced: Bool
-        /// Its name is durable; until then a power cut may give it back the name it had.
-        var isNamed: Bool
-        var former: FormerName
-        /// Its bytes are not any more what they were.
-        var isRotten = false
+    enum Damage: CaseIterable {
+        case flipped, truncated, swapped
+        /// The running process still knows the name.
+        case deleted
     }
 
-    enum FormerName {
-        case staged(Place)
-        case copy(Copy)
-        /// The file has another name beside this one.
-        case none
+    struct File {
+        /// The peer has written exactly the bytes that the name stands for.
+        var isCorrect = true
+        var isSynced = true
+        var damage: Damage?
+
+        var isIntact: Bool { isCorrect && damage == nil }
     }
 
     struct Staged {
-        var units: [Unit] = []
+        var blocks: [Block] = []
         var syncedCount = 0
     }
 
-    /// What is acknowledged of a resumable upload. Written in one durable step.
+    /// The acknowledged part of a resumable upload.
     struct Journal {
-        var plan: UploadPlan
-        var units: [Unit] = []
+        let plan: SimulatedSession.Plan
+        var blocks: [Block] = []
+    }
+
+    /// Reverts one atomic change of the shard directory.
+    private struct Undo {
+        let entries: [(name: ShardCopyID, file: File?)]
+        var staged: (Place, Staged)?
     }
 
     private struct RowName: Hashable {
@@ -58,16 +53,16 @@ struct SimulatedDisk {
         let key: [UInt8]
     }
 
-    var files: [Copy: File] = [:]
+    private(set) var files: [ShardCopyID: File] = [:]
+    /// Files that a fault deleted before the current process started.
+    private(set) var vanished: Set<ShardCopyID> = []
     var staging: [Place: Staged] = [:]
-    /// Notes of shards that arrive, or of own ones of resumable uploads. Each is one durable step.
+    // Each change of these three is one durable step.
     var markers: [Place: CID] = [:]
-    /// Those of committed uploads stay, so that it is known what became of them.
     var journals: [UploadID: Journal] = [:]
-    /// Uploads whose root is recorded. Each is one durable step.
-    var rootRecords: Set<UploadID> = []
-    /// Removed since the last sync of the directory: a power cut may bring them back.
-    private var removed: [Copy: File] = [:]
+    var rootRecords: [UploadID: CID] = [:]
+    /// Changes since the last sync of the shard directory, oldest first.
+    private var unsynced: [Undo] = []
     private var rows: [RowName: StateRow] = [:]
 
     /// One transaction.
@@ -95,68 +90,76 @@ struct SimulatedDisk {
         }
     }
 
-    /// Makes the names of all shard files durable, and their removals.
-    mutating func synchronizeNames() {
-        for copy in files.keys { files[copy]!.isNamed = true }
-        synchronizeRemovals()
+    // MARK: Shard directory
+
+    var isDirectorySynced: Bool { unsynced.isEmpty }
+
+    /// The files of a shard, by generation.
+    func copies(of shard: CID) -> [ShardCopyID] { files.keys.filter { $0.shard == shard }.ordered }
+
+    /// Whether a power cut would leave the file with its name and bytes.
+    func isDurable(_ copy: ShardCopyID) -> Bool {
+        files[copy]?.isSynced == true
+            && !unsynced.contains { $0.entries.contains { $0.name == copy && $0.file == nil } }
     }
 
-    mutating func synchronizeRemovals() { removed = [:] }
+    /// Whether a power cut could restore a deleted file.
+    func mayRestore(_ copy: ShardCopyID) -> Bool {
+        files[copy] == nil && unsynced.contains { $0.entries.contains { $0.name == copy } }
+    }
 
-    /// Whether a power cut may undo a drop.
-    func mayBringBack(_ drop: Copy) -> Bool {
-        removed.keys.contains {
-            $0.shard == drop.shard && $0.generation < drop.generation && files[$0] == nil
+    mutating func install(_ file: File, as copy: ShardCopyID, from place: Place?) {
+        var undo = Undo(entries: [(copy, files[copy])])
+        if let place, let staged = staging.removeValue(forKey: place) {
+            undo.staged = (place, staged)
         }
+        unsynced.append(undo)
+        files[copy] = file
     }
 
-    mutating func removeFile(_ copy: Copy) {
-        removed[copy] = files.removeValue(forKey: copy)
+    mutating func rename(_ copy: ShardCopyID, to name: ShardCopyID, keepingOld: Bool) {
+        unsynced.append(Undo(entries: [(copy, files[copy]), (name, files[name])]))
+        files[name] = files[copy]
+        if !keepingOld { files[copy] = nil }
     }
 
-    /// Gives a file another name, in place of its own or beside it. That name is not durable yet.
-    mutating func rename(_ copy: Copy, to renamed: Copy, keepingFormer: Bool) {
-        guard var file = files[copy] else { return }
-        if keepingFormer {
-            file.former = .none
-        } else {
-            files[copy] = nil
-            if file.isNamed { file.former = .copy(copy) }
-        }
-        file.isNamed = false
-        files[renamed] = file
+    mutating func remove(_ copy: ShardCopyID) {
+        unsynced.append(Undo(entries: [(copy, files[copy])]))
+        files[copy] = nil
     }
+
+    mutating func synchronizeDirectory() { unsynced = [] }
 
     mutating func removeStaging(of upload: UploadID) {
         staging = staging.filter { $0.key.upload != upload }
     }
 
-    func newestGeneration(of shard: CID) -> Int? {
-        files.keys.filter { $0.shard == shard }.map(\.generation).max()
+    /// A new process lists the directory, so it does not know the deleted files.
+    mutating func reopen() {
+        for (copy, file) in files where file.damage == .deleted {
+            files[copy] = nil
+            vanished.insert(copy)
+        }
     }
 
-    /// Leaves what was synced, and of the rest what chance leaves.
+    // MARK: Faults
+
+    mutating func damage(_ copy: ShardCopyID, _ damage: Damage) { files[copy]?.damage = damage }
+
+    /// Discards a random suffix of the unsynced directory changes and of each staged file.
     mutating func losePower(_ random: inout SeededGenerator) {
-        for copy in files.keys.sorted() where !files[copy]!.isNamed {
-            guard Bool.random(using: &random), let file = files.removeValue(forKey: copy) else {
-                continue
-            }
-            switch file.former {
-            case .staged(let place):
-                staging[place] = Staged(
-                    units: file.units, syncedCount: file.isSynced ? file.units.count : 0)
-            case .copy(let former): files[former] = file
-            case .none: break
-            }
+        for undo in unsynced.suffix(Int.random(in: 0...unsynced.count, using: &random)).reversed() {
+            for entry in undo.entries { files[entry.name] = entry.file }
+            if let (place, staged) = undo.staged, staging[place] == nil { staging[place] = staged }
         }
-        for place in staging.keys.sorted() {
-            let staged = staging[place]!
-            let left = Int.random(in: staged.syncedCount...staged.units.count, using: &random)
-            staging[place]!.units.removeSubrange(left...)
+        synchronizeDirectory()
+        for (place, staged) in staging.sorted(by: { $0.key < $1.key }) {
+            let count = Int.random(in: staged.syncedCount...staged.blocks.count, using: &random)
+            staging[place] = Staged(blocks: Array(staged.blocks.prefix(count)), syncedCount: count)
         }
-        for copy in removed.keys.sorted() where files[copy] == nil && Bool.random(using: &random) {
-            files[copy] = removed[copy]
-        }
-        synchronizeNames()
     }
+}
+
+extension Sequence<ShardCopyID> {
+    var ordered: [ShardCopyID] { sorted { ($0.shard, $0.generation) < ($1.shard, $1.generation) } }
 }

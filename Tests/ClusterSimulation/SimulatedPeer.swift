@@ -5,6 +5,7 @@ import ShardPlanner
 /// One peer: its disk, which outlives it, and what one life of its process knows.
 final class SimulatedPeer {
     static let leaseTime = 10_000
+    static let maximumClockSkew = 5000
     static let fastDisk = 1...10
     /// How long a command whose outcome is unknown is repeated, unless it must be known.
     private static let patience = 15_000
@@ -55,33 +56,11 @@ final class SimulatedPeer {
     private(set) var isLeaving = false
     private(set) var state = PinsetState()
     private var pending: [RequestID: Pending] = [:]
-    var sessions: [UploadID: SimulatedSession] = [:]
-    /// Uploads that somebody works on.
-    var live: Set<UploadID> = []
-    /// When somebody last asked for an upload.
-    var touched: [UploadID: Int] = [:]
-    var claims: [Copy: Int] = [:]
-    /// Number of the last claim on a copy.
-    var lastClaim: [Copy: Int] = [:]
-    var claimCount = 0
-    /// Copies whose last claim has just ended.
-    var releasing: [Copy: Int] = [:]
-    /// Claimed copies that have just got another name.
-    var renewing: Set<Copy> = []
-    /// Files from before this peer was removed, which may be the last of their shards.
-    var kept: Set<Copy> = []
-    /// Of a shard there may be several generations.
-    var received: [Place: Set<Copy>] = [:]
-    var arriving: Set<Place> = []
-    var removing: Set<Copy> = []
-    var repair = RepairState()
+    /// All processes of this peer, the current one last. Killed ones stay until their tasks unwind.
+    private var daemons: [SimulatedDaemon] = []
     /// Its URL is among the announced ones.
     var isAnnounced = false
     var isSteering = false
-    private var isLooking = false
-    private var mustLookAgain = false
-    /// Peers that did not answer, and until when that counts.
-    private var silentUntil: [PeerID: Int] = [:]
     private var isSayingUp = false
     private var missing: Set<PeerID> = []
 
@@ -111,15 +90,12 @@ final class SimulatedPeer {
         }
     }
 
-    /// A step of the disk. `body` is told whether there was room.
-    func onDisk(
-        _ label: StaticString, needsRoom: Bool = false, _ body: @escaping (Bool) -> Void
-    ) {
-        after(world.random(diskDelay), label) { [self] in
-            let isMet = needsRoom && diskIsFull
-            if isMet { world.count(.fullDisk) }
-            body(!isMet)
-        }
+    var daemon: SimulatedDaemon? { daemons.last }
+
+    var wallClock: LogTime { time(in: 0) }
+
+    func time(in delay: Int) -> LogTime {
+        LogTime(millisecondsSinceEpoch: UInt64(1_000_000 + world.now + clockSkew + delay))
     }
 
     // MARK: Life
@@ -135,28 +111,11 @@ final class SimulatedPeer {
         reachableSince = world.now
         state = disk.loadState()
         pending = [:]
-        sessions = [:]
-        live = []
-        touched = [:]
-        claims = [:]
-        lastClaim = [:]
-        claimCount = 0
-        releasing = [:]
-        renewing = []
-        silentUntil = [:]
-        kept = []
-        received = [:]
-        arriving = []
-        removing = []
-        repair = RepairState()
         missing = []
-        isLooking = false
-        mustLookAgain = false
         isSayingUp = false
-        if world.mistake != .trustsFormerNames { disk.synchronizeNames() }
-        for place in disk.markers.keys.sorted() {
-            received[place] = disk.markers[place].map(claimAll)
-        }
+        disk.reopen()
+        if world.mistake != .trustsFormerNames { disk.synchronizeDirectory() }
+        daemons.append(SimulatedDaemon(on: self))
         every(1000, "poll") { [self] in follow() }
         every(1000, "member") { [self] in tendMember() }
         every(2000, "steer") { [self] in steer() }
@@ -164,9 +123,6 @@ final class SimulatedPeer {
             if reachesLog, world.voters.canDecide { renewedAt = world.now }
         }
         every(3000, "who is there") { [self] in reportLostPeers() }
-        every(2000, "repair") { [self] in lookForRepairs() }
-        every(10_000, "sweep") { [self] in sweepUploads() }
-        if world.disksRot { every(5000, "scrub") { [self] in scrub() } }
         catchUp()
     }
 
@@ -175,7 +131,8 @@ final class SimulatedPeer {
         isReady = false
         isLeaving = false
         if let member { world.voters.stop(member) }
-        for session in sessions.values { session.vanish() }
+        pending = [:]
+        daemon?.tasks.kill()
     }
 
     /// Ends by itself, as one that is no member.
@@ -202,33 +159,25 @@ final class SimulatedPeer {
                 .joinPeer(
                     PeerJoin(
                         peer: id, name: "\(number)", zone: machine == 4 ? nil : "z\(machine % 3)",
-                        storageID: storageID,
+                        host: "m\(machine)", storageID: storageID,
                         capacityByteCount: state.peer(id)?.capacityByteCount ?? capacityByteCount))
             ) { [self] outcome in
                 if let refusal = outcome?.refusal { return world.report("cannot join: \(refusal)") }
-                putInOrder { [self] in
+                daemon?.start { [self] in
                     isReady = true
                     leaveIfRemoved()
                     sayUp()
-                    activateVersion()
-                    look()
+
                 }
             }
         }
-    }
-
-    /// Waits for the first pin, so that a run covers both versions and the switch between them.
-    private func activateVersion() {
-        guard state.clusterVersion < ClusterVersion.newest, state.rootCount > 0 else { return }
-        let members = state.members.map(\.peer)
-        // After a refusal, the next peer that starts retries.
-        perform(.activateVersion(ClusterVersion.newest, members: members)) { _ in }
     }
 
     private func leaveIfRemoved() {
         guard isReady, state.peer(id) == nil else { return }
         isReady = false
         isLeaving = true
+        daemon?.tasks.kill()
         leave()
     }
 
@@ -241,19 +190,21 @@ final class SimulatedPeer {
 
     /// Applies what there is, a few commands at a time.
     func follow() {
-        guard reachesLog else { return }
+        guard reachesLog, state.appliedIndex < world.newestIndex else { return }
         let entries = world.entries(after: state.appliedIndex)
         guard let last = entries.last else { return }
         var outcomes: [(RequestID, Outcome)] = []
+        var changes = ChangeSet()
         for entry in entries {
             if world.mistake == .skipsCommand, world.random(1...200) == 1, entry.index < last.index
             {
                 continue
             }
-            let (outcome, _) = state.apply(
+            let (outcome, effects) = state.apply(
                 entry.command, requestID: entry.requestID, logTime: entry.time,
                 logIndex: entry.index)
             outcomes.append((entry.requestID, outcome))
+            for effect in effects { changes.add(effect) }
             if world.mistake == .appliesTwice, world.random(1...100) == 1 {
                 _ = state.apply(
                     entry.command, requestID: makeRequestID(), logTime: entry.time,
@@ -263,13 +214,13 @@ final class SimulatedPeer {
         disk.save(
             state.drainChanges(),
             leavingOut: world.mistake == .savesWithoutRequests ? .request : nil)
-        if world.random(0...63) == 0 { world.checkState(of: self) }
+        if world.random(0...255) == 0 { world.checkState(of: self) }
         for (request, outcome) in outcomes {
             pending.removeValue(forKey: request)?.answer(outcome)
         }
         leaveIfRemoved()
         sayUp()
-        look()
+        if isReady { daemon?.notify(changes) }
         after(1, "more of the log") { [self] in
             if state.appliedIndex < world.newestIndex { follow() }
         }
@@ -328,29 +279,5 @@ final class SimulatedPeer {
             performPersistently(.setPeerStatus(peer, .down(since: state.logTime))) { _ in }
         }
         missing = gone
-    }
-
-    func isSilent(_ peer: PeerID) -> Bool { world.now < silentUntil[peer, default: 0] }
-
-    /// A call to another peer was answered, or not in time.
-    func noteAnswer(of peer: PeerID, came: Bool) {
-        silentUntil[peer] = came ? nil : world.now + Self.leaseTime
-    }
-
-    // MARK: Looks at the disk
-
-    /// Looks soon whether disk and state agree, when the look before has ended.
-    func look() {
-        guard isReady else { return }
-        mustLookAgain = true
-        guard !isLooking else { return }
-        isLooking = true
-        after(world.random(1...50), "look") { [self] in
-            mustLookAgain = false
-            reconcile { [self] in
-                isLooking = false
-                if mustLookAgain { look() }
-            }
-        }
     }
 }

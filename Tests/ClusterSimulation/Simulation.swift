@@ -16,6 +16,9 @@ struct Simulation: ParsableCommand {
     @Option(help: "A deliberate error, or all of them; --help-mistakes lists them.")
     var mistake: String?
 
+    @Flag(help: "Continue after a failing seed.")
+    var keepGoing = false
+
     @Flag(help: "Print every event.")
     var trace = false
 
@@ -43,12 +46,7 @@ struct Simulation: ParsableCommand {
     }
 
     private func isCaught(_ mistake: Mistake) -> Bool {
-        let likely = mistake.likelySeed.flatMap {
-            Run.firstCatch(of: mistake, from: $0, limit: 1, isTraced: trace)
-        }
-        guard
-            let caught = likely
-                ?? Run.firstCatch(of: mistake, from: from, limit: seeds, isTraced: trace)
+        guard let caught = Run.firstCatch(of: mistake, from: from, limit: seeds, isTraced: trace)
         else {
             print("\(mistake.rawValue): NOT CAUGHT in \(seeds) seeds")
             return false
@@ -60,17 +58,20 @@ struct Simulation: ParsableCommand {
     private func runSound() throws {
         var total = Counts()
         var traces = Trace()
+        var hasFailed = false
         for seed in from..<from + UInt64(seeds) {
             let run = Run(seed: seed, isTraced: trace)
             if let finding = run.finding {
                 print("seed \(seed): \(finding)")
                 print("again: swift run ClusterSimulation --from \(seed) --trace")
-                throw ExitCode.failure
+                guard keepGoing else { throw ExitCode.failure }
+                hasFailed = true
             }
             total += run.counts
             traces.add(run.trace)
         }
         print("\(seeds) seeds from \(from) on: \(total); trace \(String(traces.value, radix: 16))")
+        if hasFailed { throw ExitCode.failure }
         if seeds >= Self.telling, !total.missing.isEmpty {
             let missing = total.missing.map(\.rawValue).joined(separator: ", ")
             print("nothing was checked of what never happened: \(missing)")

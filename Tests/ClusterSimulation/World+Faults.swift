@@ -36,56 +36,29 @@ extension World {
                 isDraining ? .undrainPeer(peer.id) : .drainPeer(peer.id)
             ) { _ in }
         }
-        after(random(100...3000), "fault") { [unowned self] in provokeFault() }
+        after(random(100...3000) * scenario.calm, "fault") { [unowned self] in provokeFault() }
     }
 
     /// Somebody removes what is just being uploaded again.
     func provokeRemoval(of shard: CID) {
-        guard mishap(60) else { return }
+        guard mishap(20) else { return }
         for root in truth.roots(ofShard: shard) {
             anyPeer()?.performPersistently(.unpin(root)) { _ in }
         }
     }
 
+    /// Removes a root shortly after a read or an upload has begun to use it.
+    func provokeRemoval(ofRoot root: CID) {
+        guard isFaulty, random(0...2) == 0 else { return }
+        after(random(0...5000), "remove a root in use") { [unowned self] in
+            anyPeer()?.perform(.unpin(root)) { _ in }
+        }
+    }
+
     /// Between two steps that belong together, a process may end, and another one start at once.
-    func provokeCrash(of peer: SimulatedPeer) {
-        guard mishap(4) else { return }
+    func provokeCrash(of peer: SimulatedPeer, percent: Int = 3) {
+        guard mishap(percent) else { return }
         after(0, "worst moment") { [unowned self] in crash(peer, isShort: true) }
-    }
-
-    /// The bytes of a file change of which others have good copies.
-    func provokeRot() {
-        guard isFaulty else { return }
-        after(random(1000...8000), "rot") { [unowned self] in provokeRot() }
-        let candidates = presentPeers.flatMap { peer in
-            truth.holdings(of: peer.id).copies.map {
-                (peer, Copy(shard: $0.shard, generation: $0.generation))
-            }.filter { peer, copy in
-                // Whoever is about to sign for it has just written it, and whoever ends another one has just
-                // read it.
-                peer.claims[copy] == nil && isGood(copy, on: peer)
-                    && truth.shard(copy.shard).map(truth.hasSurplus) == false
-                    && isGoodElsewhere(copy, than: peer)
-            }
-        }
-        guard let (peer, copy) = candidates.randomElement(using: &random) else { return }
-        count(.rottenCopy)
-        peer.disk.files[copy]?.isRotten = true
-    }
-
-    private func isGood(_ copy: Copy, on peer: SimulatedPeer) -> Bool {
-        truth.shard(copy.shard)?.hasGoodCopy(on: peer.id) == true
-            && peer.disk.files[copy]?.isRotten == false
-    }
-
-    private func isGoodElsewhere(_ copy: Copy, than peer: SimulatedPeer) -> Bool {
-        (truth.shard(copy.shard)?.copies ?? []).contains { other in
-            let holder = self.peer(other.peer)
-            return holder !== peer
-                && holder.map {
-                    isGood(Copy(shard: copy.shard, generation: other.generation), on: $0)
-                } == true
-        }
     }
 
     /// A member is about to be known as one that has started: it loses what it has, and one of the others
@@ -94,7 +67,7 @@ extension World {
         let others = presentPeers.filter { other in
             other !== peer && other !== leader && other.member.map(voters.isLiving) == true
         }
-        guard hasOperator, others.count > 1, mishap(70) else { return }
+        guard scenario.hasOperator, others.count > 1, mishap(70) else { return }
         cutLink(between: leader, others[random(0...others.count - 1)], for: 2000)
         after(random(0...100), "worst moment") { [unowned self] in
             guard peer.isRunning, canLoseEtcd(peer) else { return }
@@ -119,13 +92,23 @@ extension World {
             count(.powerCut)
             peer.disk.losePower(&random)
         }
-        checkDisks()
+        checkFiles(of: peer)
         // Some are started again at once. Without most of the voters there is little to see.
         let pause =
             isShort || random(0...2) == 0
             ? random(50...400) : random(50...random(50...25_000))
         after(pause, "restart") {
             if peer.presence == .here, !peer.isRunning { peer.start() }
+        }
+    }
+}
+
+extension Command {
+    /// Whether the command makes the state list new files.
+    var listsFiles: Bool {
+        switch self {
+        case .sealShard, .sealFragments, .finishRepair: true
+        default: false
         }
     }
 }

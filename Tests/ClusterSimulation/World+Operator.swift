@@ -6,13 +6,17 @@ import Pinset
 extension World {
     private static let removalLimit = 4
     /// More where they are found again.
-    private var lossLimit: Int { isBalancing ? 4 : 1 }
+    private var lossLimit: Int { scenario.isBalancing ? 4 : 1 }
     /// Fewer peers are never left.
     private static let leastPeerCount = 3
 
     func operate() {
         guard isFaulty else { return }
-        if random(0...3) > (isBalancing ? 1 : 0) { removeSomebody() } else { loseSomebody() }
+        if random(0...3) > (scenario.isBalancing ? 1 : 0) {
+            removeSomebody()
+        } else {
+            loseSomebody()
+        }
         loseSomeEtcd()
         after(random(2000...12_000), "operator") { [unowned self] in operate() }
     }
@@ -30,8 +34,8 @@ extension World {
             if truth.peer(peer.id)?.isDraining == true {
                 peer.performPersistently(.undrainPeer(peer.id)) { _ in }
             }
-            if truth.peer(peer.id)?.capacityByteCount != 1_000_000 {
-                peer.performPersistently(.setCapacity(peer.id, byteCount: 1_000_000)) { _ in }
+            if truth.peer(peer.id)?.capacityByteCount != 1 << 36 {
+                peer.performPersistently(.setCapacity(peer.id, byteCount: 1 << 36)) { _ in }
             }
         }
         for member in truth.members {
@@ -101,7 +105,7 @@ extension World {
                 errands.remove(peer.number)
                 returnMachine(of: peer)
             }
-        case .lost where isBalancing && !isReplaced(peer):
+        case .lost where scenario.isBalancing && !isReplaced(peer):
             after(random(500...15_000), "find again") { [unowned self] in
                 errands.remove(peer.number)
                 count(.foundPeer)
@@ -145,7 +149,7 @@ extension World {
         peer.member = nil
         errands.insert(peer.number)
         // Some do not wait for the others to make up for it.
-        let attempts = isBalancing ? 0 : 5
+        let attempts = scenario.isBalancing ? 0 : 5
         after(random(1000...20_000), "remove") { [unowned self] in
             remove(peer, attempts: attempts)
         }
@@ -186,14 +190,5 @@ extension World {
             $0 !== peer && $0.presence == .here && $0.member.map { voters.contains($0.id) } == true
         }
         return others * 2 > voters.count
-    }
-
-    /// Shards of which nothing is left after this command.
-    func lastCopies(givenUpBy command: Command) -> Set<CID> {
-        guard case .forgetPeer(let peer, acceptingLoss: true) = command else { return [] }
-        return Set(
-            truth.holdings(of: peer).copies.map(\.shard).filter {
-                truth.shard($0)?.copies.count == 1
-            })
     }
 }

@@ -5,13 +5,11 @@ import ShardPlanner
 
 /// One cluster with its log, its network, its clients and its faults, on one thread, from one seed.
 ///
-/// The state machine and the placement are those of the daemon; so are the order of steps and the rules
-/// of upload sessions, deliveries, receivers, reconcilers and repair, which are written here anew without
-/// threads, sockets and files. Times are in milliseconds.
+/// Peers run the production workflows through the adapters in `Adapters`. Times are in milliseconds.
 final class World {
     /// Faults end then; what was begun must come to its end.
     private static let faultyTime = 90_000
-    private static let patience = 400_000
+    private static let patience = 600_000
     private static let clientCount = 4
 
     let mistake: Mistake?
@@ -36,15 +34,15 @@ final class World {
     private(set) var givenUp: Set<CID> = []
     /// Shards that a machine had which was given up, and was not dead after all.
     var returned: Set<CID> = []
-    /// Machines come and go, in most worlds. Among all that, some errors hardly ever show.
-    let hasOperator: Bool
-    /// In a quarter of the worlds, copies move from full peers to empty ones. Errors of which `Mistake` knows a seed
-    /// are not among them, so that those keep their worlds.
-    let isBalancing: Bool
-    /// In those of them where no machine is lost, files are damaged.
-    let disksRot: Bool
-    /// Few: the same shards come, go and come again, sometimes several times at once.
-    private(set) var datasets = 0...5
+    /// Shards that repair has encoded at least once.
+    var convertedShards: Set<CID> = []
+    let scenario: Scenario
+    let content = Content()
+    let executor = ManualExecutor()
+    /// The layouts of each root, and the log index at which they were last replaced.
+    var layouts: [CID: (uploads: [UploadID], since: LogIndex)] = [:]
+    /// The cluster has converged, and all roots are being removed.
+    private(set) var isEmptying = false
     private(set) var clients: [SimulatedClient] = []
     var cutLinks: Set<Set<Int>> = []
     /// Peers that an operator is about to remove or to bring back.
@@ -68,13 +66,11 @@ final class World {
     init(seed: UInt64, mistake: Mistake? = nil, isTraced: Bool = false) {
         self.mistake = mistake
         self.isTraced = isTraced
-        random = SeededGenerator(seed: seed)
-        hasOperator = Int.random(in: 0...3, using: &random) > 0
-        isBalancing = seed % 4 == 2
-        disksRot = !hasOperator && isBalancing
-        for machine in 0..<Int.random(in: 4...6, using: &random) { addPeer(on: machine) }
+        var generator = SeededGenerator(seed: seed)
+        scenario = Scenario(using: &generator)
+        random = generator
+        for machine in 0..<scenario.peerCount { addPeer(on: machine) }
         peers[0].isFounder = true
-        if random(0...1) == 0 { datasets = 2...2 }
         for number in 0..<Self.clientCount {
             clients.append(SimulatedClient(number, in: self))
         }
@@ -85,15 +81,16 @@ final class World {
         for peer in peers {
             // The cluster grows from one peer.
             let latest =
-                hasOperator ? [0, 3000, 5000].dropFirst(peer.number).first ?? 25_000 : 3000
+                scenario.hasOperator
+                ? [0, 3000, 5000].dropFirst(peer.number).first ?? 25_000 : 3000
             after(random(0...latest), "power on") { peer.start() }
         }
         voters.beat()
         for client in clients { after(random(500...3000), "client") { client.begin() } }
         after(1000, "fault") { [unowned self] in self.provokeFault() }
-        if disksRot { after(10_000, "rot") { [unowned self] in self.provokeRot() } }
-        if isBalancing { after(10_000, "balance") { [unowned self] in self.balance() } }
-        if hasOperator { after(15_000, "operator") { [unowned self] in self.operate() } }
+        if scenario.disksRot { after(10_000, "rot") { [unowned self] in self.provokeRot() } }
+        if scenario.isBalancing { after(10_000, "balance") { [unowned self] in self.balance() } }
+        if scenario.hasOperator { after(15_000, "operator") { [unowned self] in self.operate() } }
         after(Self.faultyTime, "heal") { [unowned self] in self.heal() }
         while findings.isEmpty, let event = queue.next() {
             now = event.time
@@ -101,7 +98,12 @@ final class World {
             trace.add(now, event.label)
             if isTraced { print("\(now) \(event.label)") }
             event.body()
+            executor.drain()
         }
+        for peer in peers { peer.crash() }
+        for client in clients { client.tasks.kill() }
+        executor.drain()
+        queue.removeAll()
     }
 
     func report(_ finding: String) {
@@ -110,15 +112,23 @@ final class World {
         queue.removeAll()
     }
 
+    func note(_ text: @autoclosure () -> String) {
+        if isTraced { print("\(now) \(text())") }
+    }
+
     func count(_ kind: Counts.Kind) { counts.add(kind) }
 
     // MARK: Time and chance
 
     func random(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
 
+    func pick<Value>(_ values: [Value]) -> Value { values[random(0...values.count - 1)] }
+
+    func makeUploadID() -> UploadID { UploadID(high: random.next(), low: random.next()) }
+
     /// Chance of a fault; none happens after the faulty time.
     func mishap(_ percent: Int) -> Bool {
-        let drawn = random(1...100)
+        let drawn = random(1...100 * scenario.calm)
         return isFaulty && drawn <= percent
     }
 
@@ -135,13 +145,13 @@ final class World {
     /// Brings a message to a peer late, twice or never.
     func send(
         from sender: Int?, to peer: SimulatedPeer, _ label: StaticString,
-        _ body: @escaping (SimulatedPeer) -> Void
+        _ body: @escaping () -> Void
     ) {
         let copies = mishap(3) ? 2 : 1
         for _ in 0..<copies where !mishap(4) {
-            after(random(1...(isFaulty ? 400 : 20)), label) { [unowned self] in
+            after(random(1...(isFaulty ? 400 / scenario.calm : 20)), label) { [unowned self] in
                 if let sender, isCut(sender, peer.number) { return }
-                if peer.isRunning { body(peer) }
+                body()
             }
         }
     }
@@ -158,15 +168,16 @@ final class World {
 
     func propose(_ command: Command, as id: RequestID, by peer: SimulatedPeer) {
         guard peer.reachesLog, !mishap(5) else { return }
-        let time = LogTime(millisecondsSinceEpoch: UInt64(1_000_000 + now + peer.clockSkew))
+        let time = peer.wallClock
         for _ in 0..<(mishap(5) ? 2 : 1) {
             // Some come when their process has died and another one has started.
             let isLate = mishap(10)
-            if isLate, case .sealShard = command, random(0...1) == 0 {
+            if isLate, command.listsFiles, random(0...1) == 0 {
                 after(0, "worst moment") { [unowned self] in crash(peer, isShort: true) }
             }
             let life = peer.life
-            let delay = isLate ? random(200...1500) : random(1...(isFaulty ? 300 : 10))
+            let delay =
+                isLate ? random(200...1500) : random(1...(isFaulty ? 300 / scenario.calm : 10))
             after(delay, "append") { [unowned self] in
                 if peer.life != life || !peer.isRunning { count(.lateCommand) }
                 voters.propose(.command(command, id, time))
@@ -182,22 +193,21 @@ final class World {
         log.append(
             LogEntry(index: index, place: place, requestID: id, time: time, command: command))
         let before = truth.members
-        let last = lastCopies(givenUpBy: command)
-        let (outcome, _) = truth.apply(command, requestID: id, logTime: time, logIndex: index)
+        let (outcome, effects) = truth.apply(command, requestID: id, logTime: time, logIndex: index)
         trace.add(id, at: index, isRefused: outcome.refusal != nil)
         if isTraced { print("\(now) log \(index) \(command) -> \(outcome)") }
         if outcome.refusal == nil {
-            givenUp.formUnion(last)
-            checkTruth(since: before)
-            if truth.members.count > before.count { count(.join) }
-            if case .unpin = command { count(.unpin) }
-            if case .forgetPeer = command {
-                count(.removedPeer)
-                checkCopiesAreLeft()
+            let changes = ChangeSet(effects)
+            if case .forgetPeer(_, acceptingLoss: true) = command {
+                givenUp.formUnion(unrecoverableShards(among: changes.shards))
             }
+            checkTruth(after: changes, since: before)
+            if truth.members.count > before.count { count(.join) }
+            if let kind = Counts.Kind(command) { count(kind) }
+            provokeRot(after: command)
         }
         for peer in peers where peer.isRunning {
-            after(random(1...(isFaulty ? 300 : 10)), "watch") {
+            after(random(1...(isFaulty ? 300 / scenario.calm : 10)), "watch") {
                 if peer.isRunning { peer.follow() }
             }
         }
@@ -244,8 +254,8 @@ final class World {
     @discardableResult
     func addPeer(on machine: Int) -> SimulatedPeer {
         let peer = SimulatedPeer(
-            peers.count, on: machine, capacityByteCount: random(12...60) * 1000,
-            clockSkew: random(0...5000), in: self)
+            peers.count, on: machine, capacityByteCount: random(12...90) * Block.fullByteCount,
+            clockSkew: random(0...SimulatedPeer.maximumClockSkew), in: self)
         peers.append(peer)
         return peer
     }
@@ -261,82 +271,26 @@ final class World {
             peer.diskIsFull = false
             if peer.presence == .here, !peer.isRunning { peer.start() }
         }
-        after(30_000, "operator") { [unowned self] in tidyUp() }
-        after(40_000, "look for rest") { [unowned self] in lookForRest() }
+        after(15_000, "operator") { [unowned self] in tidyUp() }
+        after(20_000, "look for rest") { [unowned self] in lookForRest() }
     }
 
-    /// Ends the run when nothing is left to do.
+    /// Waits for convergence, removes every root, and waits for empty disks.
     private func lookForRest() {
         let unrest = findUnrest()
         let isOver = now >= Self.faultyTime + Self.patience
-        if unrest.isEmpty || isOver { presentPeers.forEach(checkState) }
-        if unrest.isEmpty { return queue.removeAll() }
+        if unrest.isEmpty || isOver {
+            presentPeers.forEach(checkState)
+            checkEverything()
+        }
+        if unrest.isEmpty {
+            if isEmptying { return queue.removeAll() }
+            isEmptying = true
+        }
+        if isEmptying {
+            for root in truth.allRoots { anyPeer()?.perform(.unpin(root.root)) { _ in } }
+        }
         if isOver { return report("no rest: \(unrest.joined(separator: "; "))") }
         after(5000, "look for rest") { [unowned self] in lookForRest() }
-    }
-}
-
-/// What happened, as one number.
-struct Trace: Equatable {
-    private(set) var value: UInt64 = 0xcbf2_9ce4_8422_2325
-
-    mutating func add(_ time: Int, _ label: StaticString) {
-        label.withUTF8Buffer { for byte in $0 { add(UInt64(byte)) } }
-        add(UInt64(time))
-    }
-
-    mutating func add(_ other: Trace) { add(other.value) }
-
-    mutating func add(_ request: RequestID, at index: LogIndex, isRefused: Bool) {
-        for word in [request.low, index.rawValue, isRefused ? 1 : 0] { add(word) }
-    }
-
-    /// FNV-1a over words (Fowler, Noll and Vo).
-    private mutating func add(_ word: UInt64) { value = (value ^ word) &* 0x100_0000_01b3 }
-}
-
-/// Events by time, and by the order in which they were added.
-struct EventQueue {
-    struct Event {
-        let time: Int
-        let number: Int
-        let label: StaticString
-        let body: () -> Void
-    }
-
-    /// A binary heap, the next event first.
-    private var heap: [Event] = []
-    private var count = 0
-
-    mutating func add(at time: Int, _ label: StaticString, _ body: @escaping () -> Void) {
-        count += 1
-        heap.append(Event(time: time, number: count, label: label, body: body))
-        var child = heap.count - 1
-        while child > 0, isBefore(child, (child - 1) / 2) {
-            heap.swapAt(child, (child - 1) / 2)
-            child = (child - 1) / 2
-        }
-    }
-
-    mutating func next() -> Event? {
-        guard let first = heap.first else { return nil }
-        let last = heap.removeLast()
-        if heap.isEmpty { return first }
-        heap[0] = last
-        var parent = 0
-        while true {
-            var least = parent
-            for child in [2 * parent + 1, 2 * parent + 2]
-            where child < heap.count && isBefore(child, least) { least = child }
-            if least == parent { return first }
-            heap.swapAt(parent, least)
-            parent = least
-        }
-    }
-
-    mutating func removeAll() { heap = [] }
-
-    private func isBefore(_ one: Int, _ other: Int) -> Bool {
-        (heap[one].time, heap[one].number) < (heap[other].time, heap[other].number)
     }
 }

@@ -20,8 +20,8 @@ struct ClusterSimulationTests {
     }
 
     @Test(arguments: [
-        Mistake.receiptBeforeSync, .appliesTwice, .confirmsBeforeRemoval,
-        .acknowledgesBeforeJournal, .writesBeyondReservation, .answersBeforeCommit,
+        Mistake.receiptBeforeSync, .appliesTwice, .confirmsBeforeSync,
+        .commitsBeforeRecord, .writesBeyondReservation, .answersBeforeCommit,
     ])
     func aMistakeIsCaught(_ mistake: Mistake) {
         #expect(Run.firstCatch(of: mistake, limit: 3) != nil, "\(mistake.explanation)")

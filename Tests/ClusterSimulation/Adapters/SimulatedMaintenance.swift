@@ -1,0 +1,84 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+/// The periodic jobs that only act on a query of the state: scrub, housekeeping and index backfill.
+final class SimulatedMaintenance: Adapter {
+    unowned let daemon: SimulatedDaemon
+
+    init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
+
+    func start() {
+        tasks.every(4000, "housekeeping") { [self] in
+            if peer.state.firstPeerUp == peer.id { try await proposePeriodicCommands() }
+        }
+        tasks.every(8000, "backfill") { [self] in
+            if peer.state.firstPeerUp == peer.id, world.mistake != .neverBackfills {
+                try await backfill()
+            }
+        }
+        tasks.every(3000, "inspect suspects") { [self] in
+            for copy in daemon.store.suspects.ordered { _ = try await inspect(copy) }
+        }
+        guard world.scenario.disksRot, world.mistake != .neverScrubs else { return }
+        tasks.every(20_000, "scrub") { [self] in
+            for copy in peer.disk.files.keys.ordered { _ = try await inspect(copy) }
+        }
+    }
+
+    /// Reads a listed file, and corrects the state if it disagrees.
+    func inspect(_ copy: ShardCopyID) async throws -> Bool {
+        guard let listed = peer.state.shard(copy.shard)?.copy(on: peer.id),
+            listed.generation == copy.generation
+        else { return false }
+        try await daemon.disk("scrub a file")
+        guard let isIntact = peer.disk.files[copy]?.isIntact else { return false }
+        if isIntact {
+            daemon.store.suspects.remove(copy)
+        } else {
+            daemon.store.suspects.insert(copy)
+        }
+        if isIntact != listed.isGood {
+            try await daemon.propose(
+                isIntact
+                    ? .markWhole(peer.id, shard: copy.shard, generation: copy.generation)
+                    : .markDamaged(peer.id, shard: copy.shard, generation: copy.generation))
+        }
+        return isIntact
+    }
+
+    private func proposePeriodicCommands() async throws {
+        if peer.state.clusterVersion < ClusterVersion.newest,
+            world.now >= world.scenario.upgradeTime
+        {
+            try await daemon.perform(
+                .activateVersion(ClusterVersion.newest, members: peer.state.members.map(\.peer)))
+        }
+        for root in peer.state.rootsWithReplacedLayouts {
+            try await daemon.perform(.releaseReplacedLayouts(root))
+        }
+        if peer.state.hasPins(expiringBy: peer.wallClock), world.mistake != .neverExpires {
+            try await daemon.perform(.expirePins(at: peer.wallClock))
+        }
+        while peer.state.hasShardsToRelease { try await daemon.perform(.releaseShards) }
+        if let end = peer.state.endOfUploadsToForget(
+            endedBefore: peer.time(in: -60_000), keeping: 1000),
+            world.random(0...4) == 0
+        {
+            try await daemon.perform(.forgetEndedUploads(endedBefore: end))
+        }
+    }
+
+    private func backfill() async throws {
+        guard peer.state.clusterVersion >= 2 else { return }
+        for missing in peer.state.layoutsNeedingIndex(limit: 16) {
+            try await attempt {
+                let index = try await daemon.reader.loadIndex(
+                    of: missing.root, layout: missing.layout)
+                try await daemon.publish(index, for: missing.layout)
+                world.count(.backfilledIndex)
+            }
+        }
+    }
+}

@@ -1,0 +1,97 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+/// Fetches whole files from their holders, for clients, repair and compaction.
+final class SimulatedReader: Adapter {
+    unowned let daemon: SimulatedDaemon
+    private var readCount = 0
+
+    init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
+
+    /// Reads a root slowly, under a lease on its local files.
+    func read(_ root: CID) async throws {
+        guard let layout = peer.state.root(root)?.upload else { return }
+        let shards = peer.state.shardCIDs(ofUpload: layout)
+        let files = shards.compactMap { peer.state.listedFile(of: $0, on: peer.id) }
+        readCount += 1
+        let lease = readCount
+        daemon.store.reads[lease] = SimulatedStore.Read(
+            root: root, files: Set(files), index: peer.state.appliedIndex)
+        defer {
+            daemon.store.reads[lease] = nil
+            daemon.reconciler.notify(.retry)
+        }
+        for shard in shards {
+            try await tasks.sleep(world.random(100...3000), "slow client")
+            _ = try await blocks(of: shard)
+        }
+        world.count(.read)
+    }
+
+    /// Reads the stored index of a layout, or else derives it from the shards.
+    func loadIndex(of root: CID, layout: UploadID) async throws -> BlockIndex {
+        if let file = peer.state.indexFile(of: layout), let index = world.content.index(in: file),
+            try await fetch(file)
+        {
+            return index
+        }
+        let live = world.blocks(ofRoot: root)
+        var index = BlockIndex()
+        for shard in peer.state.shardCIDs(ofUpload: layout) {
+            let found = try await blocks(of: shard)
+            for block in found where live.contains(block) && index[block] == nil {
+                index[block] = shard
+            }
+        }
+        guard index.count == live.count else { throw Failure.rejected("the layout is gone") }
+        return index
+    }
+
+    func blocks(of shard: CID) async throws -> [Block] {
+        if try await fetch(shard) { return world.content.blocks(of: shard) }
+        for coding in peer.state.shard(shard)?.codings ?? [] {
+            var found = 0
+            for (number, fragment) in coding.fragments.enumerated() {
+                if try await fetch(fragment) { found += 1 }
+                guard found == coding.scheme.dataCount else { continue }
+                if number >= found { world.count(.degradedRead) }
+                return world.content.blocks(of: shard)
+            }
+        }
+        throw Failure.rejected("the shard is unavailable")
+    }
+
+    /// - Returns: The file as it is on the holder's disk. The holder scrubs it if it is damaged.
+    func fetch(_ cid: CID, from holder: PeerID) async throws -> SimulatedDisk.File? {
+        let result = try await attempt {
+            try await daemon.call(holder, "read") { try await $0.reader.serve(cid) }
+        }
+        guard case .success(let file) = result else { return nil }
+        return file
+    }
+
+    private func fetch(_ cid: CID) async throws -> Bool {
+        for copy in peer.state.shard(cid)?.copies ?? []
+        where peer.state.peer(copy.peer)?.status == .up {
+            if try await fetch(cid, from: copy.peer)?.isIntact == true { return true }
+        }
+        return false
+    }
+
+    private func serve(_ cid: CID) async throws -> SimulatedDisk.File {
+        try await daemon.disk("read a file")
+        guard let copy = peer.disk.copies(of: cid).last, let file = peer.disk.files[copy] else {
+            throw Failure.disk
+        }
+        if !file.isIntact { daemon.store.suspects.insert(copy) }
+        return file
+    }
+}
+
+extension PinsetState {
+    func indexFile(of layout: UploadID) -> CID? {
+        index(ofLayout: layout).flatMap { shardCIDs(ofUpload: $0.upload).first }
+    }
+}

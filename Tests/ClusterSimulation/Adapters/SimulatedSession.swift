@@ -1,0 +1,60 @@
+import ClusterCore
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+/// Stands in for the importer: feeds a client's blocks to a writer and computes their root.
+final class SimulatedSession: Adapter {
+    struct Plan {
+        var commit: CommitMachine.Plan
+        /// The blocks of the base that need not be stored again.
+        var reusable = BlockIndex()
+    }
+
+    unowned let daemon: SimulatedDaemon
+    let writer: SimulatedWriter
+    private(set) var blocks: [Block] = []
+    private let plan: Plan
+
+    init(_ plan: Plan, in daemon: SimulatedDaemon) {
+        self.daemon = daemon
+        self.plan = plan
+        writer = SimulatedWriter(plan.commit, in: daemon)
+    }
+
+    func append(_ new: [Block], isReplay: Bool = false) async throws {
+        blocks += new
+        for block in new where plan.reusable[block] == nil {
+            try await writer.append(block, isReplay: isReplay)
+        }
+    }
+
+    func checkpoint() async throws {
+        if world.mistake != .acknowledgesBeforeSync { try await writer.files.synchronize() }
+        let saved = world.mistake == .dropsJournalRecord ? Array(blocks.dropLast()) : blocks
+        let write = tasks.spawn { [self] () async throws -> Void in
+            try await daemon.disk("write the journal", needsSpace: true)
+            peer.disk.journals[writer.upload]?.blocks = saved
+        }
+        if world.mistake != .acknowledgesBeforeJournal { try await tasks.wait(for: write).get() }
+        world.provokeCrash(of: peer, percent: 8)
+    }
+
+    func commit() async throws -> CID {
+        try await writer.seal()
+        let reused = plan.reusable.filter { blocks.contains($0.key) }
+        try await writer.request(
+            .reuse(Set(reused.values).sorted(), storedByteCount: writer.storedByteCount))
+        if peer.state.clusterVersion >= 2 {
+            let index = writer.index.merging(reused) { new, _ in new }
+            try await attempt { try await daemon.publish(index, for: writer.upload) }
+        }
+        var content = CommitMachine.Content(
+            root: Content.cid(.dagPB, blocks.map(\.value)), contentByteCount: blocks.byteCount,
+            storedByteCount: writer.storedByteCount)
+        content.reusedByteCount = reused.keys.byteCount
+        try await writer.request(.commit(content))
+        return content.root
+    }
+}

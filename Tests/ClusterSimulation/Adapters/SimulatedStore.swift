@@ -1,0 +1,134 @@
+import ClusterCore
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+/// The contract of `ShardStore` on a simulated disk: files, claims and read leases.
+final class SimulatedStore: Adapter {
+    struct Read {
+        let root: CID
+        /// The local files of the root when the read began.
+        let files: Set<ShardCopyID>
+        let index: LogIndex
+    }
+
+    unowned let daemon: SimulatedDaemon
+    private(set) var claims: [ShardCopyID: Int] = [:]
+    var suspects: Set<ShardCopyID> = []
+    var published: Set<ShardCopyID> = []
+    var reads: [Int: Read] = [:]
+    private var lastClaims: [ShardCopyID: UInt64] = [:]
+
+    init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
+
+    var rootsBeingRead: Set<CID> { Set(reads.values.map(\.root)) }
+
+    func lastClaim(on copy: ShardCopyID) -> UInt64 { lastClaims[copy, default: 0] }
+
+    func claim(_ copy: ShardCopyID) {
+        claims[copy, default: 0] += 1
+        lastClaims[copy, default: 0] += 1
+    }
+
+    func unclaim(_ copy: ShardCopyID) {
+        guard let count = claims[copy] else { return world.report("a claim was released twice") }
+        claims[copy] = count > 1 ? count - 1 : nil
+    }
+
+    /// Renames a staged file into the shard directory and claims it.
+    func install(_ file: SimulatedDisk.File, as copy: ShardCopyID, from place: Place?) async throws
+    {
+        try await daemon.disk("rename")
+        if let place, peer.disk.staging[place] == nil { throw Failure.disk }
+        world.note("peer \(peer.number) installs \(copy)")
+        peer.disk.install(file, as: copy, from: place)
+        suspects.remove(copy)
+        claim(copy)
+        world.provokeRemoval(of: copy.shard)
+        if world.mistake != .receiptBeforeName { try await synchronize() }
+    }
+
+    /// Gives a file another generation and claims that. The old name stays while it is in use.
+    func renew(_ copy: ShardCopyID, generation: Int, keepsOld: Bool = false) async throws
+        -> ShardCopyID
+    {
+        try await daemon.disk("renew")
+        let renewed = ShardCopyID(shard: copy.shard, generation: generation)
+        if peer.disk.files[renewed] == nil, isUsable(copy) {
+            world.count(.renewedFile)
+            world.note("peer \(peer.number) renews \(copy) as \(generation)")
+            peer.disk.rename(
+                copy, to: renewed, keepingOld: keepsOld || claims[copy, default: 0] > 1)
+            world.checkFiles(ofShard: copy.shard)
+        }
+        guard isUsable(renewed) else { throw Failure.corrupt }
+        claim(renewed)
+        try await synchronize()
+        return renewed
+    }
+
+    /// Deletes a file unless it is claimed, or was claimed after `lastClaim`.
+    func remove(_ copy: ShardCopyID, lastClaim: UInt64? = nil) async throws {
+        try await prepareRemoval()
+        guard claims[copy] == nil, lastClaim == nil || lastClaim == self.lastClaim(on: copy) else {
+            return
+        }
+        unlink(copy)
+        try await synchronize()
+    }
+
+    /// - Returns: `false` while a claim or a read protects one of the files.
+    func remove(_ drop: DroppedShard, ignoringReadsOf roots: Set<CID>) async throws -> Bool {
+        try await prepareRemoval()
+        let files = peer.disk.copies(of: drop.shard).filter { $0.generation < drop.generation }
+        if files.isEmpty { return true }
+        let readers = reads.values.filter { !$0.files.isDisjoint(with: files) }
+        guard files.allSatisfy({ claims[$0] == nil }),
+            readers.allSatisfy({ roots.contains($0.root) })
+        else { return false }
+        for read in readers { world.checkCanRelocate(read) }
+        for file in files { unlink(file) }
+        if world.mistake != .confirmsBeforeSync { try await synchronize() }
+        world.checkAreDeleted(files, on: peer)
+        return true
+    }
+
+    private func isUsable(_ copy: ShardCopyID) -> Bool {
+        peer.disk.files[copy] != nil && !suspects.contains(copy)
+    }
+
+    private func prepareRemoval() async throws {
+        try await daemon.disk("unlink")
+        if world.mishap(3) { throw Failure.disk }
+    }
+
+    private func unlink(_ copy: ShardCopyID) {
+        world.note("peer \(peer.number) deletes \(copy)")
+        peer.disk.remove(copy)
+        suspects.remove(copy)
+        published.remove(copy)
+        world.checkFiles(ofShard: copy.shard)
+    }
+
+    private func synchronize() async throws {
+        world.provokeCrash(of: peer)
+        try await daemon.disk("sync the directory")
+        peer.disk.synchronizeDirectory()
+    }
+}
+
+extension SimulatedPeer {
+    func receipt(for file: ShardDescription, generation: Int) -> Receipt {
+        Receipt(
+            peer: id, storageID: storageID, generation: generation,
+            fileByteCount: file.fileByteCount)
+    }
+}
+
+extension PinsetState {
+    /// The file of a shard that the state lists on a peer.
+    func listedFile(of cid: CID, on peer: PeerID) -> ShardCopyID? {
+        shard(cid)?.copy(on: peer).map { ShardCopyID(shard: cid, generation: $0.generation) }
+    }
+}

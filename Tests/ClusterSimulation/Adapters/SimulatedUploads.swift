@@ -1,0 +1,160 @@
+import ClusterCore
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+/// Stands in for the upload routes of a coordinator.
+final class SimulatedUploads: Adapter {
+    struct Request {
+        let dataset: Dataset
+        let redundancy: Redundancy
+        let base: CID?
+        let declaresLength: Bool
+        /// In milliseconds.
+        let lifetime: Int?
+    }
+
+    enum Status {
+        case offset(Int)
+        case complete(UploadID, root: CID)
+        case ended
+    }
+
+    private static let lease = 30_000
+
+    unowned let daemon: SimulatedDaemon
+    private var sessions: [UploadID: SimulatedSession] = [:]
+    private var busy: Set<UploadID> = []
+    private var lastUse: [UploadID: Int] = [:]
+
+    init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
+
+    func loadJournals() {
+        let open = peer.disk.journals.filter { peer.state.upload($0.key)?.isOpen == true }
+        peer.disk.journals = open
+        daemon.liveUploads.formUnion(open.keys)
+        lastUse = open.mapValues { _ in world.now }
+    }
+
+    func start() {
+        tasks.every(10_000, "sweep uploads") { [self] in
+            for upload in peer.disk.journals.keys.sorted() { try await sweep(upload) }
+        }
+    }
+
+    /// Uploads a dataset in one request.
+    func add(_ request: Request) async throws -> Status {
+        let session = SimulatedSession(try await makePlan(request), in: daemon)
+        let root = try await session.writer.abortingOnFailure { () async throws -> CID in
+            try await session.writer.request(.open)
+            try await session.append(request.dataset.blocks)
+            return try await session.commit()
+        }
+        return .complete(session.writer.upload, root: root)
+    }
+
+    /// Opens a resumable upload.
+    func open(_ request: Request) async throws -> UploadID {
+        var plan = try await makePlan(request)
+        plan.commit.isResumable = true
+        let (upload, session) = (plan.commit.upload, SimulatedSession(plan, in: daemon))
+        try await daemon.disk("create a journal", needsSpace: true)
+        peer.disk.journals[upload] = SimulatedDisk.Journal(plan: plan)
+        busy.insert(upload)
+        defer { endUse(of: upload) }
+        try await session.writer.abortingOnFailure { try await session.writer.request(.open) }
+        sessions[upload] = session
+        return upload
+    }
+
+    /// Appends blocks if `offset` is current. No blocks complete the upload.
+    func append(_ blocks: [Block], at offset: Int, to upload: UploadID) async throws -> Status {
+        if case .committed(let root, _) = peer.state.upload(upload)?.phase {
+            return .complete(upload, root: root)
+        }
+        guard peer.state.upload(upload)?.isOpen == true, let journal = peer.disk.journals[upload]
+        else { return .ended }
+        guard busy.insert(upload).inserted else { throw Failure.rejected("the upload is busy") }
+        defer { endUse(of: upload) }
+        let session = sessions[upload] ?? SimulatedSession(journal.plan, in: daemon)
+        let result = try await attempt { () async throws -> Status in
+            if sessions.updateValue(session, forKey: upload) == nil {
+                world.count(.resumedUpload)
+                try await session.append(journal.blocks, isReplay: true)
+                try await session.writer.resume()
+            }
+            return try await advance(session, by: blocks, at: offset)
+        }
+        if case .failure = result {
+            world.count(.suspendedUpload)
+            sessions[upload] = nil
+            try await session.writer.cleanUp(session.writer.machine.suspend())
+        }
+        return try result.get()
+    }
+
+    private func advance(_ session: SimulatedSession, by blocks: [Block], at offset: Int)
+        async throws -> Status
+    {
+        guard offset == session.blocks.count || world.mistake == .takesWrongOffset else {
+            return .offset(session.blocks.count)
+        }
+        guard blocks.isEmpty else {
+            try await session.append(blocks)
+            try await session.checkpoint()
+            return .offset(session.blocks.count)
+        }
+        let root = try await session.commit()
+        return .complete(session.writer.upload, root: root)
+    }
+
+    private func endUse(of upload: UploadID) {
+        busy.remove(upload)
+        lastUse[upload] = world.now
+    }
+
+    /// Removes what an ended or abandoned upload holds here.
+    private func sweep(_ upload: UploadID) async throws {
+        let isOpen = peer.state.upload(upload)?.isOpen == true
+        guard !busy.contains(upload),
+            !isOpen || world.now - lastUse[upload, default: 0] > Self.lease,
+            let journal = peer.disk.journals.removeValue(forKey: upload)
+        else { return }
+        let writer =
+            (sessions.removeValue(forKey: upload) ?? SimulatedSession(journal.plan, in: daemon))
+            .writer
+        guard isOpen else {
+            return try await writer.cleanUp(writer.machine.suspend() + CommitMachine.completion)
+        }
+        world.count(.abandonedUpload)
+        try await writer.abort()
+    }
+
+    private func makePlan(_ request: Request) async throws -> SimulatedSession.Plan {
+        let isUpgraded = peer.state.clusterVersion >= 2
+        guard isUpgraded || request.redundancy.scheme == nil else {
+            throw Failure.refused(.badArgument("erasure coding requires cluster version 2"))
+        }
+        var options = UploadOptions(
+            name: request.dataset.name, policy: try AllocationPolicy(request.redundancy),
+            shardLimitByteCount: Dataset.shardLimitByteCount, coordinator: peer.id,
+            expireAt: request.lifetime.map { peer.time(in: $0) },
+            expectedByteCount: request.declaresLength ? request.dataset.blocks.fileByteCount : nil)
+        var reusable = BlockIndex()
+        if isUpgraded, let root = request.base, let layout = peer.state.root(root)?.upload {
+            let shards = peer.state.shardCIDs(ofUpload: layout)
+            let usable = peer.state.reusableShardNumbers(ofLayout: layout).map { shards[$0] }
+            options.base = layout
+            if case .success(let index) = try await attempt({
+                try await daemon.reader.loadIndex(of: root, layout: layout)
+            }) {
+                reusable = index.filter { usable.contains($0.value) }
+            }
+            world.provokeRemoval(ofRoot: root)
+        }
+        var plan = CommitMachine.Plan(upload: world.makeUploadID(), options: options)
+        plan.intent = AddIntent(isAdmin: true, setsReplicationMin: true, setsReplicationMax: true)
+        return SimulatedSession.Plan(commit: plan, reusable: reusable)
+    }
+}

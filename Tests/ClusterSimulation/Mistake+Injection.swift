@@ -1,0 +1,74 @@
+import ClusterCore
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+/// Alters what passes between a production workflow and its adapter.
+extension Mistake {
+    func alter(_ event: CommitMachine.Event) -> CommitMachine.Event {
+        guard self == .omitsReusedShard, case .reuse(let shards, let byteCount) = event else {
+            return event
+        }
+        return .reuse(Array(shards.dropLast()), storedByteCount: byteCount)
+    }
+
+    func alter(_ actions: [CommitMachine.Action]) -> [CommitMachine.Action] {
+        var actions = actions
+        if self == .commitsBeforeRecord, case .writeRootRecord = actions.first {
+            actions.swapAt(0, 1)
+        }
+        return actions.filter { action in
+            switch (self, action) {
+            case (.skipsReservation, .perform(.reserveShard(_, 1, _))),
+                (.writesBeyondReservation, .perform(.extendReservation)),
+                (.answersBeforeCommit, .settle(.commitUpload)):
+                false
+            default: true
+            }
+        }
+    }
+
+    func alter(
+        _ actions: [ReconcileWorkflow.Action], after event: ReconcileWorkflow.Event, reads: Set<CID>
+    ) -> [ReconcileWorkflow.Action] {
+        if self == .releasesListedCopies, case .released(let copy, let claim, _) = event {
+            return [.remove(copy, lastClaim: claim)]
+        }
+        return actions.compactMap { action -> ReconcileWorkflow.Action? in
+            switch (self, action) {
+            case (.forgetsDrops, .drop), (.keepsUnlistedCopies, .remove),
+                (.neverPublishes, .publish), (.neverPublishes, .publishAll),
+                (.leavesOrphans, .propose(.abortUpload)):
+                return nil
+            case (.confirmsBeforeRemoval, .drop(let drop, _)): return .confirm(drop)
+            case (.dropsDuringReads, .drop(let drop, _)): return .drop(drop, ignoringReadsOf: reads)
+            default: return action
+            }
+        }
+    }
+
+    /// The event that replaces performing an action, if any.
+    func response(to action: RepairWorkflow.Action) -> RepairWorkflow.Event? {
+        switch (self, action) {
+        case (.neverRepairs, .send), (.neverRebuilds, .rebuild):
+            return .failed(RepairWorkflow.Failure(explanation))
+        case (.dropsUnverified, .inspect): return .verified(isIntact: true)
+        case (.retiresUnverified, .verify): return .done
+        default: return nil
+        }
+    }
+
+    func alter(_ action: CompactionMachine.Action) -> CompactionMachine.Action {
+        guard self == .compactionOmitsShard,
+            case .stage(let layout, let options, let shards) = action
+        else { return action }
+        return .stage(layout, options, shards: Array(shards.dropLast()))
+    }
+
+    func alter(_ event: CompactionMachine.Event) -> CompactionMachine.Event {
+        guard self == .neverCompacts, case .measured(let usages) = event else { return event }
+        let full = CompactionMachine.Usage(liveByteCount: Dataset.shardLimitByteCount)
+        return .measured(usages.map { _ in full })
+    }
+}

@@ -1,0 +1,53 @@
+import SeededRandom
+import ShardPlanner
+
+/// The workload and the kinds of faults of one run. Each run omits some, because frequent faults
+/// and features hide the bugs of others.
+struct Scenario {
+    let peerCount: Int
+    /// Machines are removed, lost and added.
+    let hasOperator: Bool
+    let isBalancing: Bool
+    /// Files are damaged. Together with lost machines, this would exceed any redundancy.
+    let disksRot: Bool
+    /// Divides the rate of random faults.
+    let calm: Int
+    /// The cluster stays at version 1 until then.
+    let upgradeTime: Int
+    let usesBases: Bool
+    /// Few, so that the same shards are added, removed and added again.
+    let datasets: [Dataset]
+    let redundancies: [Redundancy]
+
+    init(using random: inout SeededGenerator) {
+        func draw(_ count: Int) -> Int { Int.random(in: 0..<count, using: &random) }
+        let (peers, changes, bases) = (4 + draw(3), draw(2) == 0, draw(2) == 0)
+        peerCount = peers
+        hasOperator = changes
+        usesBases = bases
+        isBalancing = draw(3) == 0
+        disksRot = !changes && draw(3) > 0
+        calm = [1, 2, 5][draw(3)]
+        upgradeTime = draw(4) == 0 ? draw(80_000) : 0
+        datasets = (0...draw(3)).flatMap { family in
+            (0..<(bases ? 3 : 1)).map { Dataset(family: family, version: $0) }
+        }
+        var choices: [Redundancy] = (1...3).map { .replicas(min: 1, max: $0) }
+        choices.append(.replicas(min: 2, max: 2))
+        if draw(2) == 0 {
+            choices += [Self.erasure(2, 1), Self.erasure(2, 1)]
+            // An operator leaves only three hosts.
+            if !changes { choices += [Self.erasure(2, 2), Self.erasure(peers - 2, 2, missing: 1)] }
+        }
+        redundancies = choices
+    }
+
+    private static func erasure(_ data: Int, _ parity: Int, missing: Int = 0) -> Redundancy {
+        do {
+            let scheme = try ErasureScheme(dataCount: data, parityCount: parity)
+            return .erasure(scheme, minimumFragments: data + parity - missing)
+        } catch {
+            preconditionFailure("\(error)")
+        }
+    }
+}

@@ -1,0 +1,157 @@
+import ClusterCore
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+/// Liveness: what must hold some time after the last fault.
+extension World {
+    /// Describes the work that is left. Cheap checks come first.
+    func findUnrest() -> [String] {
+        var unrest = clients.filter { !$0.isDone }.map { "client \($0.number) is waiting" }
+        unrest += findUnrestOfMembers()
+        guard unrest.isEmpty else { return unrest }
+        unrest += truth.allOpenUploads.map { "upload \($0.id) is open" }
+        for peer in presentPeers {
+            unrest += (findUnrest(of: peer.id) + findUnrest(on: peer)).map {
+                "peer \(peer.number) \($0)"
+            }
+        }
+        if truth.modes.contains(.balancing), !truth.balancePlan(limit: 1).moves.isEmpty {
+            unrest.append("rebalancing is incomplete")
+        }
+        if truth.hasPins(expiringBy: peers[0].time(in: -SimulatedPeer.maximumClockSkew)) {
+            unrest.append("an expired pin remains")
+        }
+        if isEmptying, !truth.savedPins.isEmpty || truth.shardCount > 0 {
+            unrest.append("shards remain")
+        }
+        return unrest + findUnrestOfData()
+    }
+
+    private func findUnrestOfData() -> [String] {
+        let lost = unrecoverableShards(among: givenUp.sorted())
+        let unrest = lost.filter { returned.contains($0) }.map {
+            "shard \($0) is lost although its machine is back"
+        }
+        // Redundancy, indexes and compaction need readable data and enough hosts.
+        guard lost.isEmpty, truth.members.count >= 3 else { return unrest }
+        return truth.allRoots.flatMap { findUnrest(of: $0) } + findSparseShards()
+    }
+
+    private func findUnrest(of root: RootRecord) -> [String] {
+        var unrest: [String] = []
+        let policy = root.options.policy
+        for shard in truth.shards(ofUpload: root.upload) {
+            let cid = shard.description.cid
+            if strength(of: shard) < policy.replicationMax {
+                unrest.append("shard \(cid) lacks redundancy")
+            }
+            if !hasOnlyWantedForm(shard) { unrest.append("shard \(cid) is not converted") }
+            for coding in shard.codings {
+                let hosts = Set(coding.fragments.flatMap { intactHolders(of: $0) }.map(\.machine))
+                if hosts.count != coding.fragments.count {
+                    unrest.append("the fragments of shard \(cid) are on \(hosts.count) hosts")
+                }
+            }
+        }
+        if let file = truth.indexFile(of: root.upload) {
+            if intactHolders(of: file).count < 3 { unrest.append("index \(file) lacks replicas") }
+        } else if root.shardCount > 1 {
+            unrest.append("root \(root.root) has no index")
+        }
+        return unrest
+    }
+
+    func hasOnlyWantedForm(_ shard: ShardRecord) -> Bool {
+        guard
+            let scheme = shard.redundancy.forShard(fileByteCount: shard.description.fileByteCount)
+                .scheme
+        else { return shard.codings.isEmpty }
+        return shard.copies.isEmpty && shard.codings.map(\.scheme) == [scheme]
+    }
+
+    private func findSparseShards() -> [String] {
+        var wanted: [CID: Set<Block>] = [:]
+        for root in truth.savedPins.map(\.record.root) {
+            for shard in truth.contentUploads(of: root).flatMap({ truth.shardCIDs(ofUpload: $0) }) {
+                wanted[shard, default: []].formUnion(blocks(ofRoot: root))
+            }
+        }
+        let sparse = wanted.filter { shard, live in
+            let stored = content.blocks(of: shard)
+            return 2 * live.intersection(stored).byteCount < stored.byteCount
+        }
+        return sparse.keys.sorted().map { "shard \($0) is not compacted" }
+    }
+
+    private func findUnrest(of id: PeerID) -> [String] {
+        guard let member = truth.peer(id) else { return [] }
+        var unrest: [String] = []
+        if member.reservedByteCount != 0 { unrest.append("has reservations") }
+        if member.droppingByteCount != 0 { unrest.append("has pending drops") }
+        if member.status != .up { unrest.append("is down") }
+        if !truth.shardsToCopy(from: id, lost: [], limit: 1).isEmpty {
+            unrest.append("has shards to replicate")
+        }
+        if !truth.surplusCopies(toDropBy: id, limit: 1).isEmpty {
+            unrest.append("has surplus files")
+        }
+        return unrest
+            + truth.holdings(of: id).copies.filter { !$0.isGood }.map {
+                "lists \($0.shard) as corrupt"
+            }
+    }
+
+    private func findUnrest(on peer: SimulatedPeer) -> [String] {
+        guard peer.isReady, let daemon = peer.daemon else { return ["is not ready"] }
+        var unrest: [String] = []
+        if peer.state.appliedIndex != truth.appliedIndex { unrest.append("is behind") }
+        let kept = daemon.reconciler.workflow.keptCopies
+        for copy in peer.disk.files.keys.ordered {
+            if isEmptying || truth.listedFile(of: copy.shard, on: peer.id) != copy {
+                if isEmptying || !kept.contains(copy) {
+                    unrest.append("has a leftover file of \(copy.shard)")
+                }
+            } else if peer.disk.files[copy]?.isIntact != true {
+                unrest.append("has a damaged file of \(copy.shard)")
+            } else if !daemon.store.published.contains(copy) {
+                unrest.append("does not serve \(copy.shard)")
+            }
+        }
+        if !daemon.store.claims.isEmpty { unrest.append("has claims") }
+        if !peer.disk.staging.isEmpty { unrest.append("has staging files") }
+        if !peer.disk.markers.isEmpty { unrest.append("has markers") }
+        if !peer.disk.journals.isEmpty { unrest.append("has journals") }
+        if peer.disk.rootRecords.keys.contains(where: { truth.savedPin(using: $0) == nil }) {
+            unrest.append("has unused root records")
+        }
+        return unrest
+    }
+
+    private func findUnrestOfMembers() -> [String] {
+        var unrest: [String] = []
+        if !errands.isEmpty { unrest.append("the operator is not done") }
+        let present = presentPeers
+        if Set(present.map(\.id)) != Set(truth.members.map(\.peer)) {
+            unrest.append("the members are not those that are there")
+        }
+        if !voters.canDecide { unrest.append("nobody leads") }
+        let wanted = present.count >= 5 ? 5 : present.count >= 3 ? 3 : 1
+        let members = voters.configuration.members
+        if members.count != wanted || members.contains(where: \.isLearner) {
+            unrest.append("\(members.map(\.peerURLs)) vote, and \(wanted) of them should")
+        }
+        for member in members {
+            let isThere = present.contains {
+                $0.member.map { $0.id == member.id && voters.isLiving($0) } == true
+            }
+            if !isThere { unrest.append("a member at \(member.peerURLs) is nobody's") }
+        }
+        for peer in present
+        where peer.member.map({ own in members.contains { $0.id == own.id } }) == false {
+            unrest.append("peer \(peer.number) keeps a member that is none")
+        }
+        return unrest
+    }
+}

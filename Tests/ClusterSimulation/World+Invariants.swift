@@ -1,0 +1,170 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardStorage
+
+/// Safety: what must hold at every moment. `truth` is the state after the whole log.
+extension World {
+    /// Checks what a command changed, and periodically everything.
+    func checkTruth(after changes: ChangeSet, since before: [PeerRecord]) {
+        for member in truth.members {
+            let taken = member.usedByteCount + member.reservedByteCount
+            let old = before.first { $0.peer == member.peer }
+            if taken > member.capacityByteCount, let old,
+                taken > old.usedByteCount + old.reservedByteCount
+            {
+                report("the reservations of peer \(member.name) exceed its capacity")
+            }
+        }
+        for shard in changes.shards.sorted() { checkFiles(ofShard: shard) }
+        if !changes.roots.isEmpty || !changes.layouts.isEmpty { checkRoots() }
+        if log.count.isMultiple(of: 32) { checkEverything() }
+    }
+
+    func checkEverything() {
+        for violation in truth.checkInvariants().sorted() { report("invalid state: \(violation)") }
+        for peer in peers { checkFiles(of: peer) }
+        checkRoots()
+    }
+
+    /// Peers that applied the same commands have the same state.
+    func checkState(of peer: SimulatedPeer) {
+        guard peer.state.appliedIndex == truth.appliedIndex else { return }
+        if truthDigest.index != truth.appliedIndex {
+            truthDigest = (truth.appliedIndex, truth.digest())
+        }
+        if peer.state.digest() != truthDigest.value {
+            report("the state of peer \(peer.number) differs at log index \(truth.appliedIndex)")
+        }
+    }
+
+    // MARK: Files
+
+    func checkFiles(of peer: SimulatedPeer) {
+        for held in truth.holdings(of: peer.id).copies where held.isGood {
+            checkListed(ShardCopyID(shard: held.shard, generation: held.generation), on: peer)
+        }
+    }
+
+    func checkFiles(ofShard cid: CID) {
+        guard let record = truth.shard(cid) else { return }
+        for copy in record.copies where copy.isGood {
+            guard let holder = peer(copy.peer) else { continue }
+            checkListed(ShardCopyID(shard: cid, generation: copy.generation), on: holder)
+        }
+        for shard in unrecoverableShards(among: [cid])
+        where !givenUp.contains(shard) && truth.isNeededByRoot(shard) {
+            report("shard \(shard) cannot be recovered from its listed files")
+        }
+    }
+
+    func checkAreDeleted(_ files: [ShardCopyID], on peer: SimulatedPeer) {
+        for file in files where peer.disk.mayRestore(file) {
+            report("a power cut would undo the drop of \(file.shard) on peer \(peer.number)")
+        }
+    }
+
+    private func checkListed(_ copy: ShardCopyID, on peer: SimulatedPeer) {
+        var name: String { "\(copy.shard).\(copy.generation) on peer \(peer.number)" }
+        if peer.disk.vanished.contains(copy) { return }
+        guard let file = peer.disk.files[copy] else {
+            return report("listed file is missing: \(name)")
+        }
+        if !file.isCorrect { report("listed file has wrong bytes: \(name)") }
+        if !peer.disk.isDurable(copy) { report("listed file is not durable: \(name)") }
+    }
+
+    // MARK: Redundancy
+
+    /// The peers on which a listed file really is intact.
+    func intactHolders(of cid: CID) -> [SimulatedPeer] {
+        (truth.shard(cid)?.copies ?? []).compactMap { copy in
+            let holder = peer(copy.peer)
+            let file = holder?.disk.files[ShardCopyID(shard: cid, generation: copy.generation)]
+            return file?.isIntact == true ? holder : nil
+        }
+    }
+
+    /// The number of lost files that make a shard unreadable, according to the disks.
+    func strength(of shard: ShardRecord) -> Int {
+        shard.codings.reduce(intactHolders(of: shard.description.cid).count) { best, coding in
+            let intact = coding.fragments.count { !intactHolders(of: $0).isEmpty }
+            return max(best, intact - coding.scheme.dataCount + 1)
+        }
+    }
+
+    /// - Parameter files: Shards, or fragments that stand for their shards.
+    func unrecoverableShards(among files: some Sequence<CID>) -> [CID] {
+        files.map { truth.shard($0)?.fragmentOf?.shard ?? $0 }.filter { cid in
+            truth.shard(cid).map { strength(of: $0) } == 0
+        }
+    }
+
+    // MARK: Roots
+
+    func blocks(ofRoot root: CID) -> [Block] {
+        scenario.datasets.first { $0.root == root }?.blocks ?? []
+    }
+
+    /// Every pinned or restorable root is recorded, and each of its layouts is complete.
+    private func checkRoots() {
+        for root in truth.savedPins.map(\.record.root) {
+            let uploads = truth.contentUploads(of: root)
+            if layouts[root]?.uploads != uploads { layouts[root] = (uploads, truth.appliedIndex) }
+            if !peers.contains(where: { $0.disk.rootRecords.values.contains(root) }) {
+                report("no peer has a record of root \(root)")
+            }
+            for upload in uploads { checkLayout(upload, of: root) }
+        }
+    }
+
+    private func checkLayout(_ layout: UploadID, of root: CID) {
+        let shards = truth.shards(ofUpload: layout).map(\.description.cid)
+        let stored = shards.flatMap { content.blocks(of: $0) }
+        let index = truth.indexFile(of: layout).map { content.index(in: $0) ?? [:] }
+        for block in blocks(ofRoot: root) {
+            guard stored.contains(block) else { return report("root \(root) lacks a block") }
+            guard let index else { continue }
+            guard let shard = index[block], shards.contains(shard),
+                content.blocks(of: shard).contains(block)
+            else { return report("the index of root \(root) has a wrong location") }
+        }
+    }
+
+    /// A read may lose a file only if its root has been stored elsewhere meanwhile.
+    func checkCanRelocate(_ read: SimulatedStore.Read) {
+        if let since = layouts[read.root]?.since, since > read.index { return }
+        report("a file was deleted during a read of its root")
+    }
+
+    // MARK: Uploads
+
+    func checkCommitted(_ upload: UploadID, root: CID, of dataset: Dataset) {
+        guard root == dataset.root else { return report("a client received a wrong root") }
+        if case .committed(root, _) = truth.upload(upload)?.phase { return }
+        report("a client received a root that is not committed")
+    }
+
+    func checkIsReserved(_ fileByteCount: Int, at place: Place) {
+        guard let upload = unsealedUpload(at: place) else { return }
+        let needed =
+            upload.options.policy.erasure?.simulatedLayout(fileByteCount).fileByteCount
+            ?? fileByteCount
+        if needed > truth.reservation(place.upload, number: place.number)?.byteCount ?? 0 {
+            report("shard \(place.number) of upload \(place.upload) exceeds its reservation")
+        }
+    }
+
+    /// The staged file of a resumable upload is missing or short.
+    func checkMayDiscard(_ place: Place) {
+        guard unsealedUpload(at: place) != nil else { return }
+        report("shard \(place.number) of upload \(place.upload) lost acknowledged bytes")
+    }
+
+    private func unsealedUpload(at place: Place) -> UploadRecord? {
+        guard let upload = truth.upload(place.upload), upload.isOpen,
+            truth.sealedShard(place.upload, number: place.number) == nil
+        else { return nil }
+        return upload
+    }
+}
