@@ -207,7 +207,7 @@ let package = Package(
             name: "ClusterSimulation",
             dependencies: [
                 "ClusterCore", "EtcdClient", "EtcdSupervisor", "Multiformats", "Pinset",
-                "SeededRandom", "ShardPlanner",
+                "SeededRandom", "ShardPlanner", "ShardStorage",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Tests/ClusterSimulation"),
         .target(
