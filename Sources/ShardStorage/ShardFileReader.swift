@@ -32,23 +32,7 @@ package struct ShardFileReader: Sendable {
     /// - Parameter range: At most `pieceByteCount` long, unless the reader was resized.
     package func read(_ range: Range<Int>) throws -> UnsafeRawBufferPointer {
         precondition(range.count <= capacity, "more than one piece")
-        let skipped = range.lowerBound % Self.alignment
-        let start = range.lowerBound - skipped
-        let needed = skipped + range.count
-        let whole = (needed + Self.alignment - 1) / Self.alignment * Self.alignment
-        var done = 0
-        while done < needed {
-            // Behind the end of the file nothing comes.
-            let count = try file.readSome(
-                into: UnsafeMutableRawBufferPointer(rebasing: space.bytes[done..<whole]),
-                at: start + done)
-            guard count > 0 else {
-                throw IOError(
-                    "read", shard.path,
-                    .endOfFile(offset: start + done, missingByteCount: needed - done))
-            }
-            done += count
-        }
-        return UnsafeRawBufferPointer(rebasing: space.bytes[skipped..<needed])
+        let start = try shard.readAligned(range, from: file, into: space.bytes)
+        return UnsafeRawBufferPointer(start: space.base + start, count: range.count)
     }
 }

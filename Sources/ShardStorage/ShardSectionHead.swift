@@ -1,17 +1,17 @@
 import Multiformats
 
 /// The length and CID that precede a block. Unlike `CARReader`, it leaves the block where it is.
-struct ShardSectionHead {
+package struct ShardSectionHead {
     static let maximumByteCount = 10 + CID.maximumByteCount
 
-    let cid: CID
+    package let cid: CID
     /// The length of the head itself.
-    let byteCount: Int
-    let blockByteCount: Int
+    package let byteCount: Int
+    package let blockByteCount: Int
 
     /// - Parameter offset: The section's position in the CARv1, for errors.
     /// - Returns: `nil` if the head continues after `bytes`.
-    static func parse(
+    package static func parse(
         _ bytes: UnsafeRawBufferPointer, offset: UInt64
     ) throws(ShardContentError) -> ShardSectionHead? {
         var position = 0

@@ -3,7 +3,6 @@ import Multiformats
 /// What `ShardStore` knows of the copies on disk, of who holds on to them, and of who reads.
 struct ShardStoreState {
     var copies = CopyTable()
-    var names: CopyTable { copies }
     var open: [UInt32: ShardFile] = [:]
     /// Serials of open files, least recently used first.
     var recency: [UInt32] = []
