@@ -57,7 +57,8 @@ struct RunCommand: AsyncParsableCommand {
         let directory = settings.data.directory
         if makesDirectory, try FileSystem.loadStatus(directory + "/" + PeerIdentity.fileName) == nil
         {
-            try await InitCommand.parse(["--data", directory]).run()
+            try await InitCommand.run(
+                InitEnvironment(ProcessInfo.processInfo.environment), settings: settings)
         }
         let configuration = try await settings.load()
         let log = Logger.daemon(configuration.logLevel, isJSON: configuration.logsJSON)

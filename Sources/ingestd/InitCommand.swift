@@ -62,19 +62,29 @@ struct InitCommand: AsyncParsableCommand {
         }
     }
 
+    typealias Membership = (secret: ClusterSecret, file: ClusterFile, copies: Int?)
+
     func run() async throws {
+        try await create(cluster || join != nil ? try await readMembership() : nil)
+    }
+
+    func create(
+        _ membership: Membership?, adminToken: String? = nil, replacingCredentials: Bool = false
+    ) async throws {
         let directory = data.directory
         let credentials = try tls.map { try APICredentials(address: $0, directory: directory) }
-        let membership = cluster || join != nil ? try await readMembership() : nil
         try FileSystem.makeDirectory(directory, permissions: 0o700)
         guard try FileSystem.loadStatus(directory + "/" + PeerIdentity.fileName) == nil else {
             throw ValidationError(
                 "\(directory) is already a data directory; choose another one, or run: "
                     + "ingestd --data \(directory)")
         }
-        try credentials?.checkFilesAreNew()
+        // The configuration is written first, so only then can credentials be from an earlier attempt.
+        let isRetry =
+            try replacingCredentials && FileSystem.loadStatus(data.configurationFile) != nil
+        if !isRetry { try credentials?.checkFilesAreNew() }
         try await saveConfiguration(credentials, inheritedCopies: membership?.copies)
-        try credentials?.save(secret: membership?.secret ?? .random())
+        try credentials?.save(secret: membership?.secret ?? .random(), adminToken: adminToken)
         try makeStorageID(in: directory)
         if let membership {
             let path = ClusterConfiguration.secretFile(in: directory)
@@ -134,9 +144,7 @@ extension InitCommand {
     }
 
     /// The secret, and what is known of the cluster; asks the member to join through.
-    private func readMembership() async throws -> (
-        secret: ClusterSecret, file: ClusterFile, copies: Int?
-    ) {
+    private func readMembership() async throws -> Membership {
         let secret = try secretFile.map { try ClusterSecret.load(from: $0) } ?? .random()
         var file = ClusterFile(joins: join)
         var copies: Int?

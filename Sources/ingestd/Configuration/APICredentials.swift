@@ -64,10 +64,10 @@ struct APICredentials {
         }
     }
 
-    func save(secret: ClusterSecret) throws {
+    func save(secret: ClusterSecret, adminToken: String?) throws {
         let hosts = Set([host, "localhost", "127.0.0.1", "::1"]).sorted()
         let issued = try APICertificate(secret: secret, hosts: hosts, now: Date())
-        let token = ClusterSecret.random().text
+        let token = adminToken ?? ClusterSecret.random().text
         let contents: [(File, String)] = [
             (.authority, issued.authorityPEM), (.certificate, issued.certificatePEM),
             (.key, issued.keyPEM), (.tokens, token + " admin"), (.adminToken, token),

@@ -1,0 +1,62 @@
+import ArgumentParser
+import AsyncSupport
+import ClusterCore
+import EtcdSupervisor
+import Foundation
+import Logging
+import PeerTransport
+import PosixIO
+
+extension InitCommand {
+    /// Creates the data directory for `ingestd --init`. Repeating an interrupted call is safe.
+    static func run(_ environment: InitEnvironment, settings: SettingOptions) async throws {
+        var command = try parse(["--data", settings.data.directory])
+        command.tls = environment.tlsAddress
+        var membership: Membership?
+        if let (peers, secret) = environment.cluster {
+            let values = try await settings.values()
+            guard !values.text(.advertise).isEmpty else {
+                throw ValidationError(
+                    "INGESTD_INIT_PEERS requires INGESTD_CLUSTER_ADVERTISE, this peer's HOST:PORT")
+            }
+            let file = try await findCluster(
+                own: values.text(.advertise), peers: peers, secret: secret,
+                log: .daemon(.notice, isJSON: values.text(.logFormat) == "json"))
+            membership = (secret, file, nil)
+        }
+        try await command.create(
+            membership, adminToken: environment.adminToken, replacingCredentials: true)
+    }
+
+    private static func findCluster(
+        own: String, peers: [String], secret: ClusterSecret, log: Logger
+    ) async throws -> ClusterFile {
+        let workers = try WorkerPool(name: "join", threadCount: 1)
+        defer { workers.shutDown() }
+        let client = PeerClient(
+            credentials: try PeerCredentials(secret: secret, identity: PeerIdentity(), now: Date()),
+            workers: workers)
+        var backoff = Backoff(first: .milliseconds(250), limit: .seconds(5))
+        while true {
+            var isMember: [String: Bool] = [:]
+            for address in peers where address != own {
+                do {
+                    let info = try await client.clusterInfo(at: address)
+                    try info.check(cluster: secret.fingerprint, now: .wallClock())
+                    isMember[address] = !info.endpoints.isEmpty
+                } catch {
+                    log.notice("peer is not available", metadata: ["error": "\(error)"])
+                }
+            }
+            switch BootstrapPlan(own: own, peers: peers, isMember: isMember) {
+            case .create: return ClusterFile()
+            case .join(let address): return ClusterFile(joins: address)
+            case .wait(let missing):
+                log.notice(
+                    "waiting for all initial peers before creating a cluster",
+                    metadata: ["peers": "\(missing.joined(separator: ","))"])
+                try await Task.sleep(for: backoff.next())
+            }
+        }
+    }
+}
