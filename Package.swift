@@ -183,10 +183,10 @@ let package = Package(
         .executableTarget(
             name: "ingestd",
             dependencies: [
-                "CShims", "ClusterCore", "ErasureCoding", "EtcdClient", "EtcdSupervisor",
-                "ImportPipeline", "IngestAPI", "IngestServer", "Multiformats", "PeerTransport",
-                "Pinset", "PosixIO", "ReplicatedLog", "ShardPlanner", "ShardStorage", "Spill",
-                "Telemetry",
+                "AsyncSupport", "CShims", "ClusterCore", "ErasureCoding", "EtcdClient",
+                "EtcdSupervisor", "ImportPipeline", "IngestAPI", "IngestServer", "Multiformats",
+                "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog", "ShardPlanner",
+                "ShardStorage", "Spill", "Telemetry",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Configuration", package: "swift-configuration"),
@@ -307,8 +307,8 @@ let package = Package(
         .testTarget(
             name: "ingestdTests",
             dependencies: [
-                "ClusterCore", "EtcdClient", "Importer", "IngestAPI", "IngestServer",
-                "Multiformats", "Pinset", "Spill", "UploadService", "ingestd",
+                "ClusterCore", "EtcdClient", "EtcdSupervisor", "Importer", "IngestAPI",
+                "IngestServer", "Multiformats", "Pinset", "Spill", "UploadService", "ingestd",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
