@@ -117,7 +117,8 @@ struct FragmentRowReader: Sendable {
             for (index, source) in sources.enumerated() {
                 group.addTask {
                     do {
-                        return (index, try await files.bytes(range, of: source))
+                        let bytes = try await files.bytes(range, of: source)
+                        return (index, bytes)
                     } catch {
                         throw SourceFailure(source: source, cause: error)
                     }

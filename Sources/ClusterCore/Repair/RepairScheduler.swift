@@ -23,6 +23,7 @@ struct RepairScheduler: Sendable {
     private let movesData: Bool
     private let batchCount: Int
     private var nextScan: Duration?
+    private var isExpedited = false
     private var knownLost: Set<PeerID> = []
     private var turns = RepairTurns()
     /// Shards whose repair this peer has taken over.
@@ -51,15 +52,18 @@ struct RepairScheduler: Sendable {
 
     var queuedCount: Int { queue.count }
 
+    mutating func expedite() { isExpedited = true }
+
     /// - Returns: `false` if no pass is due.
     mutating func beginPass(_ view: PeerView, in state: PinsetState, at now: Duration) -> Bool {
         let due = nextScan ?? now + timers.repair
         nextScan = due
-        if now >= due || !view.lost.isSubset(of: knownLost) {
+        if isExpedited || now >= due || !view.lost.isSubset(of: knownLost) {
             (nextScan, knownLost) = (now + timers.repair, view.lost)
             retries = retries.mapValues { times in times.filter { $0.value > now } }
             let left = movesData ? state.shardsLeftToOthers(by: view.local, lost: view.lost) : [:]
             overdue = turns.overdue(left, at: now, turn: timers.repairTakeover)
+            if isExpedited { (retries, overdue, isExpedited) = ([:], Set(left.keys), false) }
         } else if !hasMore {
             return false
         }

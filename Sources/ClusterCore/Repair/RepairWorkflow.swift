@@ -30,6 +30,9 @@ package struct RepairWorkflow: Sendable {
     /// Whether an action awaits its answer.
     package var isBusy: Bool { operation != nil }
 
+    /// Makes the next tick retry failed jobs and take over those of other peers.
+    package mutating func expedite() { scheduler.expedite() }
+
     /// The shards that this peer has to repair or convert.
     func backlog(in state: PinsetState) -> Int {
         max(

@@ -33,6 +33,9 @@ package final class Repairer: BackgroundWorker {
                 movesData: budget.bytesPerSecond != nil))
     }
 
+    /// Retries failed repairs within a second, or after the current pass. The grace period applies.
+    package func expedite() { workflow.withLock { $0.expedite() } }
+
     package func run() async throws {
         if budget.bytesPerSecond == nil { monitor.disable() }
         while true {
