@@ -77,13 +77,6 @@ extension PinsetState {
         census([ShardSample(shard)], healthy: replicas, offline: offline)
     }
 
-    /// Classifies one shard by the replication factors of one of its roots.
-    package func census(of shard: ShardRecord, in root: RootRecord, offline: Set<PeerID>)
-        -> ShardCensus
-    {
-        census([ShardSample(shard)], healthy: replicaRange(of: root), offline: offline)
-    }
-
     private func census(
         _ samples: [ShardSample], healthy: ClosedRange<Int>, offline: Set<PeerID>
     ) -> ShardCensus {

@@ -55,12 +55,12 @@ extension PinsetState {
     mutating func releaseManifest(_ id: UploadID) -> (shardCount: Int, byteCount: Int) {
         guard let count = manifests[id]?.entries.count else { return (0, 0) }
         effects.changes.layouts.insert(id)
+        for number in manifests[id]?.reservedNumbers.sorted() ?? [] {
+            cancelReservation(id, number)
+        }
         if isReferenced(id) {
             detach(id, as: .base)
             return (0, 0)
-        }
-        for number in manifests[id]?.reservedNumbers.sorted() ?? [] {
-            cancelReservation(id, number)
         }
         let start = count - min(count, releaseBudget)
         releaseBudget -= count - start

@@ -8,6 +8,11 @@ extension PinsetState {
         allOpenUploads.contains { $0.options.base == layout && $0.options.purpose == .content }
     }
 
+    /// An open upload qualifies, so that the other roots of its CAR can be pinned before it commits.
+    func canBeBase(_ id: UploadID) -> Bool {
+        hasContent(of: id) || openUploads.contains(id) && uploads[id]?.options.purpose == .content
+    }
+
     /// The shards that are readable and have no corrupt file. An upload stores the blocks of the
     /// others again.
     ///

@@ -14,7 +14,7 @@ extension PinsetState {
             throw .badArgument("a shard limit of \(limit) bytes makes no sense")
         }
         if case .repair = options.purpose { throw .wrongPurpose(of: id) }
-        if let base = options.base, !hasContent(of: base) { throw .baseUnavailable(base) }
+        if let base = options.base, !canBeBase(base) { throw .baseUnavailable(base) }
         try checkHosts(for: options.policy)
         if let expected = options.expectedByteCount, expected >= 1 {
             try checkRoomForUpload(expected, options.policy)

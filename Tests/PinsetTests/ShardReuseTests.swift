@@ -27,6 +27,20 @@ struct ShardReuseTests {
             Set(cluster.state.shards.keys) == (commits ? [Names.cid("s"), Names.cid("u")] : []))
     }
 
+    @Test func anAbortedBaseKeepsItsShardsButNotItsReservations() throws {
+        var cluster = DatasetCluster(peers: "a")
+        let base = try cluster.open()
+        try cluster.fill(base, ["s"])
+        try cluster.run(.reserveShard(base, number: 1, byteCount: 100))
+        let id = try cluster.open(base: base)
+        try cluster.run(.abortUpload(base, reason: "cancelled"))
+        try cluster.check()
+        #expect(cluster.state.members[0].reservedByteCount == 0)
+        try cluster.fill(id, [], reusing: ["s"])
+        try cluster.commit(id, as: "r")
+        #expect(cluster.state.manifests.count == 1)
+    }
+
     @Test func lostAndForeignShardsAreNotReused() throws {
         var cluster = DatasetCluster(peers: "a")
         let base = try cluster.add("v1", ["s", "lost"])
