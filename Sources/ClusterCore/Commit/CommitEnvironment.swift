@@ -11,7 +11,7 @@ package struct CommitEnvironment: Sendable {
     package let versions: VersionGate
     let capacity: CapacityLedger
     let clock: ClusterClock
-    let recorder: RootRecorder
+    package let recorder: RootRecorder
     let transfers: TransferEnvironment
     let gracePeriod: Duration
     package let log: Logger
