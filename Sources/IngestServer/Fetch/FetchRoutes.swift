@@ -1,0 +1,68 @@
+import HTTPTypes
+import Hummingbird
+import IngestAPI
+import Pinset
+import ShardPlanner
+import UploadService
+
+/// Queues, lists and cancels requests to pin by CID.
+struct FetchRoutes: Sendable {
+    let fetcher: PinFetcher
+
+    var routes: [Route] {
+        [
+            Route(.get, "/fetches", scopes: [.read, .ingest], freshness: .local) { call in
+                let jobs = try await fetcher.jobs().filter { $0.isVisible(to: call.token) }
+                return try .lines(jobs.map(\.document))
+            },
+            Route(.get, "/fetches/{id}", scopes: [.read, .ingest], freshness: .local) {
+                try .json(await job($0).document)
+            },
+            Route(.delete, "/fetches/{id}", scopes: [.ingest], freshness: .local, traits: .audited)
+            {
+                try await cancel($0)
+            },
+        ]
+    }
+
+    /// Handles `POST /pins/{cid}`; `nil` unless it has `fetch=true`.
+    func submit(_ call: APICall) async throws -> Response? {
+        let query = try call.query()
+        let fetch = query.filter { $0.name == "fetch" }.map { $0.value ?? "true" }
+        if fetch.isEmpty || fetch == ["false"] { return nil }
+        let bases = query.filter { $0.name == "base" }.compactMap(\.value).filter { !$0.isEmpty }
+        guard fetch == ["true"], bases.count <= 1 else {
+            throw Problem(
+                .badParameter, "specify fetch once, as true or false, and at most one base")
+        }
+        let pin = try PinParameters(
+            parsing: query.filter { !["fetch", "base"].contains($0.name) }, now: .now)
+        let job = try await fetcher.submit(
+            call.cid(), pin: pin, base: bases.first, token: call.token)
+        var response = try Response.json(job.document)
+        response.status = .accepted
+        response.headers[.location] = APIPath.fetch(job.id.description)
+        return response
+    }
+
+    private func job(_ call: APICall) async throws -> FetchJob {
+        guard let id = UploadID(call.argument), let job = try await fetcher.job(id),
+            job.isVisible(to: call.token)
+        else {
+            throw Problem(
+                .notFound,
+                "this peer has no fetch '\(call.argument.prefix(64))'; query the peer that accepted it"
+            )
+        }
+        return job
+    }
+
+    private func cancel(_ call: APICall) async throws -> Response {
+        let found = try await job(call)
+        guard call.caller.isAdmin || found.owner == call.token?.id else {
+            throw Problem(.forbidden, "only the requester or an admin can cancel a fetch")
+        }
+        let result = try await fetcher.cancel(found.id) ?? found
+        return try .json(result.document)
+    }
+}

@@ -1,0 +1,57 @@
+import AsyncHTTPClient
+import ClusterCore
+import Multiformats
+import NIOCore
+import NIOHTTP1
+import UploadService
+
+/// Runs the fetch queue against the configured gateways.
+package struct FetchWorker: BackgroundWorker {
+    private let fetcher: PinFetcher
+    private let settings: FetchSettings
+
+    package init(fetcher: PinFetcher, settings: FetchSettings) {
+        self.fetcher = fetcher
+        self.settings = settings
+    }
+
+    package var monitor: WorkerMonitor { fetcher.monitor }
+
+    package func run() async throws {
+        // A redirect would lead to a host that the operator has not configured.
+        var configuration = HTTPClient.Configuration(
+            tlsConfiguration: settings.tls, redirectConfiguration: .disallow)
+        configuration.httpVersion = .http1Only
+        configuration.connectionPool.retryConnectionEstablishment = false
+        let client = HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
+        var failure: (any Error)?
+        do {
+            try await fetcher.run(
+                gateways: settings.sources.map { HTTPGateway(source: $0, client: client) })
+        } catch {
+            failure = error
+        }
+        try await client.shutdown()
+        if let failure { throw failure }
+    }
+}
+
+private struct HTTPGateway: Gateway {
+    let source: FetchSettings.Source
+    let client: HTTPClient
+
+    var name: String { source.url }
+
+    func get(_ cid: CID, asArchive: Bool) async throws -> GatewayResponse {
+        let query = asArchive ? "format=car&dag-scope=all" : "format=raw"
+        let type = asArchive ? "car; version=1; order=dfs; dups=n" : "raw"
+        var request = HTTPClientRequest(url: "\(source.url)/ipfs/\(cid)?\(query)")
+        request.headers.add(name: "Accept", value: "application/vnd.ipld." + type)
+        if let value = source.authorization {
+            request.headers.add(name: "Authorization", value: value)
+        }
+        // The caller limits the wait for each block.
+        let response = try await client.execute(request, deadline: .distantFuture)
+        return GatewayResponse(status: Int(response.status.code), body: response.body)
+    }
+}

@@ -1,0 +1,89 @@
+import Foundation
+import IngestAPI
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// A request to pin a DAG by its CID. Its blocks go into a resumable upload with the same ID.
+package struct FetchJob: Equatable, Sendable {
+    package let id: UploadID
+    package let root: CID
+    package let pin: PinParameters
+    let base: String?
+    /// A root to remove once this one is pinned.
+    let replaces: CID?
+    /// Whether the requester may use the blocks of other owners' pins.
+    let canRead: Bool
+    package internal(set) var document: FetchDocument
+
+    package var owner: String? { pin.metadata[PinMetadata.ownerKey] }
+    package var created: WallTime { document.created }
+    package var state: FetchDocument.State { document.state }
+    package var blockCount: Int { document.blocks }
+    package var byteCount: Int { document.bytes }
+    package var error: String? { document.error }
+    package var errorCode: ErrorCode? { document.errorCode.flatMap { ErrorCode(rawValue: $0) } }
+
+    package func isVisible(to token: TokenRecord?) -> Bool {
+        Self.canRead(token) || token?.id == owner
+    }
+
+    func isSameRequest(as other: FetchJob) -> Bool {
+        root == other.root && pin == other.pin && base == other.base && replaces == other.replaces
+    }
+
+    private static func canRead(_ token: TokenRecord?) -> Bool {
+        token.map { !$0.scopes.isDisjoint(with: [.read, .admin]) } ?? true
+    }
+}
+
+extension FetchJob {
+    private struct Saved: Codable {
+        let job: FetchDocument
+        let pin: String
+        let base: String?
+        let replaces: String?
+        let canRead: Bool
+    }
+
+    /// - Throws: `ParameterError` for options that the query of an upload could not carry.
+    init(
+        id: UploadID, root: CID, pin: PinParameters, base: String?, replaces: CID?,
+        token: TokenRecord?, at time: WallTime
+    ) throws {
+        var owned = pin
+        if let token { owned.metadata[PinMetadata.ownerKey] = token.id }
+        let query = try QueryString.parse(QueryString.encode(owned.queryItems))
+        self.init(
+            id: id, root: root, pin: try PinParameters(parsing: query, now: time), base: base,
+            replaces: replaces, canRead: Self.canRead(token),
+            document: FetchDocument(id: "\(id)", cid: "\(root)", name: pin.name, created: time))
+    }
+
+    init(id: UploadID, decoding bytes: [UInt8]) throws {
+        let saved = try JSONDecoder().decode(Saved.self, from: Data(bytes))
+        self.init(
+            id: id, root: try CID(saved.job.cid),
+            pin: try PinParameters(parsing: QueryString.parse(saved.pin), now: saved.job.created),
+            base: saved.base, replaces: try saved.replaces.map { try CID($0) },
+            canRead: saved.canRead, document: saved.job)
+    }
+
+    func encoded() throws -> [UInt8] {
+        let saved = Saved(
+            job: document, pin: QueryString.encode(pin.queryItems), base: base,
+            replaces: replaces?.description, canRead: canRead)
+        return Array(try JSONEncoder().encode(saved))
+    }
+}
+
+/// Why a fetch cannot succeed.
+struct FetchError: CodedError {
+    let errorCode: ErrorCode
+    let description: String
+
+    init(_ errorCode: ErrorCode, _ description: String) {
+        self.errorCode = errorCode
+        self.description = description
+    }
+}

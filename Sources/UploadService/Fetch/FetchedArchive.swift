@@ -1,0 +1,120 @@
+import ImportPipeline
+import Importer
+import IngestAPI
+import Multiformats
+import NIOCore
+import Synchronization
+
+/// The live progress of a fetch, which its task writes while requests read it.
+final class FetchProgress: Sendable {
+    struct Value: Sendable {
+        var blockCount = 0
+        var byteCount = 0
+        var retrying: String?
+    }
+
+    let value = Mutex(Value())
+}
+
+/// The CAR that a fetch feeds to its upload.
+///
+/// `@unchecked Sendable`: one task at a time produces it, and `interrupt` only takes the lock.
+final class FetchedArchive: @unchecked Sendable {
+    private struct Production {
+        var task: Task<ByteBuffer?, any Error>?
+        var isInterrupted = false
+    }
+
+    private let root: CID
+    private let walk: FetchWalk
+    private let sources: FetchSources
+    private let progress: FetchProgress
+    private let production = Mutex(Production())
+    private var totals = FetchProgress.Value()
+    /// The length of the CAR so far.
+    private var position = 0
+    /// The number of bytes that the upload already has.
+    private let offset: Int
+    /// Why the CAR ended early. The upload reports only that it did.
+    private(set) var failure: (any Error)?
+
+    init(root: CID, offset: Int, walk: FetchWalk, sources: FetchSources, progress: FetchProgress) {
+        self.root = root
+        self.offset = offset
+        self.walk = walk
+        self.sources = sources
+        self.progress = progress
+    }
+
+    /// Advances past something that the upload's journal has recorded.
+    func replay(_ record: ArchiveRecord) throws {
+        switch record {
+        case .header: position = CARHeader(roots: [root]).encoded.count
+        case .block(let cid, let byteCount, let facts):
+            try skip(cid, byteCount: byteCount)
+            try walk.descend(to: facts.links)
+        case .node(let cid, let bytes):
+            try skip(cid, byteCount: bytes.count)
+            try walk.descend(into: cid, bytes)
+        }
+    }
+
+    /// The next bytes after `offset`; `nil` at the end.
+    func next() async throws -> ByteBuffer? {
+        // An upload reads its body in a task that is never cancelled.
+        let task = Task { try await self.produce() }
+        production.withLock { current in
+            current.task = task
+            if current.isInterrupted { task.cancel() }
+        }
+        do {
+            return try await task.value
+        } catch {
+            failure = error
+            throw error
+        }
+    }
+
+    func interrupt() {
+        production.withLock { current in
+            current.isInterrupted = true
+            current.task?.cancel()
+        }
+    }
+
+    private func produce() async throws -> ByteBuffer? {
+        if production.withLock({ $0.isInterrupted }) { throw CancellationError() }
+        let start = position
+        var piece = ByteBuffer()
+        if position == 0 {
+            position = piece.writeBytes(CARHeader(roots: [root]).encoded)
+        } else {
+            guard let cid = try walk.next() else { return nil }
+            let block = try await sources.block(cid)
+            try walk.descend(into: cid, block)
+            var head: [UInt8] = []
+            CARWriter.appendSectionHead(cid, blockByteCount: block.count, to: &head)
+            piece.writeBytes(head)
+            piece.writeBytes(block)
+            count(cid, byteCount: block.count)
+        }
+        // A checkpoint can fall inside a section.
+        piece.moveReaderIndex(forwardBy: min(max(0, offset - start), piece.readableBytes))
+        return piece
+    }
+
+    private func skip(_ cid: CID, byteCount: Int) throws {
+        guard try walk.next() == cid else {
+            throw FetchError(
+                .contentChanged, "the saved progress does not match the DAG; pin again")
+        }
+        count(cid, byteCount: byteCount)
+    }
+
+    private func count(_ cid: CID, byteCount: Int) {
+        position += CARWriter.sectionByteCount(cid, blockByteCount: byteCount)
+        totals.blockCount += 1
+        totals.byteCount += byteCount
+        progress.value.withLock { [totals] in $0 = totals }
+    }
+}

@@ -1,0 +1,25 @@
+import Multiformats
+import NIOCore
+
+/// A trustless gateway from the setting `pin.sources`. Nothing that it sends is trusted.
+package protocol Gateway: Sendable {
+    /// Its URL without credentials.
+    var name: String { get }
+
+    /// Requests the DAG below `cid` as a CAR, or only its block.
+    func get(_ cid: CID, asArchive: Bool) async throws -> GatewayResponse
+}
+
+/// Releasing a response cancels its request.
+package struct GatewayResponse {
+    let status: Int
+    /// The next piece of the body; `nil` at its end.
+    let next: () async throws -> ByteBuffer?
+
+    package init<Body: AsyncSequence & Sendable>(status: Int, body: Body)
+    where Body.Element == ByteBuffer {
+        var pieces = body.makeAsyncIterator()
+        self.status = status
+        next = { try await pieces.next() }
+    }
+}

@@ -1,0 +1,244 @@
+import AsyncSupport
+import ClusterCore
+import IngestAPI
+import Logging
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardStorage
+import Synchronization
+
+/// The durable queue of this peer's requests to pin a DAG by its CID (RFC 0022).
+package actor PinFetcher {
+    private static let concurrency = 4
+    private static let queueLimit = 10_000
+    /// The number of finished jobs that stay listed.
+    private static let historyLimit = 1000
+
+    package nonisolated let monitor = WorkerMonitor(name: "fetch")
+    private let uploads: OpenUploads
+    private let maker: UploadMaker
+    private let timeout: Duration
+    private let files: FetchJobFiles
+    /// Serializes loading and submissions, which suspend.
+    private let lock = AsyncLock()
+    private var isLoaded = false
+    private var known: [UploadID: FetchJob] = [:]
+    private var queue: [UploadID] = []
+    /// Finished jobs, oldest first.
+    private var history: [UploadID] = []
+    /// Unstructured, so that one job can be cancelled; `run` awaits them all before it exits.
+    private var running: [UploadID: (task: Task<Void, Never>, progress: FetchProgress)] = [:]
+    private var cancelling: Set<UploadID> = []
+    /// `nil` unless `run` is active.
+    private var gateways: [any Gateway]?
+
+    /// - Parameter timeout: How long a job retries without progress.
+    package init(uploads: OpenUploads, maker: UploadMaker, timeout: Duration) {
+        self.uploads = uploads
+        self.maker = maker
+        self.timeout = timeout
+        let storage = maker.peer.storage
+        files = FetchJobFiles(
+            directory: storage.store.dataDirectory + "/fetches", workers: storage.workers,
+            log: maker.log)
+    }
+
+    /// Works through the queue until the task is cancelled.
+    package func run(gateways: [any Gateway]) async throws {
+        try await load()
+        self.gateways = gateways
+        startJobs()
+        while (try? await Task.sleep(for: .seconds(3600))) != nil {}
+        self.gateways = nil
+        let tasks = running.values.map { $0.task }
+        for task in tasks { task.cancel() }
+        for task in tasks { await task.value }
+        throw CancellationError()
+    }
+
+    /// Queues a job durably, or returns the unfinished job of an identical request.
+    ///
+    /// - Parameters:
+    ///   - base: A root or pin name whose blocks are neither fetched nor stored again.
+    ///   - replaces: A root to remove afterwards. The caller must have authorized that.
+    package func submit(
+        _ root: CID, pin: PinParameters, base: String? = nil, replaces: CID? = nil,
+        token: TokenRecord?
+    ) async throws -> FetchJob {
+        try await maker.checkLog()
+        try await maker.checkRoom()
+        _ = try await maker.policy(for: pin)
+        var baseRoot: String?
+        if let base {
+            baseRoot = try await maker.bases.describe(base, owner: nil, token: token).root
+        }
+        let job = try FetchJob(
+            id: .random(), root: root, pin: pin, base: baseRoot, replaces: replaces, token: token,
+            at: .now)
+        try await load()
+        try await lock.lock()
+        defer { lock.unlock() }
+        if let same = known.values.first(where: { !$0.state.isFinal && $0.isSameRequest(as: job) })
+        {
+            return withProgress(same)
+        }
+        guard queue.count < Self.queueLimit else {
+            throw FetchError(.tooManyUploads, "\(queue.count) fetches are queued; retry later")
+        }
+        try await files.save(job)
+        known[job.id] = job
+        queue.append(job.id)
+        startJobs()
+        return withProgress(job)
+    }
+
+    package func job(_ id: UploadID) async throws -> FetchJob? {
+        try await load()
+        return known[id].map { withProgress($0) }
+    }
+
+    /// Oldest first.
+    package func jobs() async throws -> [FetchJob] {
+        try await load()
+        return Self.ordered(known.values.map { withProgress($0) })
+    }
+
+    package func latestJob(for root: CID) async throws -> FetchJob? {
+        try await load()
+        let matching = known.values.filter { $0.root.asV1 == root.asV1 }
+        return Self.ordered(matching).last.map { withProgress($0) }
+    }
+
+    /// Returns once the root is pinned.
+    ///
+    /// - Throws: A `CodedError` if the job has failed or been cancelled.
+    package func wait(for id: UploadID) async throws -> FetchJob {
+        var backoff = Backoff(limit: .milliseconds(250))
+        while let current = try await job(id), current.state != .cancelled {
+            if current.state == .pinned { return current }
+            if let code = current.errorCode { throw FetchError(code, current.error ?? code.title) }
+            try await Task.sleep(for: backoff.next())
+        }
+        throw FetchError(.uploadGone, "fetch \(id) was cancelled")
+    }
+
+    /// Stops a job and releases what it has stored. It has no effect once the root is pinned.
+    @discardableResult
+    package func cancel(_ id: UploadID) async throws -> FetchJob? {
+        try await load()
+        guard let job = known[id], !job.state.isFinal else { return known[id] }
+        guard cancelling.insert(id).inserted else {
+            throw FetchError(.conflict, "fetch \(id) is already being cancelled")
+        }
+        queue.removeAll { $0 == id }
+        defer {
+            cancelling.remove(id)
+            if known[id]?.state.isFinal == false { queue.insert(id, at: 0) }
+            startJobs()
+        }
+        if let task = running[id]?.task {
+            task.cancel()
+            await task.value
+        }
+        if known[id]?.state.isFinal == false {
+            let isAborted = try await makeRun(job).abort(reason: "the fetch was cancelled")
+            try await finish(id, as: isAborted ? .cancelled : .pinned)
+        }
+        return known[id]
+    }
+
+    /// Cancels a job and forgets it. It never unpins.
+    package func remove(_ id: UploadID) async throws {
+        guard try await cancel(id) != nil else { return }
+        // A job that has just finished may still be saving its file.
+        await running[id]?.task.value
+        try await files.remove(id)
+        known[id] = nil
+        history.removeAll { $0 == id }
+    }
+
+    // MARK: Running
+
+    private func load() async throws {
+        if isLoaded { return }
+        try await lock.lock()
+        defer { lock.unlock() }
+        if isLoaded { return }
+        for job in Self.ordered(try await files.loadAll()) {
+            known[job.id] = job
+            if job.state.isFinal { history.append(job.id) } else { queue.append(job.id) }
+        }
+        isLoaded = true
+    }
+
+    private func startJobs() {
+        while gateways != nil, running.count < Self.concurrency, !queue.isEmpty {
+            guard let job = known[queue.removeFirst()] else { continue }
+            let run = makeRun(job)
+            running[job.id] = (Task { await self.execute(run) }, run.progress)
+        }
+        monitor.setBacklog(queue.count + running.count)
+        monitor.setProgress(running.isEmpty ? nil : "fetches in progress: \(running.count)")
+    }
+
+    private func makeRun(_ job: FetchJob) -> FetchRun {
+        FetchRun(
+            job: job, uploads: uploads, maker: maker, gateways: gateways ?? [], timeout: timeout)
+    }
+
+    private func execute(_ run: FetchRun) async {
+        let (id, root) = (run.job.id, run.job.root)
+        do {
+            let failure = try await run.complete()
+            if let failure {
+                monitor.recordFailure(failure)
+                maker.log.warning(
+                    "fetch failed", metadata: ["root": "\(root)", "error": "\(failure)"])
+            }
+            monitor.recordSuccess(count: failure == nil ? 1 : 0)
+            try await finish(id, as: failure == nil ? .pinned : .failed, failure)
+        } catch is CancellationError {
+            // `cancel` finishes the job, or the next process resumes it.
+        } catch {
+            monitor.recordFailure(error)
+            maker.log.error(
+                "cannot record the result of a fetch; it is determined again at the next start",
+                metadata: ["root": "\(root)", "error": "\(error)"])
+        }
+        running[id] = nil
+        startJobs()
+    }
+
+    private func finish(
+        _ id: UploadID, as state: FetchDocument.State, _ failure: FetchError? = nil
+    ) async throws {
+        guard var job = known[id].map({ withProgress($0) }) else { return }
+        job.document.state = state
+        job.document.error = failure?.description
+        job.document.errorCode = failure?.errorCode.rawValue
+        known[id] = job
+        history.append(id)
+        try await files.save(job)
+        while history.count > Self.historyLimit {
+            let oldest = history.removeFirst()
+            known[oldest] = nil
+            try await files.remove(oldest)
+        }
+    }
+
+    private func withProgress(_ job: FetchJob) -> FetchJob {
+        guard !job.state.isFinal, let progress = running[job.id]?.progress else { return job }
+        let value = progress.value.withLock { $0 }
+        var current = job
+        current.document.state = .fetching
+        current.document.blocks = value.blockCount
+        current.document.bytes = value.byteCount
+        current.document.error = value.retrying
+        return current
+    }
+
+    private static func ordered(_ jobs: [FetchJob]) -> [FetchJob] {
+        jobs.sorted { ($0.created, $0.id) < ($1.created, $1.id) }
+    }
+}
