@@ -125,7 +125,8 @@ struct PartialOutput {
                 return nil
             }
             return try parent.loadStatus(name)?.inode == file.loadStatus().inode ? file : nil
-        } catch  where error.isNotFound {
+        } catch {
+            guard error.isNotFound else { throw error }
             return nil
         }
     }
