@@ -12,10 +12,10 @@ import Telemetry
 package struct APIResponder: HTTPResponder {
     package typealias Context = APIContext
 
-    let table: RouteTable
-    let pages: PageGuard
+    var table: RouteTable
+    var pages: PageGuard
     /// `nil` without tokens.
-    let access: AccessControl?
+    var access: AccessControl?
     let rates: RequestRates?
     let phase: @Sendable () -> PeerPhase
     let resolver: RootResolver
@@ -25,6 +25,15 @@ package struct APIResponder: HTTPResponder {
     let log: Logger
 
     package func respond(to request: Request, context: APIContext) async throws -> Response {
+        var response: Response =
+            if let preflight = pages.cors.preflight(request.head) { preflight } else {
+                await serve(request, context: context)
+            }
+        pages.cors.addHeaders(to: &response.headers, for: request.head)
+        return response
+    }
+
+    private func serve(_ request: Request, context: APIContext) async -> Response {
         let start = ContinuousClock.now
         let requestID = Self.requestID(request.headers[.requestID])
         let request = Self.overridden(request, requestID: requestID)
@@ -42,7 +51,7 @@ package struct APIResponder: HTTPResponder {
             response = try await run(match.route, call)
         } catch {
             response = failure(
-                error, dialect: route?.traits.contains(.kuboErrors) == true ? .kubo : .cluster,
+                error, traits: route?.traits ?? [],
                 path: request.head.path.map { RequestTarget.redacted($0) }, requestID: requestID)
         }
         response.headers[.requestID] = requestID
@@ -113,7 +122,7 @@ package struct APIResponder: HTTPResponder {
 
     /// Leaves the answer to a `HEAD`. Without a length the end of an empty body would follow it, which
     /// is no part of it. An error says 0, not the length of its text: some clients wait for that text.
-    private static func removeBody(of response: inout Response) {
+    static func removeBody(of response: inout Response) {
         guard response.status != .notModified else { return }
         let length = response.status.kind == .successful ? response.body.contentLength : 0
         response.body = ResponseBody()
@@ -138,7 +147,7 @@ package struct APIResponder: HTTPResponder {
         } catch {
             let path = target.path.map { String(decoding: $0, as: UTF8.self) }
             response = failure(
-                error, dialect: .cluster, path: "/" + path.joined(separator: "/"),
+                error, traits: [], path: "/" + path.joined(separator: "/"),
                 requestID: Self.requestID(request.headers[.requestID]))
         }
         if request.method == .head { Self.removeBody(of: &response) }
@@ -187,7 +196,7 @@ package struct APIResponder: HTTPResponder {
     // MARK: Failures
 
     private func failure(
-        _ error: any Error, dialect: AnswerDialect, path: String?, requestID: String
+        _ error: any Error, traits: Route.Traits, path: String?, requestID: String
     ) -> Response {
         let problem = Problem(error)
         // No room is an answer, not a failure.
@@ -198,11 +207,15 @@ package struct APIResponder: HTTPResponder {
         }
         if case BlockReadError.corrupt = error { metrics.foundCorruptBlock() }
         let shown = path.map { String($0.prefix(200)) }
+        let body =
+            traits.contains(.pinningErrors)
+            ? problem.pinningServiceBody
+            : problem.body(
+                dialect: traits.contains(.kuboErrors) ? .kubo : .cluster, instance: shown,
+                requestID: requestID)
         var response = Response(
             status: problem.status, headers: [.contentType: APIField.json],
-            body: ResponseBody(
-                byteBuffer: ByteBuffer(
-                    bytes: problem.body(dialect: dialect, instance: shown, requestID: requestID))))
+            body: ResponseBody(byteBuffer: ByteBuffer(bytes: body)))
         if problem.code == .unauthorized {
             response.headers[.wwwAuthenticate] = "Bearer"
             // Browsers, wget and others have only a password to give, and that only where they are asked for it.

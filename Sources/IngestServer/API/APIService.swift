@@ -68,13 +68,16 @@ package struct APIService: Sendable {
                 driver: driver, liveness: peer.liveness, isAuthenticationEnabled: access != nil
             ).routes,
             MonitoringRoutes(monitor: monitor, collector: collector).routes,
+            ClusterHealthRoutes(monitor: monitor).routes,
             WorkerRoutes(registry: workers).routes,
             PageRoutes().routes,
         ]
         let freshness = FreshnessGate(driver: driver) { try await peer.reconciler.makeReadable() }
         responder = APIResponder(
             table: RouteTable(Array(groups.joined())),
-            pages: PageGuard(names: access == nil ? settings.hostNames : nil), access: access,
+            pages: PageGuard(
+                names: access == nil ? settings.hostNames : nil,
+                cors: CORSPolicy(origins: settings.corsOrigins)), access: access,
             rates: settings.requestRate.map(RequestRates.init), phase: { peer.phase },
             resolver: RootResolver(driver: driver), freshness: peer.client == nil ? nil : freshness,
             metrics: metrics, log: log)

@@ -12,6 +12,8 @@ package struct APISettings: Sendable {
     package var fileTokens: (@Sendable () -> [TokenRecord])?
     /// Host names that clients may use while authentication is disabled.
     package var hostNames: Set<String> = []
+    /// Results of `CORSPolicy.normalize`.
+    package var corsOrigins: Set<String> = []
     /// Requests per second and client; `nil` for no limit.
     package var requestRate: Int?
     /// Unix time; `nil` without TLS.

@@ -10,6 +10,7 @@ struct PageGuard: Sendable {
     /// By which the service may be called besides its addresses; `nil` for any: somebody who has made a name of his own
     /// mean this machine has no token.
     let names: Set<String>?
+    var cors = CORSPolicy(origins: [])
 
     /// - Throws: A `Problem` for what another site's page seems to have sent.
     func check(_ head: HTTPRequest) throws {
@@ -23,8 +24,11 @@ struct PageGuard: Sendable {
                 )
             }
         }
-        // No page can send this without being asked for it first, which is not answered.
-        if head.headerFields[.authorization]?.lowercased().hasPrefix("bearer ") == true { return }
+        if cors.trusts(head) { return }
+        // A page needs a preflight to send a bearer token. If every origin passes preflights and
+        // tokens are not verified, the header proves nothing.
+        let hasBearer = head.headerFields[.authorization]?.lowercased().hasPrefix("bearer ") == true
+        if hasBearer, names == nil || !cors.allowsAnyOrigin { return }
         guard ![.get, .head, .options].contains(head.method) else { return }
         let site = head.headerFields[.secFetchSite]
         let origin = head.headerFields[.origin]
@@ -35,7 +39,7 @@ struct PageGuard: Sendable {
         guard isOwn else {
             throw Problem(
                 .forbidden,
-                "cross-origin write requests are not allowed (origin: \(origin?.prefix(100) ?? "unknown"))"
+                "cross-origin write requests are not allowed (origin: \(origin?.prefix(100) ?? "unknown")); list trusted origins in api.cors-origins"
             )
         }
     }
@@ -55,6 +59,5 @@ struct PageGuard: Sendable {
 }
 
 extension HTTPField.Name {
-    fileprivate static let origin = HTTPField.Name("Origin")!
     fileprivate static let secFetchSite = HTTPField.Name("Sec-Fetch-Site")!
 }

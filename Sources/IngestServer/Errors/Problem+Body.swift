@@ -7,6 +7,14 @@ enum AnswerDialect: Sendable {
 }
 
 extension Problem {
+    /// The JSON of this error in the shape of the Pinning Service API.
+    var pinningServiceBody: [UInt8] {
+        let reason = code.rawValue.uppercased().split(separator: "-").joined(separator: "_")
+        var bytes = Array(#"{"error":{"reason":"\#(reason)","details":"#.utf8)
+        JSONText.appendString(Redaction.redact(message).utf8, to: &bytes)
+        return bytes + "}}".utf8
+    }
+
     /// The JSON of this error, without a line feed.
     func body(dialect: AnswerDialect, instance: String?, requestID: String?) -> [UInt8] {
         let message = Redaction.redact(self.message)

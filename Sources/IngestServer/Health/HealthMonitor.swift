@@ -11,7 +11,7 @@ import ShardPlanner
 struct HealthMonitor: Sendable {
     private static let timeout = Duration.seconds(3)
 
-    private let localID: PeerID
+    let localID: PeerID
     private let driver: any ReplicatedState
     private let defaultReplicas: Int
     private let defaultErasure: ErasureParameters?

@@ -58,6 +58,10 @@ package struct RequestTarget: Sendable {
         RequestTarget(path: Array(path.dropFirst(count)), query: query)
     }
 
+    func withQuery(_ items: [QueryItem]) -> RequestTarget {
+        RequestTarget(path: path, query: QueryString.encode(items))
+    }
+
     /// The same with another parameter.
     func adding(_ name: String, _ value: String) -> RequestTarget {
         RequestTarget(path: path, query: (query.isEmpty ? "" : query + "&") + "\(name)=\(value)")

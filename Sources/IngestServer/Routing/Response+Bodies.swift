@@ -18,10 +18,15 @@ extension Response {
 
     /// One object a line, as ipfs-cluster answers lists.
     static func lines(_ values: [some Encodable]) throws -> Response {
-        var bytes: [UInt8] = []
-        for value in values { bytes += try JSONBody.encode(value) + [10] }
-        return Response(
+        Response(
             status: .ok, headers: [.contentType: APIField.jsonLines],
-            body: ResponseBody(byteBuffer: ByteBuffer(bytes: bytes)))
+            body: ResponseBody(byteBuffer: try ByteBuffer(jsonLines: values)))
+    }
+}
+
+extension ByteBuffer {
+    init(jsonLines values: [some Encodable]) throws {
+        self.init()
+        for value in values { writeBytes(try JSONBody.encode(value) + [10]) }
     }
 }

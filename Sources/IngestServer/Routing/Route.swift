@@ -34,6 +34,8 @@ struct Route: Sendable {
         static let forwardable = Traits(rawValue: 1 << 2)
         /// Errors have Kubo's shape.
         static let kuboErrors = Traits(rawValue: 1 << 3)
+        /// Errors have the shape of the Pinning Service API.
+        static let pinningErrors = Traits(rawValue: 1 << 4)
     }
 
     let method: HTTPRequest.Method
@@ -45,7 +47,7 @@ struct Route: Sendable {
     let traits: Traits
     /// The path in metrics and in the OpenAPI description.
     let label: String
-    let handler: @Sendable (APICall) async throws -> Response
+    var handler: @Sendable (APICall) async throws -> Response
 
     /// By default a read is `current` and served with stale state; a write is `onMiss` and is
     /// served only when the peer is ready.

@@ -27,6 +27,14 @@ struct RouteTable: Sendable {
 
     var routes: [Route] { resources.flatMap { $0.routes } }
 
+    /// A table in which these routes replace those with the same method and pattern.
+    func overriding(_ replacements: [Route]) -> RouteTable {
+        let kept = routes.filter { route in
+            !replacements.contains { $0.method == route.method && $0.pattern == route.pattern }
+        }
+        return RouteTable(kept + replacements)
+    }
+
     /// HEAD falls back to GET.
     ///
     /// - Throws: A `Problem` for an unknown path, or for a method that the path does not allow.

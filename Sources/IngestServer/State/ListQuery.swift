@@ -9,6 +9,8 @@ struct ListQuery: Sendable {
 
     var types: Set<PinType>
     var limit: Int
+    /// Whether the client pages through the list itself.
+    var hasLimit = false
     var after: PinCursor?
     var cids: [CID]?
     var name: String?
@@ -45,7 +47,7 @@ struct ListQuery: Sendable {
                         .badParameter,
                         "limit '\(value.prefix(40))' is not a number from 1 to \(maximumLimit)")
                 }
-                limit = number
+                (limit, hasLimit) = (number, true)
             case "after":
                 guard let cursor = PinCursor(value) else {
                     throw Problem(

@@ -23,7 +23,7 @@ struct PinRoutes: Sendable {
 
     var routes: [Route] {
         let reads = [
-            Route(.get, "/allocations", scopes: [.read]) { try await allocations($0.query()) },
+            Route(.get, "/allocations", scopes: [.read]) { try await allocations($0) },
             Route(.get, "/allocations/{root}", scopes: [.read]) {
                 try .json(await pinDocument($0.cid()))
             },
@@ -49,9 +49,9 @@ struct PinRoutes: Sendable {
         ]
     }
 
-    private func allocations(_ query: [QueryItem]) async throws -> Response {
+    private func allocations(_ call: APICall) async throws -> Response {
         var reader = ListQuery(types: Set(PinType.allCases), limit: ListQuery.pageLimit)
-        try reader.read(query)
+        try reader.read(call.query())
         let selection = reader
         guard !selection.isRemoved else {
             let pins = try await driver.read { state -> [PinRecord] in
@@ -60,50 +60,23 @@ struct PinRoutes: Sendable {
                 )
                 return state.removedPins.filter { selected.contains($0.root) }
             }
-            return try .lines(pins.map(Self.document))
+            return try .lines(pins.map { PinDocument($0) })
         }
-        let page = try await driver.read { selection.page(in: $0) }
-        var response = try Response.lines(page.pins.map(Self.document))
-        response.headers[.nextPage] = page.next?.description
-        return response
+        let listing = PinListing<PinDocument>(driver: driver, query: selection) { pin, _ in
+            PinDocument(pin)
+        }
+        return try await listing.response(on: call.context)
     }
 
     private func pinDocument(_ cid: CID) async throws -> PinDocument {
         guard let pin = try await firstPin(of: cid) else {
             throw Problem(.pinNotFound, "\(cid) is not pinned; list pins with `ingest-cli pin ls`")
         }
-        return Self.document(pin)
+        return PinDocument(pin)
     }
 
     private func firstPin(of cid: CID) async throws -> PinRecord? {
         try await driver.read { state in state.pins(for: cid).first }
-    }
-
-    private static func document(_ pin: PinRecord) -> PinDocument {
-        let kind: PinKind =
-            switch pin.type {
-            case .pin: .pin
-            case .meta: .meta
-            case .clusterDAG: .clusterDAG
-            case .shard: .shard
-            }
-        var document = PinDocument(cid: pin.cid.description, type: kind)
-        document.name = pin.name
-        document.erasure = pin.erasure?.description
-        document.replicationFactorMin = pin.replicationFactorMin
-        document.replicationFactorMax = pin.replicationFactorMax
-        document.mode = pin.mode == .recursive ? "recursive" : "direct"
-        document.shardSize = UInt64(
-            pin.type == .shard ? pin.shardByteCount : pin.shardLimitByteCount ?? 0)
-        document.userAllocations = pin.userAllocations.map(\.description)
-        document.expireAt = pin.expireAt.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) }
-        document.metadata = pin.metadata.dictionary
-        document.origins = pin.origins
-        document.allocations = pin.allocations.map(\.description)
-        document.maxDepth = pin.maxDepth
-        document.reference = pin.reference?.description
-        document.timestamp = WallTime(milliseconds: pin.timestamp.millisecondsSinceEpoch)
-        return document
     }
 
     /// - Throws: When an operator has said that nothing is to be added or removed.
@@ -156,13 +129,13 @@ struct PinRoutes: Sendable {
                 "\(cid) is not stored, and ingestd does not fetch content; upload it with "
                     + "POST /add")
         }
-        guard wanted.isMet(by: Self.document(pin)) else {
+        guard wanted.isMet(by: PinDocument(pin)) else {
             throw Problem(
                 .conflict,
                 "\(cid) is pinned with different options; add update=true to change them"
             )
         }
-        var response = try Response.json(Self.document(pin))
+        var response = try Response.json(PinDocument(pin))
         response.headers[.pinRestored] = "\(pin != before)"
         return response
     }
@@ -199,7 +172,7 @@ struct PinRoutes: Sendable {
         }
         guard let end else {
             try await driver.perform(.unpin(pin.root))
-            return try .json(Self.document(pin))
+            return try .json(PinDocument(pin))
         }
         try await driver.perform(.removeRoot(pin.root, until: LogTime(end)))
         do {
@@ -210,7 +183,7 @@ struct PinRoutes: Sendable {
                 "cannot update the root record; retrying in the background",
                 metadata: ["root": "\(pin.root)", "error": "\(error)"])
         }
-        var document = Self.document(pin)
+        var document = PinDocument(pin)
         document.expireAt = end
         return try .json(document)
     }

@@ -7,19 +7,16 @@ import ShardPlanner
 
 /// The status of pins on each peer, in ipfs-cluster's terms.
 struct PinStatusRoutes: Sendable {
-    /// Pins whose shards are examined while the log waits.
-    private static let pinsPerRead = 256
-
     let driver: any ReplicatedState
     let monitor: HealthMonitor
 
     /// Repair is automatic, so ipfs-cluster's `recover` only reports the status.
     var routes: [Route] {
         [
-            Route(.get, "/pins", scopes: [.read]) { try await pins($0.query()) },
+            Route(.get, "/pins", scopes: [.read]) { try await pins($0) },
             Route(.get, "/pins/{root}", scopes: [.read]) { try .json(await pinInfo($0.cid())) },
             Route(.post, "/pins/recover", scopes: [.read], label: "/pins") {
-                try await pins($0.query())
+                try await pins($0)
             },
             Route(.post, "/pins/{root}/recover", scopes: [.ingest]) {
                 try .json(await pinInfo($0.cid()))
@@ -27,7 +24,8 @@ struct PinStatusRoutes: Sendable {
         ]
     }
 
-    private func pins(_ query: [QueryItem]) async throws -> Response {
+    private func pins(_ call: APICall) async throws -> Response {
+        let query = try call.query()
         var reader = ListQuery(types: [.meta], limit: ListQuery.pageLimit)
         try reader.read(query)
         if let cids = reader.cids {
@@ -35,27 +33,15 @@ struct PinStatusRoutes: Sendable {
             for cid in cids { infos.append(try await pinInfo(cid, isWanted: false)) }
             return try .lines(infos)
         }
-        let (types, limit, errors) = (reader.types, reader.limit, Self.errorStates(in: query))
+        let (types, errors) = (reader.types, Self.errorStates(in: query))
         if !errors.isEmpty { reader.types.insert(.meta) }
         let offline = try await monitor.offlinePeers()
-        var infos: [GlobalPinInfo] = []
-        repeat {
-            reader.limit = min(Self.pinsPerRead, limit - infos.count)
-            let (found, next) = try await driver.read { [reader] state in
-                let page = reader.page(in: state)
-                let found = page.pins.compactMap { pin -> GlobalPinInfo? in
-                    let info = GlobalPinInfo(pin, in: state, offline: offline)
-                    let hasError = info.peerMap.values.contains { errors.contains($0.status) }
-                    return types.contains(pin.type) || hasError ? info : nil
-                }
-                return (found, page.next)
-            }
-            infos += found
-            reader.after = next
-        } while reader.after != nil && infos.count < limit
-        var response = try Response.lines(infos)
-        response.headers[.nextPage] = reader.after?.description
-        return response
+        let listing = PinListing<GlobalPinInfo>(driver: driver, query: reader) { pin, state in
+            let info = GlobalPinInfo(pin, in: state, offline: offline)
+            let hasError = info.peerMap.values.contains { errors.contains($0.status) }
+            return types.contains(pin.type) || hasError ? info : nil
+        }
+        return try await listing.response(on: call.context)
     }
 
     /// The error states that `filter` selects; `error` stands for all of them.

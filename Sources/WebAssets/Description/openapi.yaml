@@ -259,7 +259,7 @@ paths:
         - {name: name, in: query, description: 'List the versions with this name, newest first', schema: {type: string}}
         - *owner
         - {name: filter, in: query, description: 'Comma-separated pin types: all, pin, meta-pin, clusterdag-pin, shard-pin. /pins also filters by status: error, cluster_error, pin_error', schema: {type: string}}
-        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 100000}}
+        - {name: limit, in: query, description: Page size. By default the entire list is streamed, schema: {type: integer, minimum: 1, maximum: 100000}}
         - {name: after, in: query, description: Pagination cursor from the X-Next-After response header, schema: {type: string}}
       responses: {"200": *lines, 4XX: *failure, 5XX: *unable}
   /pins/{cid}:
@@ -702,6 +702,61 @@ paths:
         "200":
           description: The report. The status is 200 even if the cluster is unhealthy.
           content: {application/json: {schema: {$ref: '#/components/schemas/HealthReport'}}}
+        4XX: *failure
+        5XX: *unable
+  /health:
+    get:
+      tags: [service]
+      operationId: health
+      summary: Liveness probe for ipfs-cluster's client.
+      responses: {"204": {description: The process responds.}}
+  /health/graph:
+    get:
+      tags: [service]
+      operationId: healthGraph
+      summary: Get this peer's connections in ipfs-cluster's format.
+      security: [{token: [read]}]
+      responses:
+        "200":
+          description: The graph.
+          content: {application/json: {schema: {type: object, required: [cluster_id, id_to_peername, cluster_links]}}}
+        4XX: *failure
+        5XX: *unable
+  /health/alerts:
+    get:
+      tags: [service]
+      operationId: healthAlerts
+      summary: List the current health issues as ipfs-cluster alerts.
+      security: [{token: [read]}]
+      responses:
+        "200":
+          description: One alert per issue and peer. name is the issue code and value its message.
+          content: {application/json: {schema: {type: array, items: {type: object, required: [name, peer, value, triggered_at]}}}}
+        4XX: *failure
+        5XX: *unable
+  /monitor/metrics:
+    get:
+      tags: [service]
+      operationId: monitorMetricNames
+      summary: List the names of the metrics in ipfs-cluster's format.
+      security: [{token: [read]}]
+      responses:
+        "200":
+          description: The names.
+          content: {application/json: {schema: {type: array, items: {type: string}}}}
+        4XX: *failure
+        5XX: *unable
+  /monitor/metrics/{name}:
+    get:
+      tags: [service]
+      operationId: monitorMetrics
+      summary: Get a metric of every online peer.
+      security: [{token: [read]}]
+      parameters: [{name: name, in: path, required: true, schema: {enum: [freespace, ping]}}]
+      responses:
+        "200":
+          description: One value per peer.
+          content: {application/json: {schema: {type: array, items: {type: object, required: [name, peer, value, expire]}}}}
         4XX: *failure
         5XX: *unable
   /id:
