@@ -298,7 +298,34 @@ def the_matrix_pages_through_many_shards_behind_a_proxy(bench):
         page.expect_no_complaints()
 
 
+TUS_UPLOAD = '''
+const done = arguments[0];
+const headers = {"Tus-Resumable": "1.0.0", Authorization: `Bearer ${window.token}`};
+(async () => {
+  const opened = await fetch(`${window.api}/uploads`, {method: "POST", headers: {...headers, "Upload-Length": 5}});
+  const url = new URL(opened.headers.get("Location"), window.api);
+  await fetch(url, {method: "PATCH", body: "hello",
+                    headers: {...headers, "Upload-Offset": 0, "Content-Type": "application/offset+octet-stream"}});
+  const {root} = await (await fetch(url, {headers})).json();
+  return (await fetch(`${window.api}/ipfs/${root}`, {headers})).text();
+})().then(done, error => done(error.name));
+'''
+
+
+@mark('full')
+def only_pages_of_listed_origins_upload_and_read(bench):
+    token_file, token = bench.directory / 'token', 'a-token-of-24-characters'
+    token_file.write_text(token)
+    with bench.daemon() as site, open_browser(bench) as page, bench.daemon(
+            '--token-file', str(token_file), environment={'INGESTD_API_CORS_ORIGINS': site.api.url}) as daemon:
+        for origin, outcome in ((site.api.url, 'hello'), (f'http://localhost:{site.api.port}', 'TypeError')):
+            page.open(origin + '/livez')
+            page.run('[window.api, window.token] = arguments', daemon.api.url, token)
+            found = page.run_async(TUS_UPLOAD)
+            expect(found == outcome, 'a page of %s got %r', origin, found)
+
+
 CHECKS = [
-    the_page_says_where_each_shard_is_and_why, the_page_asks_for_the_token,
+    the_page_says_where_each_shard_is_and_why, the_page_asks_for_the_token, only_pages_of_listed_origins_upload_and_read,
     a_dropped_folder_is_uploaded_browsed_and_downloaded, a_browser_upload_reports_errors_cancels_and_resumes,
     the_page_shows_fragments_and_previews_their_loss, the_matrix_pages_through_many_shards_behind_a_proxy]

@@ -200,7 +200,7 @@ package struct APIResponder: HTTPResponder {
     ) -> Response {
         let problem = Problem(error)
         // No room is an answer, not a failure.
-        if problem.code.status >= 500, problem.code != .noSpace {
+        if problem.code.status >= 500, problem.code != .noSpace, problem.code != .notImplemented {
             log.error(
                 "request failed",
                 metadata: ["request": "\(requestID)", "error": "\(problem.message)"])

@@ -9,13 +9,15 @@ import UploadService
 /// Assembles the route table from a peer's parts.
 package struct APIService: Sendable {
     package let responder: APIResponder
+    /// The same API with the responses that ipfs-cluster-ctl needs.
+    package let compatibilityResponder: APIResponder
     package let uploads: OpenUploads
+    package let fetcher: PinFetcher
 
     /// - Parameter voters: Whether each voter's etcd works; empty unless the peers manage etcd.
     package init(
         peer: LocalPeer, settings: APISettings, reader: BlockReader, scrubber: Scrubber,
-        compactor: Compactor,
-        workers: WorkerRegistry, slabs: SlabPool,
+        compactor: Compactor, repairer: Repairer? = nil, workers: WorkerRegistry, slabs: SlabPool,
         voters: @escaping @Sendable () async throws -> [PeerID: Bool]
     ) {
         let (driver, log, metrics) = (peer.driver, peer.log, DaemonMetrics())
@@ -31,6 +33,9 @@ package struct APIService: Sendable {
             maker: maker, lease: settings.uploadLease,
             sweepInterval: peer.settings.timers.housekeeping,
             onAbandoned: { metrics.uploadAbandoned() })
+        fetcher = PinFetcher(uploads: uploads, maker: maker, timeout: settings.fetch.timeout)
+        let fetches = FetchRoutes(fetcher: fetcher)
+        let startRepair: @Sendable () -> Void = { repairer?.expedite() }
         let monitor = HealthMonitor(
             localID: peer.id, driver: driver, liveness: peer.liveness,
             isClustered: peer.client != nil, defaultReplicas: settings.defaultReplicas,
@@ -51,10 +56,12 @@ package struct APIService: Sendable {
             EntryRoutes(reader: content).routes,
             FilePlacementRoutes(reader: content, driver: driver, versions: peer.versions).routes,
             CompactionRoutes(compactor: compactor).routes,
-            PinStatusRoutes(driver: driver, monitor: monitor).routes,
+            fetches.routes,
+            PinStatusRoutes(driver: driver, monitor: monitor, startRepair: startRepair).routes,
             PinRoutes(
                 driver: driver, clock: peer.clock, versions: peer.versions,
-                recorder: peer.reconciler.recorder, log: log
+                recorder: peer.reconciler.recorder, log: log,
+                fetch: { try await fetches.submit($0) }
             ).routes,
             ShardRoutes(views: views, liveness: peer.liveness, receipts: peer.receipts).routes,
             DatasetRoutes(views: views, liveness: peer.liveness).routes,
@@ -81,5 +88,13 @@ package struct APIService: Sendable {
             rates: settings.requestRate.map(RequestRates.init), phase: { peer.phase },
             resolver: RootResolver(driver: driver), freshness: peer.client == nil ? nil : freshness,
             metrics: metrics, log: log)
+        var compatible = responder
+        let writes = CompatibleWriteRoutes(
+            native: responder.table, driver: driver, reader: content, fetcher: fetcher)
+        let statuses = CompatibleStatusRoutes(
+            driver: driver, monitor: monitor, fetcher: fetcher, startRepair: startRepair)
+        compatible.table = responder.table.overriding(
+            writes.routes + statuses.routes + InapplicableRoutes.routes)
+        compatibilityResponder = compatible
     }
 }

@@ -1,5 +1,6 @@
 import IngestAPI
 import Pinset
+import UploadService
 
 /// The settings that the API uses. Closures return the current contents of reloadable files.
 package struct APISettings: Sendable {
@@ -14,6 +15,7 @@ package struct APISettings: Sendable {
     package var hostNames: Set<String> = []
     /// Results of `CORSPolicy.normalize`.
     package var corsOrigins: Set<String> = []
+    package var fetch = FetchSettings()
     /// Requests per second and client; `nil` for no limit.
     package var requestRate: Int?
     /// Unix time; `nil` without TLS.

@@ -20,6 +20,8 @@ struct PinRoutes: Sendable {
     let versions: VersionGate
     let recorder: RootRecorder
     let log: Logger
+    /// Queues a fetch if the request has `fetch=true`; otherwise returns `nil`.
+    let fetch: @Sendable (APICall) async throws -> Response?
 
     var routes: [Route] {
         let reads = [
@@ -89,9 +91,9 @@ struct PinRoutes: Sendable {
             retryAfterSeconds: 60)
     }
 
-    /// Only what was uploaded can be pinned: there is no network to fetch other data from.
     private func addPin(_ call: APICall) async throws -> Response {
-        let query = try call.query().filter { $0.name != "owner" }
+        if let response = try await fetch(call) { return response }
+        let query = try call.query().filter { $0.name != "owner" && $0.name != "fetch" }
         let parameters = try PinUpdateParameters(parsing: query, now: .now)
         let cid = try await RootResolver(driver: driver).resolve(
             call, in: parameters.isUpdate ? .pinned : .removedFirst, forWrite: true)
@@ -126,8 +128,7 @@ struct PinRoutes: Sendable {
         guard let pin = found else {
             throw Problem(
                 .pinNotFound,
-                "\(cid) is not stored, and ingestd does not fetch content; upload it with "
-                    + "POST /add")
+                "\(cid) is not pinned; upload it with POST /add, or add fetch=true to fetch it")
         }
         guard wanted.isMet(by: PinDocument(pin)) else {
             throw Problem(

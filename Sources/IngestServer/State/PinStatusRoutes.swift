@@ -9,17 +9,21 @@ import ShardPlanner
 struct PinStatusRoutes: Sendable {
     let driver: any ReplicatedState
     let monitor: HealthMonitor
+    let startRepair: @Sendable () -> Void
 
-    /// Repair is automatic, so ipfs-cluster's `recover` only reports the status.
     var routes: [Route] {
         [
             Route(.get, "/pins", scopes: [.read]) { try await pins($0) },
             Route(.get, "/pins/{root}", scopes: [.read]) { try .json(await pinInfo($0.cid())) },
-            Route(.post, "/pins/recover", scopes: [.read], label: "/pins") {
-                try await pins($0)
+            Route(.post, "/pins/recover", scopes: [.read], label: "/pins") { call in
+                // A read token may call this route, but must not cause work.
+                if call.token?.scopes.isDisjoint(with: [.ingest, .admin]) != true { startRepair() }
+                return try await pins(call)
             },
-            Route(.post, "/pins/{root}/recover", scopes: [.ingest]) {
-                try .json(await pinInfo($0.cid()))
+            Route(.post, "/pins/{root}/recover", scopes: [.ingest]) { call in
+                let info = try await pinInfo(call.cid())
+                startRepair()
+                return try .json(info)
             },
         ]
     }

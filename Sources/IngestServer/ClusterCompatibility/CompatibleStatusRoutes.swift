@@ -1,0 +1,168 @@
+import ClusterCore
+import HTTPTypes
+import Hummingbird
+import IngestAPI
+import Multiformats
+import Pinset
+import UploadService
+
+/// Pins and their status as ipfs-cluster-ctl expects them: one ordinary pin per root or fetch.
+struct CompatibleStatusRoutes: Sendable {
+    private static let errorStates: Set<PinState> = [.clusterError, .pinError, .unpinError]
+
+    let driver: any ReplicatedState
+    let monitor: HealthMonitor
+    let fetcher: PinFetcher
+    let startRepair: @Sendable () -> Void
+
+    var routes: [Route] {
+        [
+            Route(.get, "/allocations", scopes: [.read]) { try await allocations($0) },
+            Route(.get, "/allocations/{root}", scopes: [.read]) {
+                try .json(await allocation($0.cid()))
+            },
+            Route(.get, "/pins", scopes: [.read]) {
+                try await statuses($0, in: Self.filter($0.query()))
+            },
+            Route(.get, "/pins/{root}", scopes: [.read]) {
+                try .json(await status(of: $0.cid(), $0))
+            },
+            Route(.post, "/pins/{root}/recover", scopes: [.ingest], freshness: .current) { call in
+                try await recover(call.cid(), token: call.token)
+                return try .json(await status(of: call.cid(), call))
+            },
+            Route(.post, "/pins/recover", scopes: [.admin], freshness: .current, label: "/pins") {
+                call in
+                try await recover(nil, token: call.token)
+                return try await statuses(call, in: Self.errorStates.union([.pinQueued, .pinning]))
+            },
+        ]
+    }
+
+    // MARK: Pins
+
+    /// Shard and cluster DAG pins are listed only if the filter names them.
+    private func allocations(_ call: APICall) async throws -> Response {
+        var query = ListQuery(types: [.pin], limit: ListQuery.pageLimit)
+        try query.read(call.query().filter { $0 != QueryItem(name: "filter", value: "all") })
+        let isPlain = query.types.contains(.pin)
+        if isPlain { query.types.insert(.meta) }
+        var listing = PinListing<PinDocument>(driver: driver, query: query) { pin, state in
+            isPlain ? PinDocument(plain: pin, in: state) : PinDocument(pin)
+        }
+        if isPlain { listing.prefix = try await pendingJobs().map { PinDocument($0) } }
+        return try await listing.response(on: call.context)
+    }
+
+    private func allocation(_ cid: CID) async throws -> PinDocument {
+        if let job = try await pendingJobs(for: cid).first { return PinDocument(job) }
+        let pin = try await driver.read { state in
+            state.pins(for: cid).first.map { PinDocument(plain: $0, in: state) }
+        }
+        guard let pin else { throw Problem(.pinNotFound, "\(cid) is not pinned") }
+        return pin
+    }
+
+    // MARK: Status
+
+    private static func filter(_ query: [QueryItem]) -> Set<PinState> {
+        let words = (query.last { $0.name == "filter" }?.value ?? "").split(separator: ",")
+        guard !words.isEmpty, !words.contains("all") else { return Set(PinState.allCases) }
+        var states = Set(words.compactMap { PinState(rawValue: String($0)) })
+        if words.contains("error") { states.formUnion(errorStates) }
+        if words.contains("queued") { states.formUnion([.pinQueued, .unpinQueued]) }
+        return states
+    }
+
+    private func statuses(_ call: APICall, in states: Set<PinState>) async throws -> Response {
+        var query = ListQuery(types: [.meta], limit: ListQuery.pageLimit)
+        try query.read(call.query())
+        if let cids = query.cids {
+            var infos: [GlobalPinInfo] = []
+            for cid in cids { infos.append(try await status(of: cid, call)) }
+            return try .lines(infos)
+        }
+        query.types = [.meta]
+        let (offline, only) = (try await monitor.offlinePeers(), try onlyPeer(call))
+        let select: @Sendable (GlobalPinInfo) -> GlobalPinInfo? = { native in
+            let info = Self.plain(native, only: only)
+            return info.peerMap.values.contains { states.contains($0.status) } ? info : nil
+        }
+        var listing = PinListing<GlobalPinInfo>(driver: driver, query: query) {
+            select(GlobalPinInfo($0, in: $1, offline: offline))
+        }
+        let members = try await driver.read { $0.members }
+        listing.prefix = try await pendingJobs().compactMap {
+            select(status(ofUnpinned: $0.root, job: $0, members))
+        }
+        return try await listing.response(on: call.context)
+    }
+
+    private func status(of cid: CID, _ call: APICall) async throws -> GlobalPinInfo {
+        // The job is read first, so that a fetch that commits meanwhile never looks unpinned.
+        let job = try await pendingJobs(for: cid).first
+        let offline = try await monitor.offlinePeers()
+        let read: @Sendable (PinsetState) -> GlobalPinInfo = { state in
+            state.pins(for: cid).first.map { GlobalPinInfo($0, in: state, offline: offline) }
+                ?? status(ofUnpinned: cid, job: job, state.members)
+        }
+        var info = try await driver.read(.plain, read)
+        // Stale state must not report a pin as removed.
+        if info.health == nil, job == nil { info = try await driver.read(.linearizable, read) }
+        return Self.plain(info, only: try onlyPeer(call))
+    }
+
+    private func status(ofUnpinned cid: CID, job: FetchJob?, _ members: [PeerRecord])
+        -> GlobalPinInfo
+    {
+        var info = GlobalPinInfo(
+            cid: cid.description, name: job?.pin.name ?? "", allocations: [],
+            origins: job?.pin.origins ?? [],
+            created: job?.created ?? .zero, metadata: job?.pin.metadata ?? [:], peerMap: [:])
+        for member in members {
+            let own = member.peer == monitor.localID ? job : nil
+            info.peerMap[member.peer.description] = GlobalPinInfo.PeerState(
+                peername: member.name, status: own?.pinState ?? (job == nil ? .unpinned : .remote),
+                timestamp: .now, error: own?.error ?? "")
+        }
+        return info
+    }
+
+    private func onlyPeer(_ call: APICall) throws -> String? {
+        try call.query().contains(QueryItem(name: "local", value: "true"))
+            ? monitor.localID.description : nil
+    }
+
+    /// Any online peer can serve a root, so each reports it as pinned.
+    private static func plain(_ native: GlobalPinInfo, only peer: String?) -> GlobalPinInfo {
+        var info = native
+        if let peer { info.peerMap = native.peerMap.filter { $0.key == peer } }
+        for (id, state) in native.peerMap where state.status == .sharded {
+            info.peerMap[id]?.status = .pinned
+        }
+        return info
+    }
+
+    // MARK: Fetches
+
+    /// This peer's latest fetch of each root that is not pinned, if it is unfinished or has failed.
+    private func pendingJobs(for cid: CID? = nil) async throws -> [FetchJob] {
+        var seen: Set<CID> = []
+        let latest: [FetchJob] = try await fetcher.jobs().reversed().filter {
+            seen.insert($0.root.asV1).inserted
+        }
+        let jobs = latest.filter { $0.pinState != nil && (cid == nil || $0.root.asV1 == cid?.asV1) }
+        return try await driver.read { state in jobs.filter { state.root($0.root) == nil } }
+    }
+
+    /// Starts a repair pass and retries the caller's failed fetches, which keep their owner.
+    private func recover(_ cid: CID?, token: TokenRecord?) async throws {
+        startRepair()
+        for job in try await pendingJobs(for: cid)
+        where job.state == .failed && job.owner == token?.id {
+            var pin = job.pin
+            pin.metadata[PinMetadata.ownerKey] = nil
+            _ = try await fetcher.submit(job.root, pin: pin, token: token)
+        }
+    }
+}
