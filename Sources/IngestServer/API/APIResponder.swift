@@ -216,6 +216,10 @@ package struct APIResponder: HTTPResponder {
         var response = Response(
             status: problem.status, headers: [.contentType: APIField.json],
             body: ResponseBody(byteBuffer: ByteBuffer(bytes: body)))
+        if traits.contains(.kuboErrors), problem.status == .notFound {
+            // Kubo's client takes any 404 for an unknown command and discards the message.
+            response.status = .internalServerError
+        }
         if problem.code == .unauthorized {
             response.headers[.wwwAuthenticate] = "Bearer"
             // Browsers, wget and others have only a password to give, and that only where they are asked for it.

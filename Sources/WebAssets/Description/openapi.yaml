@@ -278,13 +278,15 @@ paths:
     post:
       tags: [pins]
       operationId: addPin
-      summary: Update a pin, or restore a removed root that is still retained. Never fetches external content.
+      summary: Update a pin, restore a removed root that is still retained, or fetch a DAG.
       description: >-
         With update=true, the given options and meta-KEY=VALUE entries replace those of the pin. Otherwise they must
         match the pin, and the X-Pin-Restored response header reports whether a removal was undone. Shards are
         converted in the background to a new erasure code, or back to replicas if a replication factor is given.
       security: [{token: [ingest]}]
       parameters:
+        - {name: fetch, in: query, description: 'Queue a job that fetches the DAG from pin.sources and pins it', schema: {type: boolean, default: false}}
+        - {name: base, in: query, description: 'With fetch=true: CID or name of a root whose blocks are reused', schema: {type: string}}
         - {name: update, in: query, schema: {type: boolean, default: false}}
         - {name: name, in: query, schema: {type: string, maxLength: 255}}
         - {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
@@ -296,6 +298,9 @@ paths:
         - *erasureMin
         - {name: unset, in: query, description: 'Options to clear: name, expiry, user-allocations, origins or meta-KEY', schema: {type: array, items: {type: string}}}
       responses:
+        "202":
+          description: The fetch job. Location has its URL.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Fetch'}}}
         "200": &pin
           description: The pin.
           content: {application/json: {schema: {$ref: '#/components/schemas/Pin'}}}
@@ -313,7 +318,7 @@ paths:
     post:
       tags: [pins]
       operationId: recoverPin
-      summary: Get the status of a pin. Missing replicas are repaired automatically, so this request starts no repair.
+      summary: Make this peer retry repairs immediately, and get the status of a pin.
       security: [{token: [ingest]}]
       responses: {"200": *info, 4XX: *failure, 5XX: *unable}
   /allocations:
@@ -332,6 +337,42 @@ paths:
       summary: Get a pin and its allocated peers.
       security: [{token: [read]}]
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
+  /fetches:
+    get:
+      tags: [pins]
+      operationId: fetches
+      summary: List this peer's fetch jobs. Without the read scope, only those of the token.
+      security: [{token: [read]}, {token: [ingest]}]
+      responses:
+        "200":
+          description: One Fetch per line, oldest first.
+          content: {application/json: {}}
+        4XX: *failure
+        5XX: *unable
+  /fetches/{id}:
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [pins]
+      operationId: fetch
+      summary: Get the progress of a fetch job.
+      security: [{token: [read]}, {token: [ingest]}]
+      responses:
+        "200":
+          description: The job.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Fetch'}}}
+        4XX: *failure
+        5XX: *unable
+    delete:
+      tags: [pins]
+      operationId: cancelFetch
+      summary: Cancel a fetch job. Requires its owner or an admin.
+      security: [{token: [ingest]}]
+      responses:
+        "200":
+          description: The job.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Fetch'}}}
+        4XX: *failure
+        5XX: *unable
   /datasets:
     get:
       tags: [pins]
@@ -1003,6 +1044,13 @@ components:
         shards_by_peer: {type: object, additionalProperties: {type: integer}}
         tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
         prunable: {type: boolean, description: False if the root was also added under another name or token.}
+    Fetch:
+      type: object
+      required: [id, cid, name, state, created, blocks, bytes]
+      properties:
+        state: {enum: [queued, fetching, pinned, failed, cancelled]}
+        error: {type: string}
+        error_code: {type: string}
     Compaction:
       type: object
       required: [all, dry_run, running, shards, copied_bytes, reclaimed_bytes, postponed_shards]
