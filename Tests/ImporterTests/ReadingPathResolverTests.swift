@@ -42,7 +42,7 @@ import Testing
     @Test func aNameBelowAFileIsReported() throws {
         var blocks = TestBlocks()
         for file in [
-            blocks.add(.raw, [1]), blocks.add(.leaf([1])), blocks.add(.dagCBOR, [0xa0]),
+            blocks.add(.raw, [1]), blocks.add(.leaf([1])), blocks.add(.cbor, [0xa0]),
         ] {
             let root = blocks.add(.directory([("f", file)]))
             let error = #expect(throws: PathResolutionError.self) {

@@ -5,8 +5,9 @@ import Multiformats
 
 /// What form of content a request wants (trustless gateway specification).
 struct ContentQuery: Sendable {
-    enum Format: Sendable {
-        case plain, raw, archive, tar
+    enum Format: String, Sendable {
+        case plain, raw, tar
+        case archive = "car"
     }
 
     private(set) var format = Format.plain
@@ -22,6 +23,10 @@ struct ContentQuery: Sendable {
     private(set) var source: PeerID?
     /// A pinned root whose index lists the content; an addition that saves a search.
     private(set) var root: CID?
+    /// If not empty, the client accepts only these IPLD types. Blocks are never converted.
+    private(set) var requiredTypes: [String] = []
+    /// The query that selects the same response without an `Accept` header, if the request's does not.
+    private(set) var equivalentQuery: String?
     private var entityBytes: EntityBytes?
     private var scopeName = "all"
 
@@ -30,6 +35,14 @@ struct ContentQuery: Sendable {
         let isNamed = items.contains { $0.name == "format" }
         if let accept { try readAccept(accept, mustMatch: !isNamed) }
         for item in items { try read(item) }
+        var implied: [QueryItem] = []
+        if !isNamed, format != .plain {
+            implied.append(QueryItem(name: "format", value: format.rawValue))
+        }
+        if format == .archive, listsDuplicates, !items.contains(where: { $0.name == "car-dups" }) {
+            implied.append(QueryItem(name: "car-dups", value: "y"))
+        }
+        if !implied.isEmpty { equivalentQuery = QueryString.encode(items + implied) }
         if entityBytes != nil || scopeName == "entity" {
             scope = .entity(entityBytes)
         } else {
@@ -37,15 +50,12 @@ struct ContentQuery: Sendable {
         }
     }
 
-    /// Takes the first form that is served here.
+    /// Selects the client's most preferred format among those that it names explicitly.
     private mutating func readAccept(_ accept: String, mustMatch: Bool) throws {
         var refusal: (any Error)?
-        for option in accept.split(separator: ",") {
-            let parts = option.split(separator: ";").map { $0.filter { $0 != " " }.lowercased() }
-            if parts.contains(where: { $0.hasPrefix("q=") && Double($0.dropFirst(2)) == 0 }) {
-                continue
-            }
-            switch parts.first {
+        let types = AcceptedType.ranked(accept)
+        for type in types {
+            switch type.name {
             case "application/vnd.ipld.raw":
                 format = .raw
                 return
@@ -54,16 +64,24 @@ struct ContentQuery: Sendable {
                 return
             case "application/vnd.ipld.car":
                 do {
-                    for parameter in parts.dropFirst() { try readArchiveParameter(parameter) }
+                    for parameter in type.parameters { try readArchiveParameter(parameter) }
                     format = .archive
                     return
                 } catch {
                     refusal = error
+                    listsDuplicates = false
                 }
             default: continue
             }
         }
-        if mustMatch, let refusal { throw refusal }
+        guard mustMatch else { return }
+        if let refusal { throw refusal }
+        let names = types.map(\.name)
+        if names.allSatisfy({
+            $0.hasPrefix("application/vnd.ipld.") || $0.hasPrefix("application/vnd.ipfs.")
+        }) {
+            requiredTypes = names
+        }
     }
 
     private mutating func readArchiveParameter(_ parameter: String) throws {
@@ -71,6 +89,9 @@ struct ContentQuery: Sendable {
         case "dups=y": listsDuplicates = true
         case "dups=n": listsDuplicates = false
         case "version=1", "order=dfs", "order=unk": break
+        case let other where other.hasPrefix("dups="):
+            throw Problem(
+                .badParameter, "invalid CAR parameter '\(other.prefix(40))'; use dups=y or dups=n")
         case let other where other.hasPrefix("version=") || other.hasPrefix("order="):
             throw Problem(
                 .notAcceptable,
@@ -87,6 +108,8 @@ struct ContentQuery: Sendable {
             case "raw": format = .raw
             case "car": format = .archive
             case "tar": format = .tar
+            case "dag-cbor", "dag-json":
+                (format, requiredTypes) = (.plain, ["application/vnd.ipld." + value])
             default:
                 throw Problem(
                     .badParameter,
@@ -133,7 +156,7 @@ struct ContentQuery: Sendable {
         switch format {
         case .raw: "\"\(cid).raw\""
         case .tar: "W/\"\(cid).x-tar\""
-        case .plain: "\"\(cid)\""
+        case .plain: requiredTypes.isEmpty ? "\"\(cid)\"" : "\"\(cid).ipld\""
         case .archive:
             "W/\"\(cid).car.\(scopeName)-\(entityBytes.map { "\($0.from):\($0.to ?? -1)" } ?? "")"
                 + "-\(listsDuplicates ? "y" : "n")\""

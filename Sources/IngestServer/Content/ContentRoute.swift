@@ -24,7 +24,16 @@ struct ContentRoute: Sendable {
 
     private func respond(to call: APICall) async throws -> Response {
         let query = try ContentQuery(call.query(), accept: call.request.headers[.accept])
-        let response = try await respond(to: call.request, call.cid(), call.subpath, query)
+        let response: Response
+        do {
+            response = try await respond(to: call.request, call.cid(), call.subpath, query)
+        } catch {
+            let problem = Problem(error)
+            guard Self.isOnlyIfCached(call.request),
+                problem.code == .blockNotFound || error is BlockUnavailable
+            else { throw error }
+            throw Problem(.preconditionFailed, "only-if-cached: \(problem.message)")
+        }
         // A single block is written with the head of its answer.
         return query.format == .raw ? response : response.paced(on: call.context.channel.eventLoop)
     }
@@ -34,6 +43,12 @@ struct ContentRoute: Sendable {
     ) async throws -> Response {
         let dataset = try await reader.open(query.root ?? root, from: query.source)
         let resolution = try await dataset.resolve(below, below: root)
+        guard !resolution.endsInsideBlock || query.format == .archive else {
+            throw Problem(
+                .badRequest,
+                "the path ends inside the dag-cbor block \(resolution.terminal); request that block, or use format=car"
+            )
+        }
         let etag = query.etag(of: resolution.terminal)
         // A part of something else than the client has is of no use to it.
         let isSame = request.headers[.ifRange].map { $0 == etag } ?? true
@@ -51,6 +66,8 @@ struct ContentRoute: Sendable {
             case .raw: response = try raw(content.block, range)
             case .archive: response = archive(content, path: resolution.blocksOnTheWay, query)
             case .tar: response = try tar(content)
+            case .plain where !query.requiredTypes.isEmpty:
+                response = try encoded(content, as: query.requiredTypes, range)
             case .plain:
                 let name = query.fileName.map { Array($0.utf8) } ?? below.last ?? []
                 response = try plain(content, type: FileType.named(name), range)
@@ -63,14 +80,27 @@ struct ContentRoute: Sendable {
             query.source == nil ? "\(whose), max-age=29030400, immutable" : "no-store"
         response.headers[.vary] = "Accept"
         response.headers[.init("X-Content-Type-Options")!] = "nosniff"
-        response.headers[.init("X-Ipfs-Path")!] = request.head.path.map {
-            String($0.prefix { $0 != "?" })
-        }
-        response.headers[.init("X-Ipfs-Roots")!] = "\(resolution.terminal)"
+        let path = String((request.head.path ?? "").prefix { $0 != "?" })
+        response.headers[.init("X-Ipfs-Path")!] = path
+        response.headers[.init("X-Ipfs-Roots")!] = Self.roots(of: resolution)
+        // A reference without a path also works under a proxy's prefix.
+        let base = ReverseProxy.isDetected(in: request.headers) ? "" : path
+        response.headers[.contentLocation] = query.equivalentQuery.map { base + "?" + $0 }
         // What somebody has uploaded runs with no rights to what else is served here.
         response.headers[.init("Content-Security-Policy")!] = "sandbox"
         response.headers[.contentDisposition] = Self.disposition(of: resolution.terminal, query)
         return response
+    }
+
+    private static func isOnlyIfCached(_ request: Request) -> Bool {
+        (request.headers[.cacheControl] ?? "").lowercased().split { ", \t".contains($0) }.contains(
+            "only-if-cached")
+    }
+
+    /// Omitted for very deep paths, because clients and proxies limit the size of headers.
+    private static func roots(of resolution: PathResolver.Resolution) -> String? {
+        resolution.roots.count <= 32
+            ? resolution.roots.map(\.description).joined(separator: ",") : nil
     }
 
     /// How a browser is to treat the answer, and under which name.
@@ -102,6 +132,23 @@ struct ContentRoute: Sendable {
             body: ResponseBody(byteBuffer: bytes))
     }
 
+    private func encoded(_ content: Content, as types: [String], _ range: String?) throws
+        -> Response
+    {
+        let names: [Codec: String] = [
+            .dagCBOR: "application/vnd.ipld.dag-cbor", .dagJSON: "application/vnd.ipld.dag-json",
+        ]
+        guard let type = names[content.cid.codec], types.contains(type) else {
+            throw Problem(
+                .notAcceptable,
+                "\(content.cid) is not \(types[0].prefix(60)), and blocks are not converted; use format=raw or car"
+            )
+        }
+        var response = try raw(content.block, range)
+        response.headers[.contentType] = type
+        return response
+    }
+
     private func archive(_ content: Content, path: [CID], _ query: ContentQuery) -> Response {
         let type =
             "application/vnd.ipld.car; version=1; order=dfs; dups=\(query.listsDuplicates ? "y" : "n")"
@@ -119,9 +166,7 @@ struct ContentRoute: Sendable {
     private func tar(_ content: Content) throws -> Response {
         _ = try UnixFSNode(requested: content.cid, block: content.block)
         let body = ContentWriter.body(reader: reader, metrics: metrics) { output in
-            try await output.writeTar(
-                content.cid, block: content.block, named: Array(content.cid.description.utf8),
-                from: content.blocks(.all))
+            try await output.writeTar(content, named: Array(content.cid.description.utf8))
         }
         return Response(
             status: .ok, headers: [.contentType: "application/x-tar", .acceptRanges: "none"],
@@ -148,10 +193,7 @@ struct ContentRoute: Sendable {
         let range = selection.range
         let body = ContentWriter.body(byteCount: range.count, reader: reader, metrics: metrics) {
             output in
-            guard let last = range.last else { return }
-            let blocks = content.blocks(.entity(EntityBytes(from: range.lowerBound, to: last)))
-            try await output.writeFile(
-                content.cid, block: content.block, range: range, from: blocks)
+            try await output.writeFile(content, range: range)
         }
         return Response(
             status: selection.status, headers: selection.headers(type: type), body: body)
@@ -163,16 +205,5 @@ struct ContentRoute: Sendable {
                 content.cid, block: content.block, from: content.blocks(.entity(nil)))
         }
         return Response(status: .ok, headers: [.contentType: "application/x-ndjson"], body: body)
-    }
-}
-
-/// What a request's path names, with its verified top block.
-private struct Content: Sendable {
-    let cid: CID
-    let block: ByteBuffer
-    let dataset: DatasetReader
-
-    func blocks(_ scope: DAGWalk.Scope) -> BlockStream {
-        BlockStream(root: cid, rootBlock: block, scope: scope, in: dataset)
     }
 }

@@ -6,6 +6,12 @@ import NIOCore
 
 /// Files, CARs and directory listings, from verified blocks.
 extension ContentWriter {
+    func writeFile(_ content: Content, range: Range<Int>) async throws {
+        guard let last = range.last else { return }
+        let blocks = content.blocks(.entity(EntityBytes(from: range.lowerBound, to: last)))
+        try await writeFile(content.cid, block: content.block, range: range, from: blocks)
+    }
+
     /// Writes a UnixFS file, or a range of it.
     ///
     /// - Parameter blocks: Continues with the blocks below `root`.

@@ -7,20 +7,22 @@ import NIOCore
 extension ContentWriter {
     /// Writes a file or directory tree as a tar archive with one top-level entry.
     ///
-    /// - Parameter blocks: Everything below `root`, with duplicates.
-    func writeTar(_ root: CID, block: ByteBuffer, named name: [UInt8], from blocks: BlockStream)
-        async throws
-    {
-        try await writeTarEntry(root, block: block, at: TreePath([name]), from: blocks)
+    /// - Parameter mtime: For entries that have none.
+    func writeTar(_ content: Content, named name: [UInt8], mtime: UnixFSTime? = nil) async throws {
+        try await writeTarEntry(
+            content.cid, block: content.block, at: TreePath([name]), mtime: mtime,
+            from: content.blocks(.all))
         try await write(TarHeader.endOfArchive)
     }
 
     private func writeTarEntry(
-        _ cid: CID, block: ByteBuffer, at path: TreePath, from blocks: BlockStream
+        _ cid: CID, block: ByteBuffer, at path: TreePath, mtime: UnixFSTime?,
+        from blocks: BlockStream
     ) async throws {
         let node = try UnixFSNode(requested: cid, block: block)
         func header(_ kind: TarHeader.Kind) -> [UInt8] {
-            TarHeader(path: path.bytes, kind: kind, mode: node.mode, mtime: node.mtime).encoded
+            TarHeader(path: path.bytes, kind: kind, mode: node.mode, mtime: node.mtime ?? mtime)
+                .encoded
         }
         if node.isFile {
             try await write(header(.file(byteCount: node.fileByteCount)))
@@ -46,7 +48,7 @@ extension ContentWriter {
             }
             let child = try path.appending(entry, directoryByteCount: block.readableBytes)
             try await writeTarEntry(
-                entry.cid, block: blocks.take(entry.cid), at: child, from: blocks)
+                entry.cid, block: blocks.take(entry.cid), at: child, mtime: mtime, from: blocks)
         }
     }
 }

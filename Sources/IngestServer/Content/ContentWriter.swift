@@ -12,6 +12,7 @@ final class ContentWriter {
     private let reader: BlockReader
     private let metrics: DaemonMetrics
     private var buffer = ByteBuffer()
+    private var deflater: GzipDeflater?
 
     private init(_ writer: any ResponseBodyWriter, reader: BlockReader, metrics: DaemonMetrics) {
         self.writer = writer
@@ -22,11 +23,12 @@ final class ContentWriter {
     /// A body that `produce` writes. An error aborts the connection, so that the client cannot
     /// mistake a partial response for a complete one.
     static func body(
-        byteCount: Int? = nil, reader: BlockReader, metrics: DaemonMetrics,
+        byteCount: Int? = nil, gzipLevel: Int? = nil, reader: BlockReader, metrics: DaemonMetrics,
         _ produce: @escaping @Sendable (ContentWriter) async throws -> Void
     ) -> ResponseBody {
         ResponseBody(contentLength: byteCount) { writer in
             let output = ContentWriter(writer, reader: reader, metrics: metrics)
+            output.deflater = try gzipLevel.map { try GzipDeflater(level: $0) }
             do {
                 try await produce(output)
             } catch {
@@ -36,6 +38,7 @@ final class ContentWriter {
                 throw error
             }
             try await output.flush()
+            if gzipLevel != nil { try await output.send(ByteBuffer(), isLast: true) }
             try await output.writer.finish(nil)
         }
     }
@@ -65,7 +68,8 @@ final class ContentWriter {
         try await send(piece)
     }
 
-    private func send(_ piece: ByteBuffer) async throws {
+    private func send(_ bytes: ByteBuffer, isLast: Bool = false) async throws {
+        let piece = deflater?.compress(bytes, isLast: isLast) ?? bytes
         metrics.sent(piece.readableBytes)
         try await writer.write(piece)
         // This waits for the connection to drain, so the piece counts against the budget until then.

@@ -81,12 +81,56 @@ struct DagCBORLinkScanner {
 
     static func links(in block: UnsafeRawBufferPointer) throws(DagCBORScanError) -> [CID] {
         var scanner = DagCBORLinkScanner(block)
-        repeat {
-            try scanner.scanItem()
-            scanner.closeFinished()
-        } while !scanner.open.isEmpty
+        try scanner.scanValue()
         guard scanner.position == block.count else { throw scanner.error(.trailingBytes) }
         return scanner.links
+    }
+
+    /// Follows map keys and array positions up to the first link.
+    ///
+    /// - Returns: The link, if one was reached, and the components that were not consumed.
+    static func follow(
+        _ path: ArraySlice<[UInt8]>, in block: UnsafeRawBufferPointer
+    ) throws(DagCBORScanError) -> (link: CID?, rest: ArraySlice<[UInt8]>) {
+        var scanner = DagCBORLinkScanner(block)
+        var rest = path
+        while true {
+            let head = try scanner.head()
+            if head.major == 6 {
+                try scanner.scanLink(tag: head.argument)
+                return (scanner.links.last, rest)
+            }
+            guard let name = rest.first,
+                try scanner.seek(name, major: head.major, count: head.argument)
+            else { return (nil, rest) }
+            rest.removeFirst()
+        }
+    }
+
+    /// Moves to a value of the array or map whose head was just read.
+    private mutating func seek(_ name: [UInt8], major: UInt8, count: UInt64)
+        throws(DagCBORScanError) -> Bool
+    {
+        if major == 4, let number = UInt64(String(decoding: name, as: UTF8.self)), number < count {
+            for _ in 0..<number { try scanValue() }
+            return true
+        }
+        guard major == 5 else { return false }
+        for _ in 0..<count {
+            let key = try head()
+            guard key.major == 3 else { throw error(.badKey) }
+            let text = try advance(by: key.argument)
+            if block[text].elementsEqual(name) { return true }
+            try scanValue()
+        }
+        return false
+    }
+
+    private mutating func scanValue() throws(DagCBORScanError) {
+        repeat {
+            try scanItem()
+            closeFinished()
+        } while !open.isEmpty
     }
 
     private func error(_ reason: DagCBORScanError.Reason) -> DagCBORScanError {

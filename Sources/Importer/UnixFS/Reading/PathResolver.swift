@@ -24,7 +24,7 @@ package enum PathResolutionError: Error, CustomStringConvertible {
     }
 }
 
-/// Finds what a path below a root names, through basic and sharded directories.
+/// Finds what a path below a root names, through basic and sharded directories and dag-cbor nodes.
 ///
 /// It does no I/O: `next` says which block it needs and `supply` takes it. Names are compared byte
 /// by byte. Of a sharded directory only the shards on the way are read. What the path names is not
@@ -35,6 +35,10 @@ package struct PathResolver: Sendable {
         package let terminal: CID
         /// Blocks of the directories from the root down to `terminal`, which is not among them.
         package let blocksOnTheWay: [CID]
+        /// The root, then for each path component the block that holds what it names.
+        package let roots: [CID]
+        /// The path names a value inside the dag-cbor block `terminal`, not the block itself.
+        package let endsInsideBlock: Bool
     }
 
     package enum Step: Equatable, Sendable {
@@ -48,17 +52,20 @@ package struct PathResolver: Sendable {
     private var current: CID
     private var position = HAMTNode.Position()
     private var blocksOnTheWay: [CID] = []
+    private var roots: [CID]
+    private var endsInsideBlock = false
 
     /// - Parameter path: Names from the root down; empty when the root itself is meant.
     package init(root: CID, path: [[UInt8]]) {
         current = root
+        roots = [root]
         self.path = path
     }
 
     /// The next thing to do. Asking again without supplying an awaited block gives the same answer.
     package mutating func next() throws(PathResolutionError) -> Step {
         while nextComponent < path.count {
-            guard current.codec == .dagPB else {
+            guard current.codec == .dagPB || current.codec == .dagCBOR else {
                 throw .notADirectory(component: path[nextComponent], parent: current)
             }
             guard current.isIdentity else { return .needBlock(current) }
@@ -67,7 +74,10 @@ package struct PathResolver: Sendable {
                 try descend(block)
             }
         }
-        return .resolved(Resolution(terminal: current, blocksOnTheWay: blocksOnTheWay))
+        return .resolved(
+            Resolution(
+                terminal: current, blocksOnTheWay: blocksOnTheWay, roots: roots,
+                endsInsideBlock: endsInsideBlock))
     }
 
     /// Takes the block that `next` asked for.
@@ -86,6 +96,7 @@ package struct PathResolver: Sendable {
     private mutating func descend(
         _ block: UnsafeRawBufferPointer
     ) throws(PathResolutionError) {
+        if current.codec == .dagCBOR, position.level == 0 { return try descend(dagCBOR: block) }
         let slot: HAMTNode.Slot?
         do {
             slot = try find(path[nextComponent], in: block)
@@ -106,10 +117,34 @@ package struct PathResolver: Sendable {
             current = entry.cid
             position = .init()
             nextComponent += 1
+            roots.append(current)
         case .child(let cid, let childPosition):
             current = cid
             position = childPosition
         }
+    }
+
+    private mutating func descend(dagCBOR block: UnsafeRawBufferPointer) throws(PathResolutionError)
+    {
+        let found: (link: CID?, rest: ArraySlice<[UInt8]>)
+        do {
+            found = try DagCBORLinkScanner.follow(path[nextComponent...], in: block)
+        } catch {
+            throw .unreadable(.malformedLinks(current, reason: error.description))
+        }
+        let consumed = path.count - found.rest.count - nextComponent
+        // A block that is only a link has no entries, which also bounds the blocks on a path.
+        if let name = found.rest.first, found.link == nil || consumed == 0 {
+            throw .notFound(component: name, parent: current)
+        }
+        nextComponent += consumed
+        roots += repeatElement(current, count: consumed - 1)
+        endsInsideBlock = found.link == nil
+        if let link = found.link {
+            blocksOnTheWay.append(current)
+            current = link
+        }
+        roots.append(current)
     }
 
     private func find(

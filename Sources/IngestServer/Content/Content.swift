@@ -1,0 +1,15 @@
+import ClusterCore
+import Importer
+import Multiformats
+import NIOCore
+
+/// What a request's path names, with its verified top block.
+struct Content: Sendable {
+    let cid: CID
+    let block: ByteBuffer
+    let dataset: DatasetReader
+
+    func blocks(_ scope: DAGWalk.Scope) -> BlockStream {
+        BlockStream(root: cid, rootBlock: block, scope: scope, in: dataset)
+    }
+}
