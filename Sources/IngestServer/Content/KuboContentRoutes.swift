@@ -1,0 +1,145 @@
+import ClusterCore
+import HTTPTypes
+import Hummingbird
+import Importer
+import IngestAPI
+import Multiformats
+import NIOCore
+import Pinset
+import Spill
+import Telemetry
+import UploadService
+
+/// The commands of Kubo's RPC API that read content.
+struct KuboContentRoutes: Sendable {
+    let reader: BlockReader
+    let scratch: any ScratchSpace
+    let metrics: DaemonMetrics
+
+    var routes: [Route] {
+        [
+            route("cat", cat), route("ls", list), route("get", get), route("dag/export", export),
+            route("block/get", block), route("block/stat", blockStatus),
+        ]
+    }
+
+    private func route(
+        _ command: String,
+        _ handler: @escaping @Sendable (KuboReadParameters) async throws -> Response
+    ) -> Route {
+        Route(
+            .post, "/api/v0/" + command, scopes: [.read], availability: .withStaleState,
+            traits: .kuboErrors
+        ) { call in
+            var response = try await handler(KuboReadParameters(call.query()))
+            response.headers[.xContentTypeOptions] = "nosniff"
+            return response.paced(on: call.context.channel.eventLoop)
+        }
+    }
+
+    /// `offset` and `length` apply to the concatenation of the files.
+    private func cat(_ parameters: KuboReadParameters) async throws -> Response {
+        var offset = try parameters.number("offset", "o") ?? 0
+        let limit = try parameters.number("length", "l") ?? Int.max
+        var ranges: [Range<Int>] = []
+        var total = 0
+        for path in parameters.paths {
+            let content = try await open(path)
+            let node = try UnixFSNode(requested: content.cid, block: content.block)
+            guard node.isFile else {
+                throw Problem(
+                    .badRequest,
+                    "this dag node is a \(node.isDirectory ? "directory" : "\(node.type)")")
+            }
+            let start = min(offset, node.fileByteCount)
+            let count = min(limit - total, node.fileByteCount - start)
+            ranges.append(start..<start + count)
+            offset -= start
+            total += count
+        }
+        return stream("text/plain", estimatedByteCount: total) { [ranges] output in
+            // Each file is opened again, so that memory does not grow with the arguments.
+            for (path, range) in zip(parameters.paths, ranges) {
+                try await output.writeFile(open(path), range: range)
+            }
+        }
+    }
+
+    private func list(_ parameters: KuboReadParameters) async throws -> Response {
+        let listing = try KuboListing(parameters, scratch: scratch)
+        // Invalid arguments must fail before the response begins.
+        for path in parameters.paths { _ = try parameters.text(of: await open(path).cid) }
+        var headers: HTTPFields = [.contentType: APIField.json]
+        if listing.isStreamed { headers[.init("X-Chunked-Output")!] = "1" }
+        let body = ContentWriter.body(reader: reader, metrics: metrics) {
+            try await listing.write(to: $0, opening: open)
+        }
+        return Response(status: .ok, headers: headers, body: body)
+    }
+
+    private func get(_ parameters: KuboReadParameters) async throws -> Response {
+        let path = try parameters.onlyPath()
+        var level: Int?
+        if try parameters.flag("compress", "C") == true {
+            level = try parameters.number("compression-level", "l", in: 1...9) ?? 6
+        }
+        let content = try await open(path)
+        let node = try UnixFSNode(requested: content.cid, block: content.block)
+        let isTar = try parameters.flag("archive", "a") == true || level == nil
+        guard isTar || node.isFile else {
+            throw Problem(.badRequest, "only a file can be compressed by itself; add --archive")
+        }
+        let byteCount =
+            node.isFile
+            ? node.fileByteCount : Int(clamping: node.links.reduce(UInt64(0)) { $0 &+ $1.tsize })
+        let type = level == nil ? "application/x-tar" : "application/gzip"
+        return stream(type, estimatedByteCount: byteCount, gzipLevel: level) { output in
+            guard isTar else { return try await output.writeFile(content, range: 0..<byteCount) }
+            try await output.writeTar(
+                content, named: path.names.last ?? Array(path.root.description.utf8),
+                mtime: UnixFSTime(seconds: WallTime.now.seconds))
+        }
+    }
+
+    private func export(_ parameters: KuboReadParameters) async throws -> Response {
+        let content = try await open(parameters.onlyPath())
+        return stream("application/vnd.ipld.car") { output in
+            let blocks = BlockStream(
+                root: content.cid, rootBlock: content.block, scope: .all, listsDuplicates: false,
+                in: content.dataset)
+            try await output.writeArchive(root: content.cid, from: blocks)
+        }
+    }
+
+    private func block(_ parameters: KuboReadParameters) async throws -> Response {
+        let block = try await open(parameters.onlyPath()).block
+        return stream("application/vnd.ipld.raw") { try await $0.write(block) }
+    }
+
+    private func blockStatus(_ parameters: KuboReadParameters) async throws -> Response {
+        let content = try await open(parameters.onlyPath())
+        let key = try parameters.text(of: content.cid)
+        return .text(
+            #"{"Key":"\#(key)","Size":\#(content.block.readableBytes)}"# + "\n", type: APIField.json
+        )
+    }
+
+    private func open(_ path: KuboReadParameters.Path) async throws -> Content {
+        let dataset = try await reader.open(path.root)
+        let cid = try await dataset.resolve(path.names, below: path.root).terminal
+        return Content(cid: cid, block: try await dataset.block(cid), dataset: dataset)
+    }
+
+    /// - Parameter estimatedByteCount: For the progress bar of Kubo's CLI.
+    private func stream(
+        _ type: String, estimatedByteCount: Int? = nil, gzipLevel: Int? = nil,
+        _ produce: @escaping @Sendable (ContentWriter) async throws -> Void
+    ) -> Response {
+        var headers: HTTPFields = [.contentType: type]
+        headers[.init("X-Stream-Output")!] = "1"
+        headers[.init("X-Content-Length")!] = estimatedByteCount.map { String($0) }
+        let body = ContentWriter.body(
+            gzipLevel: gzipLevel, reader: reader, metrics: metrics, produce)
+        return Response(status: .ok, headers: headers, body: body)
+    }
+}
