@@ -5,8 +5,8 @@ import ShardPlanner
 import ShardStorage
 
 /// The read requests between peers, available from cluster version 2 (RFC 0018).
-enum PeerReadRequest: Equatable, Sendable {
-    struct Extent: Equatable, Sendable {
+package enum PeerReadRequest: Equatable, Sendable {
+    package struct Extent: Equatable, Sendable {
         let copy: ShardCopyID
         let range: Range<Int>
     }
@@ -22,7 +22,7 @@ enum PeerReadRequest: Equatable, Sendable {
     static let maximumRangeByteCount = 8 << 20
     static let maximumRangeCount = 4096
 
-    var encoded: ByteBuffer {
+    package var encoded: ByteBuffer {
         var bytes: [UInt8] = []
         func append(_ cid: CID, _ numbers: Int...) {
             cid.append(to: &bytes)
@@ -38,7 +38,8 @@ enum PeerReadRequest: Equatable, Sendable {
             }
         case .search(let cid, let index):
             bytes = [2]
-            append(cid, Int(clamping: index.rawValue))
+            append(cid)
+            bytes.appendNumber(index.rawValue)
         case .inspect(let copy):
             bytes = [3]
             append(copy.shard, copy.generation)
@@ -46,7 +47,7 @@ enum PeerReadRequest: Equatable, Sendable {
         return ByteBuffer(bytes: bytes)
     }
 
-    init(decoding buffer: ByteBuffer) throws {
+    package init(decoding buffer: ByteBuffer) throws {
         self = try buffer.decodeMessage { cursor -> Self in
             switch try cursor.byte() {
             case 1: return .ranges(try Self.extents(&cursor))
@@ -76,7 +77,7 @@ enum PeerReadRequest: Equatable, Sendable {
 }
 
 /// What one peer knows about a block.
-struct SearchResponse: Equatable, Sendable {
+package struct SearchResponse: Equatable, Sendable {
     static let maximumRootCount = 16
 
     /// The peer has a replica of a shard with the block.
@@ -92,7 +93,7 @@ struct SearchResponse: Equatable, Sendable {
 }
 
 extension SearchResponse {
-    init(decoding buffer: ByteBuffer) throws {
+    package init(decoding buffer: ByteBuffer) throws {
         self = try buffer.decodeMessage { cursor in
             var response = SearchResponse(hasBlock: try cursor.byte() == 1)
             while !cursor.isAtEnd { response.roots.append(try cursor.cid()) }
