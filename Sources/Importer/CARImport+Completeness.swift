@@ -6,7 +6,8 @@ extension CARImport {
     /// A breadth-first search that pauses at each missing block.
     struct Search {
         /// The unvisited links of `parent`, in reverse order.
-        var links: [CID]
+        var links: [CID] = []
+        var visitedRootCount = 0
         /// `nil` while the roots are visited.
         var parent: CID?
         /// Offsets of link lists. It is a scratch file because it may hold every block.
@@ -38,6 +39,9 @@ extension CARImport {
         return nil
     }
 
+    /// Whether any link or root has no block, reachable or not.
+    package var mayMissBlocks: Bool { awaitedCount > 0 }
+
     package func isRoot(_ cid: CID) -> Bool { rootIndices[keys.key(of: cid.asV1)] != nil }
 
     /// Extends the search to the links of a missing block.
@@ -58,6 +62,11 @@ extension CARImport {
     /// - Returns: The number of added blocks that a root reaches.
     mutating func checkReachable() throws(CARImportError) -> Int {
         guard let missing = try nextMissingBlock() else { return search.reachedCount }
+        try reject(missing)
+    }
+
+    /// Fails the import because the caller does not have the latest missing block either.
+    package mutating func reject(_ missing: CID) throws(CARImportError) -> Never {
         guard let parent = search.parent else { throw .missingRoot(missing) }
         var otherCount = 0
         while try nextMissingBlock() != nil { otherCount += 1 }
@@ -66,6 +75,10 @@ extension CARImport {
 
     private mutating func nextLink() throws(CARImportError) -> CID? {
         if let link = search.links.popLast() { return link }
+        if search.visitedRootCount < roots.count {
+            search.visitedRootCount += 1
+            return roots[search.visitedRootCount - 1]
+        }
         let position = search.queuePosition
         guard let queue = search.queue, position < queue.byteCount else { return nil }
         do {

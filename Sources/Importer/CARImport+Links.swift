@@ -29,7 +29,7 @@ extension CARImport {
         of cid: CID, _ block: UnsafeRawBufferPointer
     ) throws(CARImportError) -> [CID] {
         switch cid.codec {
-        case .dagPB, .dagCBOR:
+        case .dagPB, .dagCBOR, .dagJSON:
             do {
                 return try DAGLinks.links(of: cid, block)
             } catch {

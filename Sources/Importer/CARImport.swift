@@ -10,7 +10,7 @@ import Spill
 /// multihash are the same block. A root or link that is an identity CID needs no block, and what
 /// its bytes link to is checked.
 ///
-/// dag-pb and dag-cbor blocks must decode. Codecs whose links are unknown here are refused.
+/// dag-pb, dag-cbor and dag-json blocks must decode. Codecs with unknown links are refused.
 ///
 /// Memory is flat: the tables spill to scratch space, with 32 bytes of key a block or link and the
 /// links of all blocks, which are read again only if something is missing or a block precedes its
@@ -61,8 +61,8 @@ package struct CARImport {
         case identity
     }
 
-    let roots: [CID]
-    var described: [Root?]
+    private(set) var roots: [CID] = []
+    var described: [Root?] = []
     var rootIndices: [Key32: [Int]] = [:]
 
     let keys: CIDKeys
@@ -70,10 +70,10 @@ package struct CARImport {
     let linkLists: LinkListFile
     let scratch: any ScratchSpace
 
-    var search: Search
+    var search = Search()
 
     /// Linked or named as a root, but not added so far.
-    private var awaitedCount = 0
+    private(set) var awaitedCount = 0
 
     /// Blocks added so far, without duplicates and identity CIDs.
     package private(set) var blockCount = 0
@@ -92,10 +92,7 @@ package struct CARImport {
         roots: [CID], scratch: any ScratchSpace, seed: UInt64
     ) throws(CARImportError) {
         guard !roots.isEmpty else { throw .noRoots }
-        self.roots = roots
         self.scratch = scratch
-        described = Array(repeating: nil, count: roots.count)
-        search = Search(links: Array(roots.reversed()))
         keys = CIDKeys(seed: seed)
         blocks = SpillTable(scratch: scratch, seed: seed)
         do {
@@ -103,16 +100,27 @@ package struct CARImport {
         } catch {
             throw .scratch(error)
         }
-        for (index, root) in roots.enumerated() {
-            if root.isIdentity {
-                try root.withIdentityBlock { (block) throws(CARImportError) in
-                    described[index] = try Self.describe(root, block)
-                }
-            } else {
-                rootIndices[keys.key(of: root.asV1), default: []].append(index)
+        for root in roots { try addRoot(root) }
+    }
+
+    /// Adds a root from the header of a further CAR. If its block came earlier, its kind and size
+    /// stay unknown.
+    package mutating func addRoot(_ root: CID) throws(CARImportError) {
+        var description: Root?
+        if root.isIdentity {
+            description = try root.withIdentityBlock { (block) throws(CARImportError) in
+                try Self.describe(root, block)
             }
-            try expect([root])
+        } else {
+            let key = keys.key(of: root.asV1)
+            rootIndices[key, default: []].append(roots.count)
+            if try lookup(key)?.isPresent == true {
+                description = Root(cid: root, kind: nil, cumulativeByteCount: 0, fileByteCount: nil)
+            }
         }
+        roots.append(root)
+        described.append(description)
+        try expect([root])
     }
 
     /// Takes a block that was verified against its CID.

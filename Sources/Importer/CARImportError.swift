@@ -25,8 +25,8 @@ package enum CARImportError: Error, CustomStringConvertible {
             "the CAR section for identity CID \(cid) does not match the data inlined in the CID"
         case .codecWithUnknownLinks(let cid):
             "cannot verify that the CAR is complete: block \(cid) has unsupported codec "
-                + "\(cid.codec); supported codecs are dag-pb, dag-cbor, raw, cbor, json and "
-                + "libp2p-key"
+                + "\(cid.codec); supported codecs are dag-pb, dag-cbor, dag-json, raw, cbor, json "
+                + "and libp2p-key"
         case .scratch(let error): "scratch file error: \(error)"
         }
     }

@@ -6,20 +6,14 @@ import NIOCore
 
 /// Why an archive cannot be taken as an upload.
 package enum ArchiveContentError: Error, CustomStringConvertible {
-    case severalArchives
     case noArchive
     case notAFile
-    case severalRoots(count: Int)
     case wrongHash(CID, offset: UInt64)
 
     package var description: String {
         switch self {
-        case .severalArchives:
-            "the form has more than one file; with format=car send one archive per request"
-        case .noArchive: "the form has no file; with format=car send one CAR archive"
-        case .notAFile: "with format=car the form must contain one file, not a directory or symlink"
-        case .severalRoots(let count):
-            "the archive lists \(count) roots; an upload has one root, so send an archive for each"
+        case .noArchive: "the form has no file; with format=car send a CAR archive"
+        case .notAFile: "with format=car the form must contain files, not a directory or symlink"
         case .wrongHash(let cid, let offset):
             "the block at byte \(offset) of the archive does not match its CID \(cid); recreate the "
                 + "archive"
@@ -27,20 +21,19 @@ package enum ArchiveContentError: Error, CustomStringConvertible {
     }
 }
 
-/// A CAR in the one part of a form.
+/// A form with a CAR in each part. A DAG may be spread over them.
 final class ArchiveContent: UploadContent {
     private let archive: ArchiveImport
     private var form: UploadReader
-    private var archiveCount = 0
+    private var hasFile = false
 
-    init(boundary: MultipartBoundary, archive: ArchiveImport) {
+    init(form: UploadReader, archive: ArchiveImport) {
         self.archive = archive
-        form = UploadReader(boundary: boundary)
+        self.form = form
     }
 
     var contentByteCount: UInt64 { archive.byteCount }
-    var hasUnreachableBlocks: Bool { archive.hasUnreachableBlocks }
-    var isArchive: Bool { true }
+    var archiveSummary: ArchiveSummary? { archive.summary }
 
     func prepare() {}
 
@@ -55,8 +48,8 @@ final class ArchiveContent: UploadContent {
             while let event = try form.next(&input) {
                 switch event {
                 case .beginFile:
-                    archiveCount += 1
-                    guard archiveCount == 1 else { throw ArchiveContentError.severalArchives }
+                    if hasFile { try archive.beginNextFile() }
+                    hasFile = true
                 case .data(let bytes): sections += try archive.sections(in: bytes)
                 case .endFile: break
                 case .directory, .symlink: throw ArchiveContentError.notAFile
@@ -68,7 +61,7 @@ final class ArchiveContent: UploadContent {
 
     func finish() async throws -> ImportedEntry {
         try form.finish()
-        guard archiveCount == 1 else { throw ArchiveContentError.noArchive }
+        guard hasFile else { throw ArchiveContentError.noArchive }
         return try await archive.finish()
     }
 
@@ -82,8 +75,7 @@ final class RawArchiveContent: ResumableContent {
     init(archive: ArchiveImport) { self.archive = archive }
 
     var contentByteCount: UInt64 { archive.byteCount }
-    var hasUnreachableBlocks: Bool { archive.hasUnreachableBlocks }
-    var isArchive: Bool { true }
+    var archiveSummary: ArchiveSummary? { archive.summary }
 
     func prepare() {}
 

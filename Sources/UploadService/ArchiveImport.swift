@@ -10,6 +10,9 @@ import Spill
 /// Takes in the blocks of a CAR, whatever brings its bytes: each is verified and stored as it is, and all
 /// must be there below the root.
 final class ArchiveImport {
+    /// The empty inline block, which tools write as the root of a CAR that is a piece of a DAG.
+    private static let placeholder = CID.identity(codec: .raw, data: .init(start: nil, count: 0))
+
     private let sink: UploadSession
     private let hashers: WorkerPool
     private let scratch: any ScratchSpace
@@ -21,6 +24,9 @@ final class ArchiveImport {
     /// Encoded `ArchiveRecord`s since the last checkpoint; `nil` when nobody wants them.
     private var records: [UInt8]?
     private(set) var byteCount: UInt64 = 0
+    private(set) var summary = ArchiveSummary()
+    /// The roots in all headers, as CIDv1.
+    private var declaredRoots: Set<CID> = []
 
     init(sink: UploadSession, storage: LocalStorage, isRecorded: Bool = false) {
         self.sink = sink
@@ -36,9 +42,6 @@ final class ArchiveImport {
         for event in try reader.feed(bytes) {
             switch event {
             case .header(let header):
-                guard header.roots.count <= 1 else {
-                    throw ArchiveContentError.severalRoots(count: header.roots.count)
-                }
                 try begin(header.roots)
                 record(.header(roots: header.roots))
             case .section(let section): sections.append(section)
@@ -47,7 +50,14 @@ final class ArchiveImport {
         return sections
     }
 
+    func beginNextFile() throws {
+        try reader.finish()
+        reader = CARReader()
+    }
+
     func add(_ section: CARReader.Section) async throws {
+        summary.blockCount += 1
+        summary.blockByteCount += section.block.count
         batch.append(section)
         if batch.isFull { try await submitBatch() }
     }
@@ -82,10 +92,19 @@ final class ArchiveImport {
     func finish() async throws -> ImportedEntry {
         try await drain()
         try reader.finish()
-        if sink.hasBase { try await completeFromBase() }
-        guard let root = try completeness?.finish().first else {
-            preconditionFailure("a complete archive has a header with a root")
+        guard !declaredRoots.isEmpty else { throw CARImportError.noRoots }
+        if completeness?.mayMissBlocks == true {
+            if sink.hasBase {
+                try await completeFromBase()
+            } else if sink.mayReadStoredBlocks {
+                try await completeFromStore()
+            }
         }
+        // The placeholder comes first, and is pinned only if there is no other root.
+        let roots = try completeness?.finish() ?? []
+        guard let root = roots.prefix(2).last else { throw CARImportError.noRoots }
+        summary.otherRoots = roots.dropFirst(2).map(\.cid)
+        summary.hasUnreachableBlocks = completeness?.hasUnreachableBlocks == true || roots.count > 2
         let entry = ImportedEntry(
             path: [], cid: root.cid, cumulativeByteCount: root.cumulativeByteCount,
             fileByteCount: UInt64(root.fileByteCount ?? 0), kind: root.kind ?? .file)
@@ -104,7 +123,15 @@ final class ArchiveImport {
         }
     }
 
-    var hasUnreachableBlocks: Bool { completeness?.hasUnreachableBlocks ?? false }
+    /// Copies each block that a root reaches, and the CAR omits, from wherever the cluster has it.
+    private func completeFromStore() async throws {
+        while let missing = try completeness?.nextMissingBlock() {
+            guard let bytes = try await sink.copyStoredBlock(missing) else {
+                try completeness!.reject(missing)
+            }
+            try bytes.withUnsafeBytes { try completeness?.descend(into: missing, $0) }
+        }
+    }
 
     // MARK: Going on elsewhere
 
@@ -143,9 +170,16 @@ final class ArchiveImport {
     }
 
     private func begin(_ roots: [CID]) throws {
-        // The system's generator: an uploader must not foresee how the table is laid out.
-        completeness = try CARImport(
-            roots: roots, scratch: scratch, seed: UInt64.random(in: 0...UInt64.max))
+        if completeness == nil {
+            // A client must not be able to predict the layout of the table.
+            completeness = try CARImport(
+                roots: [Self.placeholder], scratch: scratch, seed: UInt64.random(in: 0...UInt64.max)
+            )
+        }
+        for root in roots where declaredRoots.insert(root.asV1).inserted && root != Self.placeholder
+        {
+            try completeness?.addRoot(root)
+        }
     }
 
     private func record(_ record: ArchiveRecord) {

@@ -1,21 +1,63 @@
 import ClusterCore
+import Importer
+import IngestAPI
+import Logging
+import Multiformats
 import NIOCore
+import ShardPlanner
 
 /// An upload without a journal, which ends with its request. One task at a time uses it.
 package final class SingleRequestUpload {
-    private let content: any UploadContent
-    private let session: UploadSession
-    private var hasEnded = false
+    package struct Request {
+        let parameters: AddParameters
+        let boundary: MultipartBoundary
+        let log: Logger
+        /// The length of the rest of the body, if known.
+        package var expectedByteCount: Int?
+        /// Reads parts as Kubo does, and commits each top-level entry as a root of its own.
+        package var followsKubo = false
+        package var progress: ProgressReport?
+        /// Receives each finished entry, with the peers of the newest shard.
+        package var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
 
-    init(content: any UploadContent, session: UploadSession) {
-        self.content = content
-        self.session = session
+        package init(_ parameters: AddParameters, boundary: MultipartBoundary, log: Logger) {
+            self.parameters = parameters
+            self.boundary = boundary
+            self.log = log
+        }
+    }
+
+    private let maker: UploadMaker
+    private var request: Request
+    private let content: any UploadContent
+    /// `nil` after a commit or an abort.
+    private var session: UploadSession?
+
+    package init(_ id: UploadID, _ request: Request, maker: UploadMaker) async throws {
+        let form = UploadReader(boundary: request.boundary, followsKubo: request.followsKubo)
+        let options = try request.parameters.importOptions()
+        let opened = try await Self.open(id, request, maker) { session -> any UploadContent in
+            if request.parameters.format == .car {
+                let archive = ArchiveImport(sink: session, storage: maker.peer.storage)
+                return ArchiveContent(form: form, archive: archive)
+            }
+            let tree = FileTreeContent(
+                boundary: request.boundary, pipeline: try maker.makePipeline(options, session),
+                progress: request.progress)
+            tree.reader = form
+            tree.splitsRoots = request.followsKubo && !options.wrap
+            return tree
+        }
+        self.maker = maker
+        self.request = request
+        content = opened.source
+        session = opened.session
     }
 
     deinit {
-        if hasEnded { return }
+        guard let open = self.session else { return }
         // A deinitializer cannot wait, and nothing else refers to these objects any more.
-        nonisolated(unsafe) let (content, session) = (content, session)
+        nonisolated(unsafe) let (content, session) = (content, open)
         Task {
             await content.abandon()
             await session.abort(reason: "the client disconnected before the response started")
@@ -24,7 +66,8 @@ package final class SingleRequestUpload {
 
     /// Set once another request has aborted the upload. It explains any other error.
     package var abortError: (any Error)? {
-        session.isLive ? nil : CommitError.aborted(session.id)
+        guard let session, !session.isLive else { return nil }
+        return CommitError.aborted(session.id)
     }
 
     /// - Parameter piece: From `UploadBody.next`.
@@ -32,19 +75,44 @@ package final class SingleRequestUpload {
         if let abortError { throw abortError }
         try await content.prepare()
         try await content.take(piece)
+        while request.followsKubo, let tree = content as? FileTreeContent, tree.isAtNextRoot {
+            _ = try await finish()
+            let next = try await Self.open(.random(), request, maker) {
+                try maker.makePipeline(request.parameters.importOptions(), $0)
+            }
+            session = next.session
+            try await tree.beginNextRoot(with: next.source)
+        }
+        request.expectedByteCount? -= piece.readableBytes
     }
 
     package func finish() async throws -> UploadResult {
-        let result = try await session.commit(content, expecting: nil)
-        hasEnded = true
+        guard let open = session else { preconditionFailure("the upload has ended") }
+        let result = try await open.commit(content, expecting: nil)
+        session = nil
         return result
     }
 
     /// Does nothing after a commit or an earlier abort.
     package func abort(reason: String) async {
-        if hasEnded { return }
-        hasEnded = true
+        guard let open = session else { return }
+        session = nil
         await content.abandon()
-        await session.abort(reason: reason)
+        await open.abort(reason: reason)
+    }
+
+    private static func open<Source>(
+        _ id: UploadID, _ request: Request, _ maker: UploadMaker,
+        makeSource: (UploadSession) throws -> Source
+    ) async throws -> (session: UploadSession, source: Source) {
+        try await maker.withNewSession(
+            id, request.parameters, expectedByteCount: request.expectedByteCount,
+            isResumable: false, log: request.log
+        ) { session in
+            session.report = request.report
+            let source = try makeSource(session)
+            try await session.open()
+            return (session: session, source: source)
+        }
     }
 }

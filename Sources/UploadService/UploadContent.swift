@@ -13,13 +13,10 @@ protocol UploadContent: AnyObject {
     func abandon() async
     /// Bytes of files so far.
     var contentByteCount: UInt64 { get }
-    /// Whether blocks were stored that the root does not link to; valid after `finish`.
-    var hasUnreachableBlocks: Bool { get }
-    /// Whether the body is a CAR, whose files are not counted.
-    var isArchive: Bool { get }
+    /// `nil` unless the body consists of CARs; valid after `finish`.
+    var archiveSummary: ArchiveSummary? { get }
 }
 
 extension UploadContent {
-    var hasUnreachableBlocks: Bool { false }
-    var isArchive: Bool { false }
+    var archiveSummary: ArchiveSummary? { nil }
 }

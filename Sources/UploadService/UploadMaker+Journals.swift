@@ -161,7 +161,7 @@ extension UploadMaker {
     }
 
     /// Removes what an upload that has ended has left here.
-    func forget(_ id: UploadID) async throws {
+    package func forget(_ id: UploadID) async throws {
         try await clear(id)
         try await peer.storage.workers.run { [journals = peer.storage.journals] in
             try journals.remove(id)
@@ -211,9 +211,9 @@ extension UploadMaker {
         }
         var base: UploadBase?
         if let selection = opening.base { base = try await bases.load(selection) }
-        let session = UploadSession(
-            try await plan(id, options, parameters, isResumable: true), in: peer, base: base,
-            isIndexed: opening.isIndexed == true, totals: parameters.totals, log: log)
+        let session = try await makeSession(
+            id, options, parameters, base: base, isIndexed: opening.isIndexed == true,
+            isResumable: true, log: log)
         return UploadEngine(
             opening, content: try makeContent(parameters, opening, session), session: session,
             journal: journal, workers: peer.storage.workers, log: log)

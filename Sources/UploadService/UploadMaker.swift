@@ -59,31 +59,6 @@ package struct UploadMaker: Sendable {
         return policy
     }
 
-    /// - Parameter report: Receives each finished entry, with the peers of the newest shard.
-    package func openSingleRequest(
-        _ id: UploadID, _ parameters: AddParameters, boundary: MultipartBoundary,
-        expectedByteCount: Int?, log: Logger, progress: ProgressReport?,
-        report: @escaping (ImportedEntry, [PeerID]) throws -> Void
-    ) async throws -> SingleRequestUpload {
-        try await withNewSession(
-            id, parameters, expectedByteCount: expectedByteCount, isResumable: false, log: log
-        ) { session in
-            session.report = report
-            let content: any UploadContent
-            switch parameters.format {
-            case .unixfs:
-                let pipeline = try makePipeline(parameters.importOptions(), session)
-                content = FileTreeContent(
-                    boundary: boundary, pipeline: pipeline, progress: progress)
-            case .car:
-                let archive = ArchiveImport(sink: session, storage: peer.storage)
-                content = ArchiveContent(boundary: boundary, archive: archive)
-            }
-            try await session.open()
-            return SingleRequestUpload(content: content, session: session)
-        }
-    }
-
     /// Creates a session for `open` to open. Starts over if the base's layout was replaced meanwhile.
     func withNewSession<Upload>(
         _ id: UploadID, _ parameters: AddParameters, expectedByteCount: Int?, isResumable: Bool,
@@ -97,9 +72,9 @@ package struct UploadMaker: Sendable {
             let base = try await base(parameters)
             options.base = base?.layout
             let isIndexed = try await peer.driver.read { $0.clusterVersion >= 2 }
-            let session = UploadSession(
-                try await plan(id, options, parameters, isResumable: isResumable), in: peer,
-                base: base, isIndexed: isIndexed, totals: parameters.totals, log: log)
+            let session = try await makeSession(
+                id, options, parameters, base: base, isIndexed: isIndexed, isResumable: isResumable,
+                log: log)
             do {
                 return try await open(session)
             } catch let error as CommandRefused where attempt < Self.baseAttemptLimit {
@@ -109,9 +84,10 @@ package struct UploadMaker: Sendable {
         }
     }
 
-    func plan(
-        _ id: UploadID, _ options: UploadOptions, _ parameters: AddParameters, isResumable: Bool
-    ) async throws -> CommitMachine.Plan {
+    func makeSession(
+        _ id: UploadID, _ options: UploadOptions, _ parameters: AddParameters, base: UploadBase?,
+        isIndexed: Bool, isResumable: Bool, log: Logger
+    ) async throws -> UploadSession {
         let pin = parameters.pin
         let token = try await token(of: parameters)
         let isAdmin = token.map { $0.scopes.contains(.admin) && $0.removedAt == nil }
@@ -122,7 +98,14 @@ package struct UploadMaker: Sendable {
             setsReplicationMax: pin.replication.maximum != 0 || pin.erasure != nil)
         plan.quotaByteCount = token?.quotaByteCount
         plan.isResumable = isResumable
-        return plan
+        let session = UploadSession(
+            plan, in: peer, reader: bases.reader, base: base, isIndexed: isIndexed,
+            totals: parameters.totals, log: log)
+        let mayRead = token.map {
+            !$0.scopes.isDisjoint(with: [.read, .admin]) && $0.removedAt == nil
+        }
+        session.mayReadStoredBlocks = mayRead ?? (access == nil)
+        return session
     }
 
     /// - Parameter isRecorded: Its steps are kept for the journal.

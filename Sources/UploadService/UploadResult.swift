@@ -7,6 +7,9 @@ package struct UploadResult: Sendable {
     package let entry: ImportedEntry
     /// `nil` without a base.
     package let reuse: AddedOutput.Reuse?
+    package internal(set) var archive: ArchiveSummary?
+    /// The additional roots of a CAR.
+    package internal(set) var siblings: [ImportedEntry] = []
 }
 
 /// What later requests learn about a committed resumable upload.

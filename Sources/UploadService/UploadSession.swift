@@ -6,6 +6,7 @@ import Importer
 import IngestAPI
 import Logging
 import Multiformats
+import NIOCore
 import Pinset
 import ShardPlanner
 import ShardStorage
@@ -19,6 +20,8 @@ final class UploadSession: BlockSink {
 
     private let peer: CommitEnvironment
     private let writer: ShardedWriter
+    private let reader: BlockReader
+    private var storedBlocks: DatasetReader?
     private let base: UploadBase?
     private let index: IndexRecorder?
     private let totals: AddParameters.Totals
@@ -26,13 +29,17 @@ final class UploadSession: BlockSink {
     private let seen: SpillTable
     private let keys: CIDKeys
     private var fileCount = 0
+    /// Whether the client may use any block in the cluster, not only those of its base.
+    var mayReadStoredBlocks = false
     /// Receives each finished entry, with the peers of the newest shard.
     var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
 
     init(
-        _ plan: CommitMachine.Plan, in environment: CommitEnvironment, base: UploadBase?,
+        _ plan: CommitMachine.Plan, in environment: CommitEnvironment, reader: BlockReader,
+        base: UploadBase?,
         isIndexed: Bool, totals: AddParameters.Totals, log: Logger
     ) {
+        self.reader = reader
         self.base = base
         self.totals = totals
         self.log = log
@@ -90,6 +97,22 @@ final class UploadSession: BlockSink {
         return bytes
     }
 
+    /// Stores a block that the client omitted and another pin has. Call it once per block.
+    ///
+    /// - Returns: Its bytes, or `nil` if the cluster does not have it.
+    func copyStoredBlock(_ cid: CID) async throws -> [UInt8]? {
+        if storedBlocks == nil { storedBlocks = try await reader.open(cid) }
+        do {
+            guard let buffer = try await storedBlocks?.block(cid) else { return nil }
+            let bytes = Array(buffer.readableBytesView)
+            let extent = try await writer.append(cid, bytes)
+            bytes.withUnsafeBytes { record(cid, at: (.new(extent.shard), extent), bytes: $0) }
+            return bytes
+        } catch BlockReadError.notFound {
+            return nil
+        }
+    }
+
     func entryDone(_ entry: ImportedEntry) async throws {
         if entry.kind == .file { fileCount += 1 }
         try report(entry, writer.allocations)
@@ -137,6 +160,8 @@ final class UploadSession: BlockSink {
         try entry.cid.checkIsExpected(root)
         let newShards = try await writer.seal()
         if let base { try await writer.reuse(base.usedShards) }
+        let siblings = try await pin(
+            content.archiveSummary?.otherRoots ?? [], beside: entry.cid, newShards: newShards)
         await publishIndex(of: entry.cid, newShards: newShards)
         let summary = summary(of: content, root: entry)
         do {
@@ -153,7 +178,8 @@ final class UploadSession: BlockSink {
                 "upload": "\(id)", "root": "\(entry.cid)", "bytes": "\(summary.contentByteCount)",
             ])
         return UploadResult(
-            entry: entry, reuse: hasBase ? (summary.storedByteCount, summary.reusedByteCount) : nil)
+            entry: entry, reuse: hasBase ? (summary.storedByteCount, summary.reusedByteCount) : nil,
+            archive: content.archiveSummary, siblings: siblings)
     }
 
     func abort(reason: String) async {
@@ -170,14 +196,34 @@ final class UploadSession: BlockSink {
             root: root.cid, contentByteCount: Int(content.contentByteCount),
             storedByteCount: writer.storedByteCount)
         summary.reusedByteCount = base?.reusedByteCount ?? 0
-        summary.hasUnreachableBlocks = content.hasUnreachableBlocks
-        summary.fileCount = content.isArchive ? totals.fileCount : fileCount
+        summary.hasUnreachableBlocks = content.archiveSummary?.hasUnreachableBlocks ?? false
+        summary.fileCount = content.archiveSummary != nil ? totals.fileCount : fileCount
         if let declared = totals.contentByteCount {
             summary.contentByteCount = declared
-        } else if content.isArchive, hasBase {
+        } else if content.archiveSummary != nil, hasBase {
             summary.contentByteCount = summary.storedByteCount + summary.reusedByteCount
         }
         return summary
+    }
+
+    private func pin(_ others: [CID], beside root: CID, newShards: [CID]) async throws
+        -> [ImportedEntry]
+    {
+        guard !others.isEmpty else { return [] }
+        try await peer.versions.require(version: 2, for: "importing a CAR with several roots")
+        guard let index else {
+            throw UploadServiceError.resumeDataLost(
+                reason:
+                    "an upload that was opened before the cluster upgrade can have only one root")
+        }
+        try await writer.checkQuota()
+        let pins = SiblingPins(
+            plan: writer.plan, shards: newShards + (base?.usedShards ?? []),
+            index: try await index.finish(root: root, newShards: newShards), peer: peer,
+            reader: reader, log: log)
+        var entries: [ImportedEntry] = []
+        for other in others { entries.append(try await pins.pin(other).entry) }
+        return entries
     }
 
     /// The index is derived data, so a failure here does not fail the upload.

@@ -42,7 +42,6 @@ import VectorInputs
     @Test(.enabled(if: ExternalFixtures.areAvailable), arguments: ReadingDAGWalkTests.exports)
     func completeCARsAreAcceptedInAnyOrder(_ fixture: String) throws {
         let blocks = try TestBlocks(fixture: fixture)
-        if blocks.order.contains(where: { $0.codec == .dagJSON }) { return }
         let roots = try check(blocks)
         #expect(roots.map(\.cid) == blocks.roots)
         var random = SeededGenerator(seed: 5)
@@ -225,7 +224,7 @@ import VectorInputs
     }
 
     @Test func codecsWithUnknownLinksAreRefused() throws {
-        for code in [0x0129, 0x78, 0x90] as [UInt64] {
+        for code in [0x85, 0x78, 0x90] as [UInt64] {
             var blocks = TestBlocks()
             let root = blocks.add(Codec(rawValue: code), Array("{}".utf8))
             let error = #expect(throws: CARImportError.self) { try check(blocks, roots: [root]) }

@@ -32,7 +32,8 @@ struct AddParametersTests {
         #expect(try parse("upgrade-cidv0-in-output=true").reportsCIDv1)
         #expect(try parse("cid-base=base32").reportsCIDv1)
         #expect(try !parse("cid-base=base32&upgrade-cidv0-in-output=false").reportsCIDv1)
-        #expect(refusal("cid-base=base36")?.contains("use base32") == true)
+        #expect(try parse("cid-base=k").cidBase == .base36)
+        #expect(refusal("cid-base=base37")?.contains("base32") == true)
     }
 
     @Test func sizesAcceptUnits() throws {

@@ -55,6 +55,8 @@ extension CommitMachine {
         case seal
         /// Appends existing shards, and waits until they have the upload's redundancy.
         case reuse([CID], storedByteCount: Int)
+        /// Checks the sealed and reused shards against the quota. `commit` does so too.
+        case checkQuota
         case commit(Content)
         /// Completes an upload that creates no pin, with the command that ends it.
         case finish(Command)

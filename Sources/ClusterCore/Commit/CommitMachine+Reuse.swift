@@ -11,11 +11,7 @@ extension CommitMachine {
         _ reused: [CID], storedByteCount: Int, in state: PinsetState
     ) throws(CommitError) -> [Action] {
         guard !reused.isEmpty else { return [] }
-        if plan.quotaByteCount != nil, let token {
-            reusedQuotaByteCount += state.unchargedByteCount(of: reused, token: token)
-            updateAllowance(in: state)
-            try allowance.check(storedByteCount + reusedQuotaByteCount)
-        }
+        try checkQuota(of: reused, plus: storedByteCount, in: state)
         let commands = Command.reusing(reused, in: plan.upload, from: shards.count)
         shards += reused
         phase = .awaitingRedundancy(shardCount: .max, stalledFor: .zero)

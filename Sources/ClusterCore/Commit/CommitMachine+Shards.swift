@@ -103,8 +103,11 @@ extension CommitMachine {
 
     /// Enough for a full shard, or for all the data that can still arrive.
     private func firstReservation(after storedByteCount: Int) -> Int {
+        var expected = plan.options.expectedByteCount ?? .max
+        // A CAR that is completed from stored blocks outgrows its declared length.
+        if storedByteCount / 2 > expected { expected = 2 * storedByteCount }
         // Data that the quota would reject must not take space from other uploads.
-        let total = min(plan.options.expectedByteCount ?? .max, allowance.byteCount)
+        let total = min(expected, allowance.byteCount)
         var bounds = fullShardByteCount.map { [$0] } ?? []
         if total < .max { bounds.append(max(0, min(total, 1 << 60) - storedByteCount) + 65_536) }
         if reservesGradually, shards.isEmpty { bounds.append(Self.framingByteCount) }

@@ -40,8 +40,6 @@ package struct CommitMachine: Sendable {
     var deliveries: [Int] = []
     /// The part of the quota that is left for this upload, as of its newest shard.
     package private(set) var allowance = QuotaAllowance.unlimited
-    /// Bytes of reused shards that were not yet charged to the upload's token.
-    var reusedQuotaByteCount = 0
 
     package init(_ plan: Plan, gracePeriod: Duration) {
         self.plan = plan
@@ -72,6 +70,9 @@ package struct CommitMachine: Sendable {
             return deliveries.map { .awaitDelivery(number: $0) }
         case .reuse(let reused, let storedByteCount):
             return try reuse(reused, storedByteCount: storedByteCount, in: state)
+        case .checkQuota:
+            try checkQuota(of: shards, in: state)
+            return []
         case .commit(let content): return try beginCommit(content, in: state, at: now)
         case .finish(let command): return [.settle(command)] + Self.completion.map(Action.cleanUp)
         case .done: return try proceed(in: state, at: now)
@@ -98,6 +99,15 @@ package struct CommitMachine: Sendable {
         guard let quota = plan.quotaByteCount, let token else { return }
         let used = state.chargedByteCount(ofToken: token, besides: plan.upload)
         allowance = QuotaAllowance(quotaByteCount: quota, byteCount: max(0, quota - used))
+    }
+
+    /// Shards that the token's pins already use cost nothing.
+    mutating func checkQuota(
+        of shards: [CID], plus byteCount: Int = 0, in state: PinsetState
+    ) throws(CommitError) {
+        guard plan.quotaByteCount != nil, let token else { return }
+        updateAllowance(in: state)
+        try allowance.check(byteCount + state.unchargedByteCount(of: shards, token: token))
     }
 
     private mutating func proceed(

@@ -18,6 +18,7 @@ package final class IndexRecorder: @unchecked Sendable {
     /// The index's shard table, in order of first use.
     private var table: [Shard] = []
     private var slots: [Shard: Int] = [:]
+    private var finished: IndexReader?
     private var failure: (any Error)?
 
     package init(storage: LocalStorage) {
@@ -42,7 +43,9 @@ package final class IndexRecorder: @unchecked Sendable {
         }
     }
 
+    /// Later calls return the same index.
     package func finish(root: CID, newShards: [CID]) async throws -> IndexReader {
+        if let finished { return finished }
         if let failure { throw failure }
         let shards = table.map { shard -> CID in
             switch shard {
@@ -50,7 +53,11 @@ package final class IndexRecorder: @unchecked Sendable {
             case .existing(let cid): cid
             }
         }
-        return try await workers.run { [builder] in try builder.finish(root: root, shards: shards) }
+        let index = try await workers.run { [builder] in
+            try builder.finish(root: root, shards: shards)
+        }
+        finished = index
+        return index
     }
 
     private func slot(of shard: Shard) -> Int {

@@ -107,6 +107,8 @@ package final class ShardedWriter {
         try await request(.reuse(shards, storedByteCount: storedByteCount))
     }
 
+    package func checkQuota() async throws { try await request(.checkQuota) }
+
     /// Pins the root of a sealed upload.
     package func commit(_ content: CommitMachine.Content) async throws {
         try await request(.commit(content))

@@ -63,6 +63,17 @@ package struct PartHeader: Equatable, Sendable, Codable {
     }
 }
 
+extension PartHeader {
+    /// The last component of the file name in a request's `Content-Disposition` (RFC 6266).
+    ///
+    /// - Returns: `nil` if there is none or the header is malformed, since it is only advisory.
+    package static func filename(inDisposition value: String) -> String? {
+        let path = Array(value.utf8).withUnsafeBytes { try? readDisposition($0).filename }
+        guard let name = path?.split(separator: UInt8(ascii: "/")).last else { return nil }
+        return String(validating: name, as: UTF8.self)
+    }
+}
+
 extension EntryKind: Codable {}
 
 /// Splits a part's header into fields and refuses what is not one.

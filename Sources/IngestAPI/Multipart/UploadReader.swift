@@ -37,14 +37,17 @@ package struct UploadReader {
     private var parser: MultipartParser
     private var nested: NestedMultipartParser?
     private var rest: State
+    private let followsKubo: Bool
 
+    /// - Parameter followsKubo: See `UploadEntry`.
     package init(
         boundary: MultipartBoundary, limits: MultipartLimits = MultipartLimits(),
-        resuming state: State = State()
+        resuming state: State = State(), followsKubo: Bool = false
     ) {
         parser = MultipartParser(boundary: boundary, limits: limits, resuming: state.parser)
         nested = state.nested.map { NestedMultipartParser(resuming: $0, limits: limits) }
         rest = state
+        self.followsKubo = followsKubo
     }
 
     /// A point from which reading can be resumed. Read it only after `next` has returned nil.
@@ -158,7 +161,7 @@ package struct UploadReader {
 
     private func entry(_ header: PartHeader) throws(UploadError) -> UploadEntry {
         do {
-            return try UploadEntry(header)
+            return try UploadEntry(header, followsKubo: followsKubo)
         } catch {
             throw .entry(part: parser.state.partCount, error)
         }

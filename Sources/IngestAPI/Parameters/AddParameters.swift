@@ -1,4 +1,5 @@
 import Importer
+import Multiformats
 
 /// The query parameters of `POST /add` and of `POST /api/v0/add`.
 ///
@@ -40,6 +41,8 @@ package struct AddParameters: Equatable, Sendable {
     package var reportsProgress = false
     /// Report version 0 CIDs as version 1. The stored blocks and the pin are unaffected.
     package var reportsCIDv1 = false
+    /// The encoding of version 1 CIDs in the response.
+    package var cidBase = Multibase.base32
 
     package init() {}
 
@@ -108,7 +111,8 @@ package struct AddParameters: Equatable, Sendable {
         add("local", prefersLocalPeer, default: false)
         add("stream-channels", streamsOutput, default: true)
         add("progress", reportsProgress, default: false)
-        add("upgrade-cidv0-in-output", reportsCIDv1, default: false)
+        add("cid-base", cidBase == .base32 ? nil : cidBase.name)
+        add("upgrade-cidv0-in-output", reportsCIDv1, default: cidBase != .base32)
         return items
     }
 
@@ -187,10 +191,18 @@ package struct AddParameters: Equatable, Sendable {
     /// As in Kubo, `cid-base` implies `upgrade-cidv0-in-output` unless that is set explicitly.
     private mutating func readCIDFormat(_ reader: inout ParameterReader) throws(ParameterError) {
         let base = try reader.text("cid-base")
-        if let base, base != "base32", base != "b" {
-            throw .unsupported(
-                name: "cid-base", value: base,
-                advice: "use base32, and convert the result with ipfs cid format")
+        if let base {
+            let known = Multibase.allCases
+            guard
+                let found = known.first(where: {
+                    base == $0.name || Array(base.utf8) == [$0.rawValue]
+                })
+            else {
+                throw .unsupported(
+                    name: "cid-base", value: base,
+                    advice: "use one of \(known.map(\.name).joined(separator: ", "))")
+            }
+            cidBase = found
         }
         reportsCIDv1 = try reader.flag("upgrade-cidv0-in-output") ?? (base != nil)
     }

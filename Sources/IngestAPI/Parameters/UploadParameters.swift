@@ -32,7 +32,7 @@ package struct UploadParameters: Equatable, Sendable {
             parsing: items.filter {
                 $0.name != "filename" && ($0.name != "format" || format == .car)
             }, now: now)
-        guard !add.reportsCIDv1 else {
+        guard !add.reportsCIDv1, add.cidBase == .base32 else {
             throw .unsupported(
                 name: "upgrade-cidv0-in-output", value: "true",
                 advice: "resumable uploads report the root unchanged; omit it and cid-base")

@@ -19,6 +19,8 @@ package struct AddedOutput: Equatable, Sendable, Codable {
     package var storedBytes: UInt64?
     /// Block bytes that the base already held.
     package var reusedBytes: UInt64?
+    /// The additional roots of a CAR, which were pinned too.
+    package var otherRoots: [String]?
 
     package typealias Reuse = (storedByteCount: Int, reusedByteCount: Int)
 
@@ -26,6 +28,7 @@ package struct AddedOutput: Equatable, Sendable, Codable {
         case name, cid, bytes, size, allocations
         case storedBytes = "stored_bytes"
         case reusedBytes = "reused_bytes"
+        case otherRoots = "other_roots"
     }
 
     package init(
@@ -44,20 +47,25 @@ package struct AddedOutput: Equatable, Sendable, Codable {
     ///
     /// - Parameter name: Bytes of the path; what is not UTF-8 in it is shown as U+FFFD.
     package static func appendLine(
-        name: some Collection<UInt8>, cid: CID, size: UInt64, allocations: [PeerID] = [],
-        reuse: Reuse? = nil,
+        name: some Collection<UInt8>, cid: CID, base: Multibase = .base32, size: UInt64,
+        allocations: [PeerID] = [],
+        reuse: Reuse? = nil, otherRoots: [CID] = [],
         to output: inout [UInt8]
     ) {
         JSONText.appendRaw("{\"name\":", to: &output)
         JSONText.appendString(name, to: &output)
         JSONText.appendRaw(",\"cid\":\"", to: &output)
-        cid.appendDescription(to: &output)
+        cid.appendText(in: base, to: &output)
         output.append(UInt8(ascii: "\""))
         if size > 0 {
             JSONText.appendRaw(",\"size\":", to: &output)
             JSONText.appendNumber(size, to: &output)
         }
         if !allocations.isEmpty { append(allocations, to: &output) }
+        if !otherRoots.isEmpty {
+            let list = otherRoots.map { "\"\($0)\"" }.joined(separator: ",")
+            output += ",\"other_roots\":[\(list)]".utf8
+        }
         if let reuse {
             JSONText.appendRaw(",\"stored_bytes\":", to: &output)
             JSONText.appendNumber(UInt64(reuse.storedByteCount), to: &output)
@@ -106,12 +114,13 @@ package struct KuboAddedOutput: Equatable, Sendable, Codable {
 
     /// Appends `{"Name":…,"Hash":…,"Size":"…"}` and a line feed.
     package static func appendLine(
-        name: some Collection<UInt8>, cid: CID, size: UInt64, to output: inout [UInt8]
+        name: some Collection<UInt8>, cid: CID, base: Multibase = .base32, size: UInt64,
+        to output: inout [UInt8]
     ) {
         JSONText.appendRaw("{\"Name\":", to: &output)
         JSONText.appendString(name, to: &output)
         JSONText.appendRaw(",\"Hash\":\"", to: &output)
-        cid.appendDescription(to: &output)
+        cid.appendText(in: base, to: &output)
         JSONText.appendRaw("\",\"Size\":\"", to: &output)
         JSONText.appendNumber(size, to: &output)
         JSONText.appendRaw("\"}\n", to: &output)
@@ -126,5 +135,13 @@ package struct KuboAddedOutput: Equatable, Sendable, Codable {
         JSONText.appendRaw(",\"Bytes\":", to: &output)
         JSONText.appendNumber(bytes, to: &output)
         JSONText.appendRaw("}\n", to: &output)
+    }
+}
+
+extension CID {
+    /// A version 0 CID has only one text form.
+    fileprivate func appendText(in base: Multibase, to output: inout [UInt8]) {
+        guard base != .base32, version == .v1 else { return appendDescription(to: &output) }
+        output += bytes.withUnsafeBytes { base.encode($0) }.utf8
     }
 }

@@ -33,32 +33,24 @@ struct AddRoute: Sendable {
     func respond(
         to request: Request, target: RequestTarget, context: APIContext, dialect: AnswerDialect
     ) async throws -> Response {
-        let now = WallTime.now
-        let parameters = try AddParameters(parsing: QueryString.parse(target.query), now: now)
-        let boundary = try MultipartBoundary(contentType: request.headers[.contentType])
-        let isCompressed = try Self.isCompressed(request.headers[.contentEncoding])
-        try await maker.checkLog()
-        try await maker.checkRoom()
-        let id = UploadID.random()
-        let slot = try slots.take(for: id)
-        let requestID = request.headers[.requestID]
-        var log = maker.log
-        log[metadataKey: "request"] = requestID.map { "\($0)" }
+        let items = try QueryString.parse(target.query)
+        let parameters =
+            try dialect == .kubo
+            ? AddParameters(parsingKubo: items, now: .now)
+            : AddParameters(parsing: items, now: .now)
+        var form = try form(of: request, parameters, followsKubo: dialect == .kubo)
+        let (id, slot) = try await admit()
         let spool = ResponseSpool(scratch: maker.peer.storage.scratch)
         let lines = AnswerLines(
             dialect: dialect, streams: parameters.streamsOutput,
-            reportsCIDv1: parameters.reportsCIDv1, requestID: requestID, spool: spool)
-        let length = request.headers[.contentLength].flatMap { Int($0) }
-        let reportsProgress = parameters.reportsProgress && parameters.streamsOutput
-        let opened = try await maker.openSingleRequest(
-            id, parameters, boundary: boundary, expectedByteCount: isCompressed ? nil : length,
-            log: log, progress: reportsProgress ? ProgressReport(lines.addProgress) : nil,
-            report: lines.add)
-        let body = UploadBody(request.body, isCompressed: isCompressed) { [metrics] count in
-            metrics.received(count)
-            slot.receive(count)
-            spool.raiseLimit(forRequestBytes: count)
+            reportsCIDv1: parameters.reportsCIDv1, cidBase: parameters.cidBase,
+            requestID: request.headers[.requestID], spool: spool)
+        form.report = lines.add
+        if parameters.reportsProgress, parameters.streamsOutput {
+            form.progress = ProgressReport(lines.addProgress)
         }
+        let body = try body(of: request, slot) { spool.raiseLimit(forRequestBytes: $0) }
+        let opened = try await SingleRequestUpload(id, form, maker: maker)
         context.acceptBody()
         let upload = AddRequest(body: body, upload: opened, lines: lines, slot: slot)
         var response = try await AddResponse(upload: upload, context: context).make(
@@ -66,6 +58,69 @@ struct AddRoute: Sendable {
         response.headers[.uploadID] = id.description
         response.headers[.contentType] = "application/json"
         return response
+    }
+
+    /// `POST /api/v0/dag/import`.
+    func importDAG(_ call: APICall) async throws -> Response {
+        let parameters = try DAGImportParameters(parsing: call.query(), now: .now)
+        let form = try form(of: call.request, parameters.add, followsKubo: true)
+        let (id, slot) = try await admit()
+        defer { withExtendedLifetime(slot) {} }
+        let body = try body(of: call.request, slot) { _ in }
+        let upload = try await SingleRequestUpload(id, form, maker: maker)
+        call.context.acceptBody()
+        let result: UploadResult
+        do {
+            while let piece = try await body.next() { try await upload.take(piece) }
+            result = try await upload.finish()
+        } catch {
+            let error = upload.abortError ?? error
+            await upload.abort(reason: Problem(error).message)
+            throw error
+        }
+        var lines = ([result.entry] + result.siblings).map {
+            #"{"Root":{"Cid":{"/":"\#($0.cid)"},"PinErrorMsg":""}}"#
+        }
+        if parameters.reportsStats, let archive = result.archive {
+            let (count, byteCount) = (archive.blockCount, archive.blockByteCount)
+            lines.append(#"{"Stats":{"BlockCount":\#(count),"BlockBytesCount":\#(byteCount)}}"#)
+        }
+        return Response(
+            status: .ok, headers: [.contentType: "application/json", .uploadID: id.description],
+            body: ResponseBody(byteBuffer: ByteBuffer(string: lines.joined(separator: "\n") + "\n"))
+        )
+    }
+
+    private func admit() async throws -> (UploadID, UploadSlot) {
+        try await maker.checkLog()
+        try await maker.checkRoom()
+        let id = UploadID.random()
+        return (id, try slots.take(for: id))
+    }
+
+    private func form(
+        of request: Request, _ parameters: AddParameters, followsKubo: Bool
+    ) throws -> SingleRequestUpload.Request {
+        var log = maker.log
+        log[metadataKey: "request"] = request.headers[.requestID].map { "\($0)" }
+        let boundary = try MultipartBoundary(contentType: request.headers[.contentType])
+        var form = SingleRequestUpload.Request(parameters, boundary: boundary, log: log)
+        form.followsKubo = followsKubo
+        if try !Self.isCompressed(request.headers[.contentEncoding]) {
+            form.expectedByteCount = request.headers[.contentLength].flatMap { Int($0) }
+        }
+        return form
+    }
+
+    private func body(
+        of request: Request, _ slot: UploadSlot, received: @escaping (Int) -> Void
+    ) throws -> UploadBody {
+        let isCompressed = try Self.isCompressed(request.headers[.contentEncoding])
+        return UploadBody(request.body, isCompressed: isCompressed) { [metrics] count in
+            metrics.received(count)
+            slot.receive(count)
+            received(count)
+        }
     }
 
     private static func isCompressed(_ encoding: String?) throws -> Bool {

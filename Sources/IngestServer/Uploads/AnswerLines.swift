@@ -13,6 +13,7 @@ final class AnswerLines {
     private let streams: Bool
     private let requestID: String?
     private let reportsCIDv1: Bool
+    private let cidBase: Multibase
     let spool: ResponseSpool
     /// Lines that follow those in the spool.
     private var bytes: [UInt8] = []
@@ -29,12 +30,14 @@ final class AnswerLines {
     ///   - requestID: Included in an error line, to find the request in the log.
     init(
         dialect: AnswerDialect, streams: Bool, reportsCIDv1: Bool = false,
+        cidBase: Multibase = .base32,
         requestID: String? = nil, spool: ResponseSpool
     ) {
         self.dialect = dialect
         self.streams = streams
         self.reportsCIDv1 = reportsCIDv1
         self.requestID = requestID
+        self.cidBase = cidBase
         self.spool = spool
     }
 
@@ -74,7 +77,8 @@ final class AnswerLines {
         if let held, held.entry.cid != root.cid || held.entry.path != root.path {
             append(held.entry, held.allocations)
         }
-        append(root, held?.allocations ?? [], reuse: result.reuse)
+        for sibling in result.siblings { append(sibling, held?.allocations ?? []) }
+        append(root, held?.allocations ?? [], result: result)
         held = nil
         endArray()
     }
@@ -101,21 +105,22 @@ final class AnswerLines {
     }
 
     private func append(
-        _ entry: ImportedEntry, _ allocations: [PeerID], reuse: AddedOutput.Reuse? = nil
+        _ entry: ImportedEntry, _ allocations: [PeerID], result: UploadResult? = nil
     ) {
         separate()
         let cid = reportsCIDv1 ? entry.cid.asV1 : entry.cid
         switch dialect {
         case .cluster:
             AddedOutput.appendLine(
-                name: entry.path, cid: cid, size: entry.cumulativeByteCount,
-                allocations: allocations, reuse: reuse, to: &bytes)
+                name: entry.path, cid: cid, base: cidBase, size: entry.cumulativeByteCount,
+                allocations: allocations, reuse: result?.reuse,
+                otherRoots: result?.siblings.map(\.cid) ?? [], to: &bytes)
         case .kubo:
             // Kubo names a file without a name by its CID, and the directory around all not at all.
             let isNameless = entry.path.isEmpty && entry.kind != .directory
             let name = isNameless ? Array(cid.description.utf8) : entry.path
             KuboAddedOutput.appendLine(
-                name: name, cid: cid, size: entry.cumulativeByteCount, to: &bytes)
+                name: name, cid: cid, base: cidBase, size: entry.cumulativeByteCount, to: &bytes)
         }
     }
 }

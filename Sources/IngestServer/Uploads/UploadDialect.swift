@@ -22,6 +22,8 @@ extension HTTPField.Name {
     static let uploadMetadata = HTTPField.Name("Upload-Metadata")!
     static let uploadDeferLength = HTTPField.Name("Upload-Defer-Length")!
     static let uploadExpires = HTTPField.Name("Upload-Expires")!
+    static let uploadConcat = HTTPField.Name("Upload-Concat")!
+    static let uploadChecksum = HTTPField.Name("Upload-Checksum")!
     static let acceptPatch = HTTPField.Name("Accept-Patch")!
     static let methodOverride = HTTPField.Name("X-HTTP-Method-Override")!
     static let idempotencyKey = HTTPField.Name("Idempotency-Key")!
@@ -47,6 +49,14 @@ enum UploadDialect {
                 .protocolVersion,
                 "tus version \(version.prefix(20)) is not supported; use \(Self.tusVersion)")
         }
+        // Ignoring these would pin a piece of a file, or acknowledge unverified bytes.
+        for name: HTTPField.Name in [.uploadConcat, .uploadChecksum]
+        where request.headers[name] != nil {
+            throw Problem(
+                .badRequest,
+                "\(name.rawName) is not supported; disable parallel uploads and checksums in the tus client"
+            )
+        }
     }
 
     /// What tus wants of every answer, also of an error.
@@ -62,6 +72,21 @@ enum UploadDialect {
         switch self {
         case .draft: APIField.partialUpload
         case .tus: "application/offset+octet-stream"
+        }
+    }
+
+    /// Interop version 5 of the draft did not define a media type yet.
+    func requiresPatchType(_ request: Request) -> Bool {
+        self == .tus || request.headers[.uploadDraftInteropVersion] != "5"
+    }
+
+    /// tus clients retry after 503, but not after 429.
+    func admitting<Value>(_ admit: () throws -> Value) throws -> Value {
+        do {
+            return try admit()
+        } catch let error as UploadServiceError where self == .tus {
+            throw Problem(
+                .unavailable, error.description, retryAfterSeconds: error.retryAfterSeconds)
         }
     }
 
@@ -124,7 +149,9 @@ enum UploadDialect {
         case .tus:
             fields[.tusResumable] = Self.tusVersion
             fields[.uploadMetadata] = upload.metadata
-        case .draft: fields[.uploadComplete] = "?1"
+        case .draft:
+            fields[.uploadComplete] = "?1"
+            fields[.uploadLimit] = "min-size=0"
         }
         return fields
     }
@@ -163,7 +190,12 @@ enum UploadDialect {
 
     /// The file's name, as the client tells it in this dialect.
     func filename(_ request: Request) throws -> String? {
-        guard self == .tus, let text = request.headers[.uploadMetadata] else { return nil }
+        if self == .draft {
+            return request.headers[.contentDisposition].flatMap {
+                PartHeader.filename(inDisposition: $0)
+            }
+        }
+        guard let text = request.headers[.uploadMetadata] else { return nil }
         guard let values = UploadFields.metadata(text) else {
             throw Problem(
                 .badRequest, "Upload-Metadata must contain unique keys with base64 values")

@@ -36,6 +36,12 @@ struct UploadRoutes: Sendable {
                 try await add.respond(
                     to: $0.request, target: $0.target, context: $0.context, dialect: .kubo)
             },
+            Route(
+                .post, "/api/v0/dag/import", scopes: [.ingest], freshness: .local,
+                traits: [.audited, .beginsUpload, .kuboErrors]
+            ) {
+                try await add.importDAG($0)
+            },
             Route(.post, "/plans", scopes: [.read, .ingest], freshness: .local) { call in
                 let body = try await call.body()
                 try await maker.checkLog()
@@ -62,7 +68,14 @@ struct UploadRoutes: Sendable {
                 {
                     return response
                 }
-                return try .json(await upload(call.argument))
+                let status = try await upload(call.argument)
+                var response = try Response.json(status)
+                if let offset = status.offset, status.state != .aborted {
+                    response.headers[.uploadOffset] = "\(offset)"
+                    response.headers[.uploadComplete] = status.state == .open ? "?0" : "?1"
+                    response.headers[.cacheControl] = "no-store"
+                }
+                return response
             },
             // An offset query interrupts the request in progress and reopens the upload.
             Route(

@@ -46,7 +46,7 @@ struct UploadsRoute: Sendable {
             }
         }
         // What is refused leaves no upload that nobody knows of.
-        let slot = isAppending ? try slots.take() : nil
+        let slot = isAppending ? try dialect.admitting { try slots.take() } : nil
         let id: UploadID
         if let given, isKnown {
             // Its first request did not come to its end, or the answer to it did not.
@@ -142,7 +142,8 @@ struct UploadsRoute: Sendable {
         _ request: Request, _ text: String, _ context: APIContext
     ) async throws -> Response {
         try await here(request, text, context) { id, dialect in
-            guard Self.type(of: request) == dialect.patchType else {
+            guard Self.type(of: request) == dialect.patchType || !dialect.requiresPatchType(request)
+            else {
                 throw Problem(.mediaTypeUnsupported, "Content-Type must be \(dialect.patchType)")
             }
             try Self.refuseCoding(request)
@@ -157,7 +158,9 @@ struct UploadsRoute: Sendable {
                 try await append(
                     request, context, to: $0, at: offset, isLast: Self.isLast(request), dialect,
                     // The last byte may be here: who only says so takes no place of others.
-                    admit: { Self.hasContent(request) ? try slots.take() : nil })
+                    admit: {
+                        Self.hasContent(request) ? try dialect.admitting { try slots.take() } : nil
+                    })
             } orIfComplete: { upload in
                 guard offset == upload.length else { return nil }
                 try await Self.expectNothing(of: request, context, behind: upload)
@@ -238,8 +241,13 @@ struct UploadsRoute: Sendable {
         _ request: Request, _ text: String, _ context: APIContext
     ) async throws -> Response {
         try await here(request, text, context) { id, dialect in
-            try await uploads.using(id) {
-                try await $0.abort(reason: "cancelled by the client")
+            do {
+                try await uploads.using(id) {
+                    try await $0.abort(reason: "cancelled by the client")
+                }
+            } catch UploadServiceError.complete where dialect == .tus {
+                // Termination ends the upload resource. The pin has its own lifetime.
+                try await maker.forget(id)
             }
             return dialect.aborted
         }
@@ -257,6 +265,9 @@ struct UploadsRoute: Sendable {
                 "upload '\(text.prefix(64))' not found; use the ID from the Upload-ID header")
         }
         if let there = try await elsewhere(id, request, context) { return there }
+        if dialect == .tus, try await maker.isSingleRequest(id) {
+            throw Problem(.uploadGone, "upload \(id) was terminated or is not resumable")
+        }
         return try await answer(id, dialect)
     }
 
@@ -325,7 +336,7 @@ struct UploadsRoute: Sendable {
         var line: [UInt8] = []
         AddedOutput.appendLine(
             name: root.entry.path, cid: root.entry.cid, size: root.entry.cumulativeByteCount,
-            reuse: root.reuse, to: &line)
+            reuse: root.reuse, otherRoots: root.siblings.map(\.cid), to: &line)
         return dialect.response(
             CompleteUpload(progress, root.entry.cid), line: line)
     }

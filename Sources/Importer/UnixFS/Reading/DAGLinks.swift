@@ -4,7 +4,7 @@ import Multiformats
 package enum DAGLinks {
     /// Links of a block, in the order they stand in it.
     ///
-    /// Blocks of codecs other than dag-pb and dag-cbor count as having none.
+    /// Blocks of codecs other than dag-pb, dag-cbor and dag-json count as having none.
     ///
     /// - Throws: When the block is not what its codec says.
     package static func links(
@@ -24,12 +24,20 @@ package enum DAGLinks {
             } catch {
                 throw .malformedLinks(cid, reason: error.description)
             }
+        case .dagJSON:
+            do {
+                return try DagJSONLinkScanner.links(in: block)
+            } catch {
+                throw .malformedLinks(cid, reason: error.description)
+            }
         default: return []
         }
     }
 
     /// Whether a block of this codec has to be read to know what it links to.
-    package static func canHold(_ codec: Codec) -> Bool { codec == .dagPB || codec == .dagCBOR }
+    package static func canHold(_ codec: Codec) -> Bool {
+        codec == .dagPB || codec == .dagCBOR || codec == .dagJSON
+    }
 
     static func dagPB(
         _ cid: CID, _ block: UnsafeRawBufferPointer
