@@ -14,14 +14,14 @@ package struct KuboReadParameters: Sendable {
         package var errorCode: ErrorCode { .badParameter }
     }
 
-    /// At least one.
+    /// Empty only if no path is required.
     package let paths: [Path]
     private let items: [QueryItem]
 
-    package init(_ items: [QueryItem]) throws {
+    package init(_ items: [QueryItem], requiresPath: Bool = true) throws {
         self.items = items
         paths = try items.filter { $0.name == "arg" }.map { try Self.path($0.value ?? "") }
-        guard !paths.isEmpty else {
+        guard !paths.isEmpty || !requiresPath else {
             throw Invalid(
                 description:
                     "a CID or path is required; pass it as an argument, not on standard input")
@@ -75,7 +75,7 @@ package struct KuboReadParameters: Sendable {
         return shown.version == .v0 ? shown.description : try shown.text(base)
     }
 
-    private func value(_ names: [String]) -> String? {
+    package func value(_ names: [String]) -> String? {
         items.last { names.contains($0.name) }.map { $0.value ?? "" }
     }
 
