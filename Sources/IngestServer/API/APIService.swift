@@ -50,19 +50,23 @@ package struct APIService: Sendable {
             log.error("cannot read a local block", metadata: ["error": "\(error)"])
         }
         let views = StateViews(driver: driver, history: peer.history, monitor: monitor)
+        let pins = PinRoutes(
+            driver: driver, clock: peer.clock, versions: peer.versions,
+            recorder: peer.reconciler.recorder, log: log,
+            fetch: { try await fetches.submit($0) }
+        )
         let groups: [[Route]] = [
             UploadRoutes(uploads: uploads, maker: maker, slots: slots, metrics: metrics).routes,
             ContentRoute(reader: content, metrics: metrics).routes,
+            KuboContentRoutes(reader: content, scratch: peer.storage.scratch, metrics: metrics)
+                .routes,
+            ProviderRoutes(localID: peer.id, reader: content).routes,
             EntryRoutes(reader: content).routes,
             FilePlacementRoutes(reader: content, driver: driver, versions: peer.versions).routes,
             CompactionRoutes(compactor: compactor).routes,
             fetches.routes,
             PinStatusRoutes(driver: driver, monitor: monitor, startRepair: startRepair).routes,
-            PinRoutes(
-                driver: driver, clock: peer.clock, versions: peer.versions,
-                recorder: peer.reconciler.recorder, log: log,
-                fetch: { try await fetches.submit($0) }
-            ).routes,
+            pins.routes,
             ShardRoutes(views: views, liveness: peer.liveness, receipts: peer.receipts).routes,
             DatasetRoutes(views: views, liveness: peer.liveness).routes,
             MemberRoutes(
@@ -90,7 +94,7 @@ package struct APIService: Sendable {
             metrics: metrics, log: log)
         var compatible = responder
         let writes = CompatibleWriteRoutes(
-            native: responder.table, driver: driver, reader: content, fetcher: fetcher)
+            native: responder.table, pins: pins, reader: content, fetcher: fetcher)
         let statuses = CompatibleStatusRoutes(
             driver: driver, monitor: monitor, fetcher: fetcher, startRepair: startRepair)
         compatible.table = responder.table.overriding(

@@ -10,11 +10,8 @@ import UploadService
 
 /// Translates the writes of ipfs-cluster-ctl into requests of the native API.
 struct CompatibleWriteRoutes: Sendable {
-    /// The client has no undo, so removals get the default of `ingest-cli pin rm`.
-    private static let undoWindow = "24h"
-
     let native: RouteTable
-    let driver: any ReplicatedState
+    let pins: PinRoutes
     let reader: BlockReader
     let fetcher: PinFetcher
 
@@ -29,7 +26,7 @@ struct CompatibleWriteRoutes: Sendable {
             "/pins/{cid}", "/pins/ipfs/{cid}", "/pins/ipfs/{cid}/{path*}",
             "/pins/ipld/{cid}/{path*}",
         ]
-        let pins = paths.flatMap { path -> [Route] in
+        let changes = paths.flatMap { path -> [Route] in
             [
                 Route(
                     .post, path, scopes: [.ingest], freshness: .current, traits: .audited,
@@ -40,7 +37,7 @@ struct CompatibleWriteRoutes: Sendable {
                 },
             ]
         }
-        return [upload] + pins
+        return [upload] + changes
     }
 
     /// Updates a pinned root. Anything else is fetched, which needs no source if it is stored.
@@ -71,7 +68,7 @@ struct CompatibleWriteRoutes: Sendable {
     private func options(ofPin cid: CID, overriddenBy given: PinParameters, token: TokenRecord?)
         async throws -> PinParameters
     {
-        guard let root = try await driver.read({ $0.root(cid) }),
+        guard let root = try await pins.driver.read({ $0.root(cid) }),
             token?.mayListAllPins != false || root.owner == token?.id
         else {
             throw Problem(.pinNotFound, "\(cid) is not pinned, so its options cannot be copied")
@@ -103,9 +100,7 @@ struct CompatibleWriteRoutes: Sendable {
         }
         for job in jobs { try await fetcher.remove(job.id) }
         if let pin = try await document(of: cid) {
-            _ = try await forward(
-                call, to: APIPath.pin(of: pin.cid),
-                [QueryItem(name: "keep-for", value: Self.undoWindow)])
+            try await pins.removeRestorably(CID(pin.cid))
             return pin
         }
         guard let job = jobs.last else {
@@ -126,7 +121,7 @@ struct CompatibleWriteRoutes: Sendable {
     }
 
     private func document(of cid: CID) async throws -> PinDocument? {
-        try await driver.read { state in
+        try await pins.driver.read { state in
             state.pins(for: cid).first { $0.type == .meta }.map {
                 PinDocument(plain: $0, in: state)
             }

@@ -144,7 +144,9 @@ struct PinRoutes: Sendable {
     /// - Returns: `false` for what was not removed, or is gone.
     private func bringBack(_ cid: CID) async throws -> Bool {
         let isThere = try await driver.read { state in
-            state.allRemovedRoots.contains { $0.record.root == cid }
+            state.contentUploads(of: cid).contains {
+                state.savedPin(using: $0)?.removedUntil != nil
+            }
         }
         guard isThere else { return false }
         try await checkIsWritable()
@@ -175,18 +177,30 @@ struct PinRoutes: Sendable {
             try await driver.perform(.unpin(pin.root))
             return try .json(PinDocument(pin))
         }
-        try await driver.perform(.removeRoot(pin.root, until: LogTime(end)))
+        try await remove(pin.root, restorableUntil: LogTime(end))
+        var document = PinDocument(pin)
+        document.expireAt = end
+        return try .json(document)
+    }
+
+    /// Removes a root for a client that has no undo, with the default window of `ingest-cli pin rm`.
+    func removeRestorably(_ root: CID) async throws {
+        try await checkIsWritable()
+        let now = try await clock.synchronizeClusterTime().millisecondsSinceEpoch
+        try await remove(
+            root, restorableUntil: LogTime(millisecondsSinceEpoch: now + 24 * 3_600_000))
+    }
+
+    private func remove(_ root: CID, restorableUntil end: LogTime) async throws {
+        try await driver.perform(.removeRoot(root, until: end))
         do {
-            try await recorder.record(pin.root)
+            try await recorder.record(root)
         } catch {
             // Removal must work on a full disk.
             log.warning(
                 "cannot update the root record; retrying in the background",
-                metadata: ["root": "\(pin.root)", "error": "\(error)"])
+                metadata: ["root": "\(root)", "error": "\(error)"])
         }
-        var document = PinDocument(pin)
-        document.expireAt = end
-        return try .json(document)
     }
 
     /// What was removed before can still be ended at once.

@@ -66,7 +66,7 @@ paths:
             schema: {type: object, properties: {file: {type: string, format: binary}}}
       responses:
         "200":
-          description: One JSON line per entry. The last line is the root; with a base it also has stored_bytes and reused_bytes.
+          description: One JSON line per entry. The last line is the root; with a base it also has stored_bytes and reused_bytes, and for CARs with several roots other_roots.
           content: {application/json: {}}
         4XX: &failure
           description: The request was rejected. The body describes the problem and how to fix it.
@@ -102,6 +102,121 @@ paths:
           description: The version.
           content: {application/json: {schema: {type: object, required: [Version], properties: {Version: {type: string}}}}}
         4XX: *kuboFailure
+  /api/v0/cat:
+    post:
+      tags: [content]
+      operationId: kuboCat
+      summary: Read files.
+      security: [{token: [read]}]
+      parameters:
+        - {name: arg, in: query, required: true, description: 'CID[/path] or /ipfs/CID[/path]', schema: {type: string}}
+      responses:
+        "200":
+          description: Kubo's output. docs/gateway.md lists the options.
+          content: {'*/*': {}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+  /api/v0/ls:
+    post:
+      tags: [content]
+      operationId: kuboLs
+      summary: List directories.
+      security: [{token: [read]}]
+      parameters:
+        - {name: arg, in: query, required: true, description: 'CID[/path] or /ipfs/CID[/path]', schema: {type: string}}
+      responses:
+        "200":
+          description: Kubo's output. docs/gateway.md lists the options.
+          content: {'*/*': {}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+  /api/v0/get:
+    post:
+      tags: [content]
+      operationId: kuboGet
+      summary: Download a tree as tar.
+      security: [{token: [read]}]
+      parameters:
+        - {name: arg, in: query, required: true, description: 'CID[/path] or /ipfs/CID[/path]', schema: {type: string}}
+      responses:
+        "200":
+          description: Kubo's output. docs/gateway.md lists the options.
+          content: {'*/*': {}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+  /api/v0/dag/export:
+    post:
+      tags: [content]
+      operationId: kuboDagExport
+      summary: Export a DAG as a CAR.
+      security: [{token: [read]}]
+      parameters:
+        - {name: arg, in: query, required: true, description: 'CID[/path] or /ipfs/CID[/path]', schema: {type: string}}
+      responses:
+        "200":
+          description: Kubo's output. docs/gateway.md lists the options.
+          content: {'*/*': {}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+  /api/v0/block/get:
+    post:
+      tags: [content]
+      operationId: kuboBlockGet
+      summary: Read a block.
+      security: [{token: [read]}]
+      parameters:
+        - {name: arg, in: query, required: true, description: 'CID[/path] or /ipfs/CID[/path]', schema: {type: string}}
+      responses:
+        "200":
+          description: Kubo's output. docs/gateway.md lists the options.
+          content: {'*/*': {}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+  /api/v0/block/stat:
+    post:
+      tags: [content]
+      operationId: kuboBlockStat
+      summary: Get the size of a block.
+      security: [{token: [read]}]
+      parameters:
+        - {name: arg, in: query, required: true, description: 'CID[/path] or /ipfs/CID[/path]', schema: {type: string}}
+      responses:
+        "200":
+          description: Kubo's output. docs/gateway.md lists the options.
+          content: {'*/*': {}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+  /api/v0/dag/import:
+    post:
+      tags: [add]
+      operationId: kuboDagImport
+      summary: Import CAR files and pin their roots. Accepts the pin options of /add.
+      security: [{token: [ingest]}]
+      parameters:
+        - {name: stats, in: query, description: 'Also report the block count and size', schema: {type: boolean}}
+      requestBody: *form
+      responses:
+        "200":
+          description: One Root line per root.
+          content: {application/json: {}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+  /routing/v1/providers/{cid}:
+    parameters: [{name: cid, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [content]
+      operationId: providers
+      summary: Delegated routing. Names this peer as the provider of stored content.
+      security: [{token: [read]}]
+      parameters:
+        - {name: filter-protocols, in: query, description: 'Comma-separated transfer protocols', schema: {type: string}}
+        - {name: filter-addrs, in: query, description: 'Comma-separated address protocols', schema: {type: string}}
+      responses:
+        "200":
+          description: The providers; none if the CID is not stored.
+          content: {application/json: {schema: {type: object, required: [Providers]}}, application/x-ndjson: {}}
+        4XX: *failure
+        5XX: *unable
 
   /uploads:
     get:
@@ -216,7 +331,7 @@ paths:
       summary: Retrieve content by CID (trustless gateway). Every block is verified before it is sent.
       security: [{token: [read]}]
       parameters:
-        - {name: format, in: query, description: 'If omitted, return the file content or the directory listing', schema: {enum: [raw, car, tar]}}
+        - {name: format, in: query, description: 'If omitted, return the file content or the directory listing', schema: {enum: [raw, car, tar, dag-cbor, dag-json]}}
         - {name: root, in: query, description: 'A pinned root that contains the CID; its index saves a search', schema: {type: string}}
         - {name: dag-scope, in: query, schema: {enum: [block, entity, all], default: all}}
         - {name: entity-bytes, in: query, description: 'Inclusive range FROM:TO. Negative offsets count from the end of the file; * means the end', schema: {type: string, examples: ['0:1023', '-1024:*']}}
