@@ -5,6 +5,7 @@ import Telemetry
 struct BackgroundJobs {
     let scrubber: Scrubber
     let compactor: Compactor
+    private(set) var repairer: Repairer?
     private(set) var all: [any BackgroundWorker]
 
     init(_ configuration: DaemonConfiguration, peer: LocalPeer, reader: BlockReader) throws {
@@ -26,11 +27,11 @@ struct BackgroundJobs {
                 publish: { try await IndexPublisher(peer.commits).publish($0, for: $1) }),
         ]
         if let network = peer.client {
-            all.append(
-                Repairer(
-                    peer.transfers, network: network, reader: reader, scrubber: scrubber,
-                    budget: budget, gracePeriod: peer.settings.gracePeriod, timers: timers))
+            repairer = Repairer(
+                peer.transfers, network: network, reader: reader, scrubber: scrubber,
+                budget: budget, gracePeriod: peer.settings.gracePeriod, timers: timers)
         }
+        if let repairer { all.append(repairer) }
         if let settings = configuration.backups {
             all.append(
                 RegularBackups(

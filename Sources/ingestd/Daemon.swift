@@ -1,15 +1,10 @@
 import ClusterCore
 import Foundation
-import Hummingbird
-import HummingbirdCore
-import HummingbirdTLS
 import ImportPipeline
 import IngestAPI
 import IngestServer
 import Logging
 import Multiformats
-import NIOCore
-import NIOSSL
 import Pinset
 import PosixIO
 import ReplicatedLog
@@ -30,23 +25,18 @@ struct Daemon: Sendable {
     /// How long requests under way may go on after the daemon is told to stop.
     private static let shutdownPatience = Duration.seconds(60)
 
-    /// Connections of clients at once, and of peers: each takes memory before anybody knows whose it is.
-    private static let connectionLimit = 8192
-
-    /// For servers, which would tell of every connection.
-    private static let silent = Logger(label: "http", factory: { _ in SwiftLogNoOpLogHandler() })
-
     let configuration: DaemonConfiguration
     let log: Logger
     /// Held for the life of the process.
     private let lock: DirectoryLock
     let peer: LocalPeer
+    let reader: BlockReader
     let api: APIService
     /// `nil` for a machine that is alone.
     private let cluster: ClusterConnection?
     private let responder: PeerResponder?
     /// `nil` where no traces are wanted.
-    private let tracer: RequestTracer?
+    let tracer: RequestTracer?
     /// Started once the peer is ready.
     private let workers: [any BackgroundWorker]
 
@@ -118,18 +108,19 @@ struct Daemon: Sendable {
             log: log)
         // A process that was killed may have made directories without coming to this.
         try FileSystem.synchronizeDirectory(directory)
-        let reader = BlockReader(
+        reader = BlockReader(
             peer: peer.id, driver: driver, storage: storage, network: client, log: log)
         let jobs = try BackgroundJobs(configuration, peer: peer, reader: reader)
         api = APIService(
             peer: peer, settings: APISettings(configuration), reader: reader,
-            scrubber: jobs.scrubber, compactor: jobs.compactor, workers: peer.workers,
+            scrubber: jobs.scrubber, compactor: jobs.compactor, repairer: jobs.repairer,
+            workers: peer.workers,
             slabs: SlabPool(spareCount: Self.spareBufferCount),
             voters: { try await cluster?.managed?.voters() ?? [:] })
-        workers = jobs.all
+        workers = jobs.all + [FetchWorker(fetcher: api.fetcher, settings: configuration.fetch)]
         let reads = PeerReadService(
             reader: reader, makeReadable: { [peer] in try await peer.reconciler.makeReadable() })
-        responder = cluster.map { [peer, api] cluster in
+        responder = cluster.map { [peer, api, reader] cluster in
             PeerResponder(
                 peer: peer, intake: ShardIntake(peer.transfers), reader: reader,
                 reads: { try await reads.respond(to: $0) }, info: { cluster.info },
@@ -153,21 +144,6 @@ struct Daemon: Sendable {
 
     /// Serves until SIGTERM or SIGINT, then lets requests under way finish.
     func run() async throws {
-        let application = Application(
-            responder: TracedResponder(inner: api.responder, tracer: tracer),
-            server: try .ingest(
-                tls: configuration.certificate?.serverConfiguration,
-                idleTimeout: configuration.idleTimeout, isPeerPort: false),
-            configuration: ApplicationConfiguration(
-                address: .hostname(configuration.host, port: configuration.port),
-                serverName: "ingestd/" + Version.text, reuseAddress: true,
-                availableConnectionsDelegate: .maximum(Self.connectionLimit, logger: Self.silent)),
-            onServerRunning: { channel in
-                log.notice(
-                    "listening",
-                    metadata: ["address": "\(channel.localAddress?.description ?? "?")"])
-            },
-            logger: Self.silent)
         let ready = AsyncStream.makeStream(of: Void.self)
         let places = AsyncStream.makeStream(of: PeerPlace.self)
         // They are stopped from the last to the first.
@@ -186,10 +162,7 @@ struct Daemon: Sendable {
         } else {
             places.continuation.yield(place())
         }
-        let server = ListeningService(
-            server: application, address: "\(configuration.host):\(configuration.port)",
-            setting: .listen)
-        services.append(WaitingService(until: ready.stream, then: server))
+        services += try clientServers(after: ready.stream)
         var settings = ServiceGroupConfiguration(
             services: services.map {
                 .init(
@@ -202,7 +175,7 @@ struct Daemon: Sendable {
         try await ServiceGroup(configuration: settings).run()
     }
 
-    private func place(addresses: [String] = []) -> PeerPlace {
+    func place(addresses: [String] = []) -> PeerPlace {
         PeerPlace(addresses: addresses, zone: configuration.zone, host: configuration.hostTag)
     }
 
@@ -213,7 +186,9 @@ struct Daemon: Sendable {
             if let tokens = configuration.tokens {
                 group.addTask { try await tokens.file.watch(log) }
             }
-            if let certificate = configuration.certificate {
+            for case let certificate? in [
+                configuration.certificate, configuration.gateway?.certificate,
+            ] {
                 group.addTask { try await certificate.watch(log) }
             }
             if let tracer { group.addTask { await tracer.exporter.run() } }
@@ -240,33 +215,6 @@ struct Daemon: Sendable {
                 if spare > Self.spareByteLimit { ProcessFigures.trim() }
             }
         }
-    }
-
-    private func peerServer(
-        _ cluster: ClusterConnection, _ responder: PeerResponder,
-        whenListening: @escaping @Sendable (PeerPlace) -> Void
-    ) throws -> some Service {
-        let settings = cluster.settings
-        let server = Application(
-            responder: TracedResponder(inner: responder, tracer: tracer),
-            server: try .ingest(
-                tls: cluster.credentials.serverConfiguration,
-                idleTimeout: configuration.idleTimeout, isPeerPort: true),
-            configuration: ApplicationConfiguration(
-                address: .hostname(settings.host, port: settings.port),
-                serverName: "ingestd/" + Version.text, reuseAddress: true,
-                availableConnectionsDelegate: .maximum(Self.connectionLimit, logger: Self.silent)),
-            onServerRunning: { channel in
-                let port = channel.localAddress?.port ?? settings.port
-                log.notice(
-                    "listening for peers",
-                    metadata: ["address": "\(channel.localAddress?.description ?? "?")"])
-                let address = settings.address(port: port, machineName: configuration.machineName)
-                whenListening(place(addresses: [address]))
-            },
-            logger: Self.silent)
-        return ListeningService(
-            server: server, address: "\(settings.host):\(settings.port)", setting: .peerListen)
     }
 
 }

@@ -7,6 +7,8 @@ extension APISettings {
             defaultReplicas: configuration.cluster?.copyCount ?? 1)
         if let tokens = configuration.tokens { fileTokens = { tokens.file.content } }
         defaultErasure = configuration.cluster?.erasure
+        fetch = configuration.fetch
+        corsOrigins = configuration.corsOrigins
         hostNames = configuration.apiNames
         requestRate = configuration.requestRate
         certificateExpiry = { configuration.certificate?.content.end }

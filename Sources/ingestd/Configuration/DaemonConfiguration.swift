@@ -77,6 +77,10 @@ struct DaemonConfiguration: Sendable {
     var machineName: String
     var timers: Timers
     var maxVersion: Int
+    var compatibilityAddress: (host: String, port: Int)?
+    var gateway: GatewayConfiguration?
+    var corsOrigins: Set<String>
+    var fetch: FetchSettings
 
     init(
         dataDirectory: String, _ values: SettingValues, machineName: String
@@ -136,11 +140,19 @@ struct DaemonConfiguration: Sendable {
         certificate = try values.serverCertificate(.tlsCertificate, .tlsKey)
         let tokenFile = values.text(.tokenFile)
         tokens = tokenFile.isEmpty ? nil : try AccessTokens(path: tokenFile)
-        try refuseExposure()
+        gateway = try GatewayConfiguration(values)
+        corsOrigins = try values.corsOrigins()
+        fetch = try values.fetchSettings()
+        try refuseExposure(host, port)
+        if !values.text(.compatibilityListen).isEmpty {
+            let address = try values.address(.compatibilityListen)
+            try refuseExposure(address.host, address.port)
+            compatibilityAddress = address
+        }
     }
 
     /// Beyond loopback nobody may read or write without being known, nor listen in.
-    private func refuseExposure() throws {
+    private func refuseExposure(_ host: String, _ port: Int) throws {
         if ["127.0.0.1", "::1", "localhost"].contains(host) || host.hasPrefix("127.") { return }
         let missing = [certificate == nil ? "TLS" : nil, tokens == nil ? "a token" : nil]
             .compactMap(\.self).joined(separator: " and ")

@@ -204,17 +204,18 @@ struct Setting: Sendable {
             http://127.0.0.1:4318/v1/traces. Empty: disabled.
             """)
 
-    static let all: [Setting] = general + timers
+    static let all: [Setting] = general + gateway + timers
 
     private static let general = [
         listen, tlsCertificate, tlsKey, tokenFile, apiNames, idleTimeout, uploadLease, maxUploads,
-        requestRate, peerName,
+        requestRate, compatibilityListen, corsOrigins, peerName,
         zone, hostTag,
         clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdUser, etcdPasswordFile,
         etcdCompact, etcdClientListen,
         etcdPeerListen, etcdQuota, peerListen, advertise,
         copies, erasure, maxVersion, keptCommands, gracePeriod, repairRate, capacity,
         headroom, scrubRate, scrubPeriod,
+        pinSources, pinAuthority, pinTimeout,
         backupDirectory, backupInterval, backupCount,
         logLevel, logFormat, tracesEndpoint,
     ]

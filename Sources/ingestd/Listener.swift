@@ -1,0 +1,33 @@
+import Hummingbird
+import HummingbirdCore
+import IngestAPI
+import IngestServer
+import Logging
+import NIOCore
+import ServiceLifecycle
+
+/// An address at which the daemon serves HTTP, and the setting that it comes from.
+struct Listener: Sendable {
+    /// Each connection takes memory before its client is authenticated.
+    private static let connectionLimit = 8192
+    /// Hummingbird would log every connection.
+    private static let silent = Logger(label: "http", factory: { _ in SwiftLogNoOpLogHandler() })
+
+    let host: String
+    let port: Int
+    let setting: Setting
+
+    func service<Responder: HTTPResponder>(
+        _ responder: Responder, server: HTTPServerBuilder,
+        whenBound: @escaping @Sendable (SocketAddress?) -> Void
+    ) -> any Service where Responder.Context == APIContext {
+        let application = Application(
+            responder: responder, server: server,
+            configuration: ApplicationConfiguration(
+                address: .hostname(host, port: port), serverName: "ingestd/" + Version.text,
+                reuseAddress: true,
+                availableConnectionsDelegate: .maximum(Self.connectionLimit, logger: Self.silent)),
+            onServerRunning: { whenBound($0.localAddress) }, logger: Self.silent)
+        return ListeningService(server: application, address: "\(host):\(port)", setting: setting)
+    }
+}
