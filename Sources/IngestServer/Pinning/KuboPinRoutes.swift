@@ -1,0 +1,164 @@
+import ClusterCore
+import HTTPTypes
+import Hummingbird
+import Importer
+import IngestAPI
+import Multiformats
+import Pinset
+import UploadService
+
+/// The `pin` commands of Kubo's RPC API.
+struct KuboPinRoutes: Sendable {
+    let fetcher: PinFetcher
+    let pins: PinRoutes
+    let reader: BlockReader
+
+    var routes: [Route] {
+        forms(of: "add", .ingest, add) + forms(of: "rm", .admin, remove)
+            + forms(of: "ls", .read, list)
+            + forms(of: "update", .ingest, update).prefix(1)
+    }
+
+    /// ipfs-cluster's proxy also takes the argument as the last path component.
+    private func forms(
+        of command: String, _ scope: AccessScope,
+        _ handler: @escaping @Sendable (KuboReadParameters, APICall) async throws -> Response
+    ) -> [Route] {
+        let (path, isRead) = ("/api/v0/pin/" + command, scope == .read)
+        return [path, path + "/{cid}"].map { pattern in
+            Route(
+                .post, pattern, scopes: [scope], freshness: .current,
+                availability: isRead ? .withStaleState : .whenReady,
+                traits: isRead ? [.kuboErrors] : [.kuboErrors, .audited], label: path
+            ) { call in
+                var items = try call.query()
+                if pattern != path { items.append(QueryItem(name: "arg", value: call.argument)) }
+                return try await handler(KuboReadParameters(items, requiresPath: !isRead), call)
+            }
+        }
+    }
+
+    /// Responds when all roots are pinned. The fetches continue if the client disconnects.
+    private func add(_ parameters: KuboReadParameters, _ call: APICall) async throws -> Response {
+        try Self.requireRecursive(parameters)
+        let cids = try await resolve(parameters, for: call)
+        let response = try Self.output(cids, parameters)
+        var pin = PinParameters()
+        pin.name = parameters.value(["name", "n"]) ?? ""
+        var jobs: [FetchJob] = []
+        for cid in cids { jobs.append(try await fetcher.submit(cid, pin: pin, token: call.token)) }
+        for job in jobs { _ = try await fetcher.wait(for: job.id) }
+        return response
+    }
+
+    private func remove(_ parameters: KuboReadParameters, _ call: APICall) async throws -> Response
+    {
+        try Self.requireRecursive(parameters)
+        let cids = try await resolve(parameters, for: call)
+        let response = try Self.output(cids, parameters)
+        for root in Set(try await records(of: cids).map(\.root)) {
+            try await pins.removeRestorably(root)
+        }
+        return response
+    }
+
+    /// Pins the second argument with the options of the first, and fetches only the difference.
+    private func update(_ parameters: KuboReadParameters, _ call: APICall) async throws -> Response
+    {
+        let cids = try await resolve(parameters, for: call)
+        guard cids.count == 2 else {
+            throw Problem(
+                .badParameter,
+                "expected the old and the new CID, got \(cids.count.counting("argument"))")
+        }
+        let unpins = try parameters.flag("unpin") ?? true
+        guard call.caller.isAdmin || !unpins else {
+            throw Problem(
+                .forbidden, "removing the old pin requires the admin scope; pass --unpin=false")
+        }
+        let response = try Self.output(cids, parameters)
+        let old = try await records(of: [cids[0]])[0]
+        if cids[0].asV1 == cids[1].asV1 { return response }
+        var pin = PinParameters()
+        pin.name = old.options.name
+        pin.metadata = old.options.metadata.dictionary
+        let job = try await fetcher.submit(
+            cids[1], pin: pin.storedLike(old), base: old.root.description,
+            replaces: unpins ? old.root : nil, token: call.token)
+        _ = try await fetcher.wait(for: job.id)
+        return response
+    }
+
+    private func list(_ parameters: KuboReadParameters, _ call: APICall) async throws -> Response {
+        let type = parameters.value(["type", "t"]) ?? "all"
+        guard ["all", "recursive", "direct"].contains(type) else {
+            throw Problem(
+                .badParameter,
+                "cannot list pins of type '\(type.prefix(40))'; only roots are listed, use all or recursive"
+            )
+        }
+        let name = parameters.value(["name", "n"]) ?? ""
+        let showsNames = try parameters.flag("names") == true || !name.isEmpty
+        var listed: [(cid: String, fields: [String: String])] = []
+        func append(_ roots: [RootRecord]) throws {
+            for root in roots
+            where type != "direct" && (name.isEmpty || root.options.name.contains(name)) {
+                let fields = ["Type": "recursive", "Name": showsNames ? root.options.name : ""]
+                listed.append((try parameters.text(of: root.root), fields))
+            }
+        }
+        if parameters.paths.isEmpty {
+            try await pins.driver.forEachPageOfRoots(append)
+        } else {
+            try append(await records(of: resolve(parameters, for: call)))
+        }
+        guard try parameters.flag("stream", "s") == true else {
+            return try .json([
+                "Keys": Dictionary(listed.map { ($0.cid, $0.fields) }) { first, _ in first }
+            ])
+        }
+        var response = try Response.lines(
+            listed.map { $0.fields.merging(["Cid": $0.cid]) { first, _ in first } })
+        response.headers[.contentType] = APIField.json
+        return response
+    }
+
+    /// A path below a root is resolved in stored content.
+    private func resolve(_ parameters: KuboReadParameters, for call: APICall) async throws -> [CID]
+    {
+        var cids: [CID] = []
+        for path in parameters.paths {
+            if path.names.isEmpty {
+                cids.append(path.root)
+                continue
+            }
+            guard call.token?.mayListAllPins ?? true else {
+                throw Problem(.forbidden, "resolving a path requires the read scope; pass a CID")
+            }
+            cids.append(
+                try await reader.open(path.root).resolve(path.names, below: path.root).terminal)
+        }
+        return cids
+    }
+
+    private func records(of cids: [CID]) async throws -> [RootRecord] {
+        try await pins.driver.read { state in
+            try cids.map { cid in
+                guard let root = state.root(cid) else {
+                    throw Problem(.pinNotFound, "\(cid) is not pinned or pinned indirectly")
+                }
+                return root
+            }
+        }
+    }
+
+    private static func requireRecursive(_ parameters: KuboReadParameters) throws {
+        guard try parameters.flag("recursive", "r") == false else { return }
+        throw Problem(.badParameter, "all pins are recursive; omit recursive=false")
+    }
+
+    /// Built before any change, so that an invalid output option changes nothing.
+    private static func output(_ cids: [CID], _ parameters: KuboReadParameters) throws -> Response {
+        try .json(["Pins": cids.map { try parameters.text(of: $0) }])
+    }
+}
