@@ -177,7 +177,7 @@ import Testing
             #expect(await hints.next()?.isIncomplete == true)
             for number in UInt8(1)...5 { _ = try await driver.append(Sample.join(number)) }
             let merged = await hints.next()
-            #expect(merged?.effects.contains(.membership) == true)
+            #expect(merged?.changes.membership == true)
             #expect(merged?.isIncomplete == false)
         }
     }

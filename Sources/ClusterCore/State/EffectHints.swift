@@ -10,15 +10,13 @@ package struct EffectHints: Equatable, Sendable {
     /// Bounds the memory of a slow consumer.
     private static let keyLimit = 65_536
 
-    package var effects: [Effect] {
-        changes.endedUploads.sorted().map(Effect.uploadEnded)
-            + (changes.membership ? [Effect.membership] : [])
-    }
-
     fileprivate mutating func add(_ effect: Effect) {
-        guard !isIncomplete else { return }
-        changes.add(effect)
-        if changes.count > Self.keyLimit { self = EffectHints(isIncomplete: true) }
+        guard !isIncomplete, case .changed(let new) = effect else { return }
+        if changes.count + new.count > Self.keyLimit {
+            self = EffectHints(isIncomplete: true)
+        } else {
+            changes.add(effect)
+        }
     }
 }
 
