@@ -20,7 +20,8 @@ struct CheckConfigCommand: AsyncParsableCommand {
         _ = try settings.configuration(values)
         for setting in Setting.all {
             let text = values.text(setting)
-            let shown = setting.name == Setting.etcd.name ? EtcdAccess.redacted(text) : text
+            let mayHaveSecret = [Setting.etcd.name, Setting.pinSources.name].contains(setting.name)
+            let shown = mayHaveSecret ? EtcdAccess.redacted(text) : text
             print("\(setting.name): \(shown)")
         }
     }
