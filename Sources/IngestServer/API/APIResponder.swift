@@ -13,9 +13,9 @@ package struct APIResponder: HTTPResponder {
     package typealias Context = APIContext
 
     var table: RouteTable
-    var pages: PageGuard
+    let pages: PageGuard
     /// `nil` without tokens.
-    var access: AccessControl?
+    let access: AccessControl?
     let rates: RequestRates?
     let phase: @Sendable () -> PeerPhase
     let resolver: RootResolver

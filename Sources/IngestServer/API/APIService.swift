@@ -17,7 +17,7 @@ package struct APIService: Sendable {
     /// - Parameter voters: Whether each voter's etcd works; empty unless the peers manage etcd.
     package init(
         peer: LocalPeer, settings: APISettings, reader: BlockReader, scrubber: Scrubber,
-        compactor: Compactor, repairer: Repairer? = nil, workers: WorkerRegistry, slabs: SlabPool,
+        compactor: Compactor, repairer: Repairer?, workers: WorkerRegistry, slabs: SlabPool,
         voters: @escaping @Sendable () async throws -> [PeerID: Bool]
     ) {
         let (driver, log, metrics) = (peer.driver, peer.log, DaemonMetrics())
@@ -44,61 +44,96 @@ package struct APIService: Sendable {
             metrics: metrics, localID: peer.id, driver: driver, monitor: monitor,
             scrubber: scrubber, workers: workers, slots: slots,
             certificateExpiry: settings.certificateExpiry)
-        var content = reader
-        content.whenDamaged = { error in
-            if case BlockReadError.corrupt = error { metrics.foundCorruptBlock() }
-            log.error("cannot read a local block", metadata: ["error": "\(error)"])
-        }
-        let views = StateViews(driver: driver, history: peer.history, monitor: monitor)
+        let content = Self.reportingDamage(reader, to: metrics, log: log)
         let pins = PinRoutes(
             driver: driver, clock: peer.clock, versions: peer.versions,
-            recorder: peer.reconciler.recorder, log: log,
-            fetch: { try await fetches.submit($0) }
-        )
+            recorder: peer.reconciler.recorder, log: log, fetch: { try await fetches.submit($0) })
         let groups: [[Route]] = [
             UploadRoutes(uploads: uploads, maker: maker, slots: slots, metrics: metrics).routes,
-            ContentRoute(reader: content, metrics: metrics).routes,
-            KuboContentRoutes(reader: content, scratch: peer.storage.scratch, metrics: metrics)
-                .routes,
-            ProviderRoutes(localID: peer.id, reader: content).routes,
-            EntryRoutes(reader: content).routes,
-            FilePlacementRoutes(reader: content, driver: driver, versions: peer.versions).routes,
-            CompactionRoutes(compactor: compactor).routes,
             fetches.routes,
-            PinStatusRoutes(driver: driver, monitor: monitor, startRepair: startRepair).routes,
             pins.routes,
-            ShardRoutes(views: views, liveness: peer.liveness, receipts: peer.receipts).routes,
-            DatasetRoutes(views: views, liveness: peer.liveness).routes,
-            MemberRoutes(
-                localID: peer.id, driver: driver, liveness: peer.liveness, monitor: monitor
-            ).routes,
-            OperationRoutes(
-                localID: peer.id, localName: peer.settings.name, driver: driver, scrubber: scrubber
-            ).routes,
+            PinStatusRoutes(driver: driver, monitor: monitor, startRepair: startRepair).routes,
+            PinningServiceRoutes(localID: peer.id, fetcher: fetcher, pins: pins).routes,
+            KuboPinRoutes(fetcher: fetcher, pins: pins, reader: content).routes,
+            Self.contentRoutes(of: peer, reader: content, metrics: metrics),
+            Self.clusterRoutes(of: peer, monitor: monitor, scrubber: scrubber),
+            CompactionRoutes(compactor: compactor).routes,
             TokenRoutes(
                 driver: driver, liveness: peer.liveness, isAuthenticationEnabled: access != nil
             ).routes,
             MonitoringRoutes(monitor: monitor, collector: collector).routes,
-            ClusterHealthRoutes(monitor: monitor).routes,
             WorkerRoutes(registry: workers).routes,
             PageRoutes().routes,
         ]
-        let freshness = FreshnessGate(driver: driver) { try await peer.reconciler.makeReadable() }
-        responder = APIResponder(
-            table: RouteTable(Array(groups.joined())),
-            pages: PageGuard(
-                names: access == nil ? settings.hostNames : nil,
-                cors: CORSPolicy(origins: settings.corsOrigins)), access: access,
-            rates: settings.requestRate.map(RequestRates.init), phase: { peer.phase },
-            resolver: RootResolver(driver: driver), freshness: peer.client == nil ? nil : freshness,
-            metrics: metrics, log: log)
-        var compatible = responder
+        let table = RouteTable(Array(groups.joined()))
         let writes = CompatibleWriteRoutes(
-            native: responder.table, pins: pins, reader: content, fetcher: fetcher)
+            native: table, pins: pins, reader: content, fetcher: fetcher)
         let statuses = CompatibleStatusRoutes(
             driver: driver, monitor: monitor, fetcher: fetcher, startRepair: startRepair)
-        compatible.table = responder.table.overriding(
-            writes.routes + statuses.routes + InapplicableRoutes.routes)
-        compatibilityResponder = compatible
+        var shared = Self.makeResponder(for: table, of: peer, settings: settings, access: access)
+        responder = shared
+        shared.table = table.overriding(writes.routes + statuses.routes + InapplicableRoutes.routes)
+        compatibilityResponder = shared
+    }
+
+    private static func contentRoutes(
+        of peer: LocalPeer, reader: BlockReader, metrics: DaemonMetrics
+    ) -> [Route] {
+        let groups: [[Route]] = [
+            ContentRoute(reader: reader, metrics: metrics).routes,
+            KuboContentRoutes(reader: reader, scratch: peer.storage.scratch, metrics: metrics)
+                .routes,
+            ProviderRoutes(localID: peer.id, reader: reader).routes,
+            EntryRoutes(reader: reader).routes,
+            FilePlacementRoutes(reader: reader, driver: peer.driver, versions: peer.versions)
+                .routes,
+        ]
+        return Array(groups.joined())
+    }
+
+    private static func clusterRoutes(
+        of peer: LocalPeer, monitor: HealthMonitor, scrubber: Scrubber
+    ) -> [Route] {
+        let (id, driver, liveness) = (peer.id, peer.driver, peer.liveness)
+        let views = StateViews(driver: driver, history: peer.history, monitor: monitor)
+        let groups: [[Route]] = [
+            ShardRoutes(views: views, liveness: liveness, receipts: peer.receipts).routes,
+            DatasetRoutes(views: views, liveness: liveness).routes,
+            MemberRoutes(localID: id, driver: driver, liveness: liveness, monitor: monitor).routes,
+            OperationRoutes(
+                localID: id, localName: peer.settings.name, driver: driver, scrubber: scrubber
+            ).routes,
+            ClusterHealthRoutes(monitor: monitor).routes,
+            KuboNodeRoutes(localID: id, driver: driver).routes,
+        ]
+        return Array(groups.joined())
+    }
+
+    private static func makeResponder(
+        for table: RouteTable, of peer: LocalPeer, settings: APISettings, access: AccessControl?
+    ) -> APIResponder {
+        let pages = PageGuard(
+            names: access == nil ? settings.hostNames : nil,
+            cors: CORSPolicy(origins: settings.corsOrigins))
+        let freshness = FreshnessGate(driver: peer.driver) {
+            try await peer.reconciler.makeReadable()
+        }
+        return APIResponder(
+            table: table, pages: pages, access: access,
+            rates: settings.requestRate.map(RequestRates.init), phase: { peer.phase },
+            resolver: RootResolver(driver: peer.driver),
+            freshness: peer.client == nil ? nil : freshness,
+            metrics: DaemonMetrics(), log: peer.log)
+    }
+
+    private static func reportingDamage(
+        _ reader: BlockReader, to metrics: DaemonMetrics, log: Logger
+    ) -> BlockReader {
+        var reader = reader
+        reader.whenDamaged = { error in
+            if case BlockReadError.corrupt = error { metrics.foundCorruptBlock() }
+            log.error("cannot read a local block", metadata: ["error": "\(error)"])
+        }
+        return reader
     }
 }

@@ -5,7 +5,6 @@ import Importer
 import IngestAPI
 import Multiformats
 import Pinset
-import ShardPlanner
 import UploadService
 
 /// Translates the writes of ipfs-cluster-ctl into requests of the native API.
@@ -73,7 +72,7 @@ struct CompatibleWriteRoutes: Sendable {
         else {
             throw Problem(.pinNotFound, "\(cid) is not pinned, so its options cannot be copied")
         }
-        let (options, policy) = (root.options, root.options.policy)
+        let options = root.options
         var pin = PinParameters()
         pin.name = given.name.isEmpty ? options.name : given.name
         pin.expiry =
@@ -81,15 +80,7 @@ struct CompatibleWriteRoutes: Sendable {
             ?? options.expireAt.map { .at(WallTime(milliseconds: $0.millisecondsSinceEpoch)) }
         pin.metadata = options.metadata.dictionary.filter { $0.key != PinMetadata.ownerKey }
         pin.origins = options.origins
-        pin.userAllocations = policy.userAllocations
-        pin.shardByteLimit = options.shardLimitByteCount ?? PinParameters.defaultShardByteLimit
-        switch policy.redundancy {
-        case .replicas(let minimum, let maximum):
-            pin.replication = try ReplicationFactors(minimum: minimum, maximum: maximum)
-        case .erasure(let scheme, let minimum):
-            pin.erasure = try ErasureParameters(parsing: scheme.description, minimum: minimum)
-        }
-        return pin
+        return try pin.storedLike(root)
     }
 
     private func unpin(_ call: APICall) async throws -> PinDocument {

@@ -47,7 +47,7 @@ struct Route: Sendable {
     let traits: Traits
     /// The path in metrics and in the OpenAPI description.
     let label: String
-    var handler: @Sendable (APICall) async throws -> Response
+    let handler: @Sendable (APICall) async throws -> Response
 
     /// By default a read is `current` and served with stale state; a write is `onMiss` and is
     /// served only when the peer is ready.

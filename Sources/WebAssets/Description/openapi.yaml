@@ -452,6 +452,147 @@ paths:
       summary: Get a pin and its allocated peers.
       security: [{token: [read]}]
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
+  /pinning/pins:
+    get:
+      tags: [pins]
+      operationId: pinningList
+      summary: List pins (Pinning Service API).
+      security: [{token: [read, ingest]}]
+      parameters:
+        - {name: cid, in: query, schema: {type: string}}
+        - {name: name, in: query, schema: {type: string}}
+        - {name: match, in: query, schema: {type: string}}
+        - {name: status, in: query, schema: {type: string}}
+        - {name: before, in: query, schema: {type: string}}
+        - {name: after, in: query, schema: {type: string}}
+        - {name: meta, in: query, schema: {type: string}}
+        - {name: limit, in: query, schema: {type: string}}
+      responses:
+        "200": {description: A PinResults object., content: {application/json: {}}}
+        4XX: &pinningFailure {description: A Failure object., content: {application/json: {schema: {type: object, required: [error]}}}}
+        5XX: *pinningFailure
+    post:
+      tags: [pins]
+      operationId: pinningAdd
+      summary: Queue a pin request.
+      security: [{token: [ingest]}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, required: [cid], properties: {cid: {type: string}, name: {type: string}, origins: {type: array, items: {type: string}}, meta: {type: object, additionalProperties: {type: string}}}}}}}
+      responses:
+        "202": {description: A PinStatus object., content: {application/json: {}}}
+        4XX: *pinningFailure
+        5XX: *pinningFailure
+
+  /pinning/pins/{id}:
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [pins]
+      operationId: pinningStatus
+      summary: Get the status of a pin request.
+      security: [{token: [read, ingest]}]
+      responses:
+        "200": {description: A PinStatus object., content: {application/json: {}}}
+        4XX: *pinningFailure
+        5XX: *pinningFailure
+    post:
+      tags: [pins]
+      operationId: pinningReplace
+      summary: Pin another CID, then remove this pin.
+      security: [{token: [admin]}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, required: [cid], properties: {cid: {type: string}, name: {type: string}, origins: {type: array, items: {type: string}}, meta: {type: object, additionalProperties: {type: string}}}}}}}
+      responses:
+        "202": {description: A PinStatus object., content: {application/json: {}}}
+        4XX: *pinningFailure
+        5XX: *pinningFailure
+    delete:
+      tags: [pins]
+      operationId: pinningRemove
+      summary: Cancel a request. Removing its pin requires admin.
+      security: [{token: [ingest]}]
+      responses:
+        "202": {description: Removed.}
+        4XX: *pinningFailure
+        5XX: *pinningFailure
+
+  /api/v0/pin/add:
+    post:
+      tags: [pins]
+      operationId: kuboPinAdd
+      summary: Fetch and pin DAGs.
+      security: [{token: [ingest]}]
+      parameters:
+        - {name: arg, in: query, schema: {type: string}}
+        - {name: name, in: query, schema: {type: string}}
+      responses:
+        "200": {description: Kubo's output., content: {application/json: {}}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+
+  /api/v0/pin/rm:
+    post:
+      tags: [pins]
+      operationId: kuboPinRemove
+      summary: Remove pins, restorable for 24 hours.
+      security: [{token: [admin]}]
+      parameters:
+        - {name: arg, in: query, schema: {type: string}}
+      responses:
+        "200": {description: Kubo's output., content: {application/json: {}}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+
+  /api/v0/pin/ls:
+    post:
+      tags: [pins]
+      operationId: kuboPinList
+      summary: List pinned roots.
+      security: [{token: [read]}]
+      parameters:
+        - {name: arg, in: query, schema: {type: string}}
+        - {name: type, in: query, schema: {type: string}}
+        - {name: name, in: query, schema: {type: string}}
+        - {name: names, in: query, schema: {type: string}}
+        - {name: stream, in: query, schema: {type: string}}
+      responses:
+        "200": {description: Kubo's output., content: {application/json: {}}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+
+  /api/v0/pin/update:
+    post:
+      tags: [pins]
+      operationId: kuboPinUpdate
+      summary: Pin the second arg with the options of the first.
+      security: [{token: [ingest]}]
+      parameters:
+        - {name: arg, in: query, schema: {type: string}}
+        - {name: unpin, in: query, schema: {type: string}}
+      responses:
+        "200": {description: Kubo's output., content: {application/json: {}}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+
+  /api/v0/repo/stat:
+    post:
+      tags: [pins]
+      operationId: kuboRepoStat
+      summary: Get the used space and capacity of the cluster.
+      security: [{token: [read]}]
+      responses:
+        "200": {description: Kubo's output., content: {application/json: {}}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+
+  /api/v0/id:
+    post:
+      tags: [pins]
+      operationId: kuboID
+      summary: Get the identity of this peer.
+      security: [{token: [read]}]
+      responses:
+        "200": {description: Kubo's output., content: {application/json: {}}}
+        4XX: *kuboFailure
+        5XX: *kuboFailure
+
   /fetches:
     get:
       tags: [pins]
