@@ -111,11 +111,10 @@ package final class StateStore: Sendable {
 extension StateStore {
     /// Restores the state where the last transaction left it; an empty one from a new file.
     package func loadState() throws(StateStoreError) -> PinsetState {
-        let rows = try loadRows()
-        guard !rows.isEmpty else { return PinsetState() }
+        guard let restored = try restoreRows() else { return PinsetState() }
         let state: PinsetState
         do {
-            state = try PinsetState(rows: rows)
+            state = try restored.get()
         } catch {
             if case .newerVersion(_, let found, let known) = error {
                 throw .newerFormat(path: path, found: found, known: known)
@@ -131,6 +130,30 @@ extension StateStore {
         return state
     }
 
+    /// Decodes the rows from a cursor, so that a restart needs memory only for the state.
+    ///
+    /// - Returns: `nil` if there are no rows.
+    private func restoreRows() throws(StateStoreError) -> Result<PinsetState, WireError>? {
+        try Self.naming(path) {
+            try pool.read { [path] db -> Result<PinsetState, WireError>? in
+                let saved = try Row.fetchCursor(db, sql: Self.allRows)
+                guard let first = try saved.next() else { return nil }
+                var failure: (any Error)?
+                let rows = sequence(first: try StateRow(first, path: path)) { _ -> StateRow? in
+                    do { return try saved.next().map { try StateRow($0, path: path) } } catch {
+                        failure = error
+                        return nil
+                    }
+                }
+                let state = Result { () throws(WireError) in try PinsetState(rows: rows) }
+                if let failure { throw failure }
+                return state
+            }
+        }
+    }
+
+    private static let allRows = "SELECT kind, key, value FROM state ORDER BY kind, key"
+
     /// All rows of the state as of one transaction, in order of table and key.
     package func loadRows() throws(StateStoreError) -> [StateRow] {
         var rows: [StateRow] = []
@@ -142,8 +165,7 @@ extension StateStore {
     func forEachSavedRow(_ body: (StateRow) throws -> Void) throws(StateStoreError) {
         try Self.naming(path) {
             try pool.read { [path] db in
-                let sql = "SELECT kind, key, value FROM state ORDER BY kind, key"
-                let saved = try Row.fetchCursor(db, sql: sql)
+                let saved = try Row.fetchCursor(db, sql: Self.allRows)
                 while let row = try saved.next() { try body(try StateRow(row, path: path)) }
             }
         }
