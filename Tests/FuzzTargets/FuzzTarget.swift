@@ -13,7 +13,7 @@ import ShardStorage
 
 /// Readers of what strangers and disks hand in, each with what must hold for every input: no crash, and
 /// where there are two ways to a result, one result.
-package enum FuzzTarget: String, CaseIterable, Sendable {
+public enum FuzzTarget: String, CaseIterable, Sendable {
     case multipart
     case contentType = "content-type"
     case car, cbor, cid, command, dag
@@ -22,9 +22,18 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case peerID = "peer-id"
     case receipt, records, snapshot
     case unixFS = "unixfs"
+    case dagJSON = "dag-json"
+    case fragmentTrailer = "fragment-trailer"
+    case gateway
+    case index
+    case peerRead = "peer-read"
+    case peerRequest = "peer-request"
+    case pinningRequest = "pinning-request"
+    case rootReceipt = "root-receipt"
+    case sectionHead = "section-head"
 
     /// Traps when something does not hold.
-    package func run(_ bytes: [UInt8]) {
+    public func run(_ bytes: [UInt8]) {
         switch self {
         case .multipart: Self.multipart(bytes)
         case .contentType: _ = try? MultipartBoundary(contentType: Self.text(bytes))
@@ -42,6 +51,15 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
         case .records: Self.records(bytes)
         case .snapshot: Self.snapshot(bytes)
         case .unixFS: Self.unixFS(bytes)
+        case .dagJSON: Self.dagJSON(bytes)
+        case .fragmentTrailer: Self.fragmentTrailer(bytes)
+        case .gateway: ReadFuzzing.gateway(bytes)
+        case .index: ReadFuzzing.index(bytes)
+        case .peerRead: ReadFuzzing.peerRead(bytes)
+        case .peerRequest: Self.peerRequest(bytes)
+        case .pinningRequest: Self.pinningRequest(bytes)
+        case .rootReceipt: Self.rootReceipt(bytes)
+        case .sectionHead: Self.sectionHead(bytes)
         }
     }
 

@@ -1,1 +1,0 @@
-../../../../Sources/ClusterCore/Identity/IdentityError.swift

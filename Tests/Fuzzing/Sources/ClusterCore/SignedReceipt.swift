@@ -1,1 +1,0 @@
-../../../../Sources/ClusterCore/Transport/SignedReceipt.swift

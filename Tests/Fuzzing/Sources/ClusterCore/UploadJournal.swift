@@ -1,1 +1,0 @@
-../../../../Sources/ClusterCore/Storage/UploadJournal.swift
