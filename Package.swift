@@ -214,9 +214,9 @@ let package = Package(
         .target(
             name: "FuzzTargets",
             dependencies: [
-                "ClusterCore", "DatasetIndex", "ImportPipeline", "Importer", "IngestAPI",
-                "Multiformats", "Pinset", "PosixIO", "SeededRandom", "ShardPlanner", "ShardStorage",
-                "Spill",
+                "ClusterCore", "DatasetIndex", "ErasureCoding", "ImportPipeline", "Importer",
+                "IngestAPI", "Multiformats", "Pinset", "PosixIO", "SeededRandom", "ShardPlanner",
+                "ShardStorage", "Spill",
                 .product(name: "NIOCore", package: "swift-nio"),
             ], path: "Tests/FuzzTargets"),
         .target(
