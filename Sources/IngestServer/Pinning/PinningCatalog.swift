@@ -60,7 +60,7 @@ struct PinningCatalog: Sendable {
         -> PinningStatus?
     {
         if let token, !token.mayListAllPins, root.owner != token.id {
-            return job.flatMap { $0.state == .pinned ? status(of: $0) : nil }
+            return job.flatMap { $0.state == .pinned ? self.status(of: $0) : nil }
         }
         let pin = PinningRequest(
             cid: root.root, name: root.options.name, origins: root.options.origins,
