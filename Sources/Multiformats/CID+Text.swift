@@ -1,6 +1,5 @@
 extension CID: CustomStringConvertible {
-    /// Reads a CID's text in any base we know: `Qm…`, or with the multibase characters
-    /// b B z k K f F.
+    /// Reads a CID's text in any base we know: `Qm…`, or with a `Multibase` prefix.
     public init(_ text: String) throws(CIDError) {
         let characters = Array(text.utf8)
         guard characters.count <= Self.maximumTextByteCount else {

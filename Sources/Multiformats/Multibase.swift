@@ -13,7 +13,7 @@ public enum MultibaseError: Error, Equatable, Sendable, CustomStringConvertible 
         switch self {
         case .empty: "the text is empty"
         case .unknownBase(let character):
-            "unknown multibase prefix “\(character)”; expected one of b B z k K f F"
+            "unknown multibase prefix “\(character)”; expected one of b c f k m t u v z, in either case"
         case .invalidCharacter(let base, let offset):
             "character \(offset + 1) is not valid in \(base.name)"
         case .incomplete(let base):
@@ -31,6 +31,17 @@ public enum Multibase: UInt8, CaseIterable, Sendable {
     case base36 = 0x6b  // k
     case base36Upper = 0x4b  // K
     case base58btc = 0x7a  // z
+    case base32Pad = 0x63  // c
+    case base32PadUpper = 0x43  // C
+    case base32Hex = 0x76  // v
+    case base32HexUpper = 0x56  // V
+    case base32HexPad = 0x74  // t
+    case base32HexPadUpper = 0x54  // T
+    case base58flickr = 0x5a  // Z
+    case base64 = 0x6d  // m
+    case base64Pad = 0x4d  // M
+    case base64URL = 0x75  // u
+    case base64URLPad = 0x55  // U
 
     /// The name in the multibase table, as in Kubo's `--cid-base`.
     package var name: String {
@@ -42,6 +53,17 @@ public enum Multibase: UInt8, CaseIterable, Sendable {
         case .base36: "base36"
         case .base36Upper: "base36upper"
         case .base58btc: "base58btc"
+        case .base32Pad: "base32pad"
+        case .base32PadUpper: "base32padupper"
+        case .base32Hex: "base32hex"
+        case .base32HexUpper: "base32hexupper"
+        case .base32HexPad: "base32hexpad"
+        case .base32HexPadUpper: "base32hexpadupper"
+        case .base58flickr: "base58flickr"
+        case .base64: "base64"
+        case .base64Pad: "base64pad"
+        case .base64URL: "base64url"
+        case .base64URLPad: "base64urlpad"
         }
     }
 
@@ -62,20 +84,19 @@ public enum Multibase: UInt8, CaseIterable, Sendable {
 
     /// Appends `bytes` as text without the character that names the base.
     func append(_ bytes: UnsafeRawBufferPointer, to text: inout [UInt8]) {
-        switch self {
-        case .base16, .base16Upper: appendBits(bytes, bitsPerCharacter: 4, to: &text)
-        case .base32, .base32Upper: appendBits(bytes, bitsPerCharacter: 5, to: &text)
-        case .base36, .base36Upper, .base58btc: appendWhole(bytes, to: &text)
-        }
+        guard let bitsPerCharacter else { return appendWhole(bytes, to: &text) }
+        let start = text.count
+        appendBits(bytes, bitsPerCharacter: bitsPerCharacter, to: &text)
+        while !(text.count - start).isMultiple(of: groupLength) { text.append(UInt8(ascii: "=")) }
     }
 
     /// The bytes of `text[start...]`, which has no character naming the base.
     func decodeBody(_ text: [UInt8], from start: Int) throws(MultibaseError) -> [UInt8] {
-        switch self {
-        case .base16, .base16Upper: try decodeBits(text, from: start, bitsPerCharacter: 4)
-        case .base32, .base32Upper: try decodeBits(text, from: start, bitsPerCharacter: 5)
-        case .base36, .base36Upper, .base58btc: try decodeWhole(text, from: start)
-        }
+        guard let bitsPerCharacter else { return try decodeWhole(text, from: start) }
+        guard (text.count - start).isMultiple(of: groupLength) else { throw .incomplete(self) }
+        var digits = text
+        for _ in 1..<groupLength where digits.last == UInt8(ascii: "=") { digits.removeLast() }
+        return try decodeBits(digits, from: start, bitsPerCharacter: bitsPerCharacter)
     }
 
     // MARK: Alphabets
@@ -84,46 +105,57 @@ public enum Multibase: UInt8, CaseIterable, Sendable {
         switch self {
         case .base16: "0123456789abcdef"
         case .base16Upper: "0123456789ABCDEF"
-        case .base32: "abcdefghijklmnopqrstuvwxyz234567"
-        case .base32Upper: "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
+        case .base32, .base32Pad: "abcdefghijklmnopqrstuvwxyz234567"
+        case .base32Upper, .base32PadUpper: "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
         case .base36: "0123456789abcdefghijklmnopqrstuvwxyz"
         case .base36Upper: "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"
         case .base58btc: "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
+        case .base58flickr: "123456789abcdefghijkmnopqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ"
+        case .base32Hex, .base32HexPad: "0123456789abcdefghijklmnopqrstuv"
+        case .base32HexUpper, .base32HexPadUpper: "0123456789ABCDEFGHIJKLMNOPQRSTUV"
+        case .base64, .base64Pad: "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+        case .base64URL, .base64URLPad:
+            "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
         }
     }
 
-    /// The digit a character stands for. Base 58 alone tells upper and lower case apart, as in
-    /// go-multibase.
-    private func digit(_ character: UInt8) -> UInt32? {
-        let lower = character | 0x20
-        let isDecimal = character >= 0x30 && character <= 0x39
-        let isLetter = lower >= 0x61 && lower <= 0x7a
+    private var radix: Int { alphabet.utf8CodeUnitCount }
+
+    /// `nil` unless the radix is a power of two.
+    private var bitsPerCharacter: Int? {
+        radix.nonzeroBitCount == 1 ? radix.trailingZeroBitCount : nil
+    }
+
+    /// The text is padded with `=` to a multiple of this length (RFC 4648).
+    private var groupLength: Int {
         switch self {
-        case .base16, .base16Upper:
-            if isDecimal { return UInt32(character - 0x30) }
-            return lower >= 0x61 && lower <= 0x66 ? UInt32(lower - 0x61) + 10 : nil
-        case .base32, .base32Upper:
-            if isLetter { return UInt32(lower - 0x61) }
-            return character >= 0x32 && character <= 0x37 ? UInt32(character - 0x32) + 26 : nil
-        case .base36, .base36Upper:
-            if isDecimal { return UInt32(character - 0x30) }
-            return isLetter ? UInt32(lower - 0x61) + 10 : nil
-        case .base58btc:
-            let digit = character < 128 ? Self.base58Digits[Int(character)] : 255
-            return digit == 255 ? nil : UInt32(digit)
+        case .base32Pad, .base32PadUpper, .base32HexPad, .base32HexPadUpper: 8
+        case .base64Pad, .base64URLPad: 4
+        default: 1
         }
     }
 
-    /// The digit of each ASCII character in base 58, 255 for those that are none.
-    private static let base58Digits: [UInt8] = {
-        var digits = [UInt8](repeating: 255, count: 128)
-        Multibase.base58btc.alphabet.withUTF8Buffer {
-            for (digit, character) in $0.enumerated() { digits[Int(character)] = UInt8(digit) }
+    private func digit(_ character: UInt8) -> UInt32? {
+        let digit = Self.digits[Int(rawValue) << 8 | Int(character)]
+        return digit == 255 ? nil : UInt32(digit)
+    }
+
+    /// Digit values by prefix and character, 255 for invalid characters. Bases up to 36 ignore
+    /// case, as in go-multibase.
+    private static let digits: [UInt8] = {
+        var digits = [UInt8](repeating: 255, count: 128 << 8)
+        for base in Multibase.allCases {
+            for digit in 0..<base.radix {
+                let character = Int(base.alphabet.utf8Start[digit])
+                let index = Int(base.rawValue) << 8 | character
+                digits[index] = UInt8(digit)
+                if base.radix <= 36, character >= 0x41 { digits[index ^ 0x20] = UInt8(digit) }
+            }
         }
         return digits
     }()
 
-    // MARK: Bases of 16 and 32: bit by bit
+    // MARK: Bases of 16, 32 and 64: bit by bit
 
     private func appendBits(
         _ bytes: UnsafeRawBufferPointer, bitsPerCharacter: Int, to text: inout [UInt8]
@@ -181,7 +213,7 @@ public enum Multibase: UInt8, CaseIterable, Sendable {
 
     /// The number of digits that fit a 32-bit limb, and the base to that power.
     private var limb: (digitCount: Int, base: UInt64) {
-        self == .base58btc ? (5, 656_356_768) : (6, 2_176_782_336)
+        radix == 58 ? (5, 656_356_768) : (6, 2_176_782_336)
     }
 
     private func appendWhole(_ bytes: UnsafeRawBufferPointer, to text: inout [UInt8]) {
@@ -213,7 +245,7 @@ public enum Multibase: UInt8, CaseIterable, Sendable {
             position += wordByteCount
         }
 
-        let isBase58 = self == .base58btc
+        let isBase58 = radix == 58
         withUnsafeTemporaryAllocation(
             of: UInt8.self, capacity: limbs.count * digitCount
         ) { characters in
@@ -238,7 +270,7 @@ public enum Multibase: UInt8, CaseIterable, Sendable {
         _ text: [UInt8], from start: Int
     ) throws(MultibaseError) -> [UInt8] {
         let digitsPerLimb = limb.digitCount
-        let base: UInt32 = self == .base58btc ? 58 : 36
+        let base = UInt32(radix)
         var zeroCount = 0
         while start + zeroCount < text.count, digit(text[start + zeroCount]) == 0 { zeroCount += 1 }
 

@@ -52,6 +52,24 @@ struct MultibaseTests {
         }
     }
 
+    /// Computed with Python's `base64` module and, for base 58, its integers.
+    @Test(arguments: [
+        "c7p7746lfomqq====", "C7P7746LFOMQQ====", "vvfvvsub5ecgg", "VVFVVSUB5ECGG",
+        "tvfvvsub5ecgg====", "TVFVVSUB5ECGG====", "m+//+eWVzIQ", "M+//+eWVzIQ==", "u-__-eWVzIQ",
+        "U-__-eWVzIQ==", "ZaxT69V6RSi",
+    ])
+    func otherAlphabetsAndPaddingMatchPython(text: String) throws {
+        let bytes: [UInt8] = [0xFB, 0xFF, 0xFE] + Array("yes!".utf8)
+        let base = try #require(Multibase(rawValue: text.utf8.first ?? 0))
+        #expect(try Multibase.decode(text) == bytes)
+        #expect(bytes.withUnsafeBytes { base.encode($0) } == text)
+    }
+
+    @Test(arguments: ["MAA", "MAA=", "MA===", "M====", "MA=AA", "mAA==", "caa", "u+w"])
+    func wrongPaddingOrAlphabetIsRejected(text: String) {
+        #expect(throws: MultibaseError.self) { try Multibase.decode(text) }
+    }
+
     @Test func damageIsToldApart() {
         #expect(throws: MultibaseError.empty) { try Multibase.decode("") }
         #expect(throws: MultibaseError.unknownBase("x")) { try Multibase.decode("xyz") }
