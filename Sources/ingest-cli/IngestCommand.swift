@@ -21,6 +21,7 @@ struct IngestCommand: AsyncParsableCommand {
         subcommands: [
             AddCommand.self, GetCommand.self, CatCommand.self, LsCommand.self, ShardsCommand.self,
             PinCommand.self, VersionsCommand.self, DiffCommand.self, PruneCommand.self,
+            MirrorCommand.self,
             CompactCommand.self,
             StatusCommand.self, UploadsCommand.self, PeersCommand.self, VerifyCommand.self,
             ScrubCommand.self, ReceiptCommand.self, RebalanceCommand.self, ReadOnlyCommand.self,

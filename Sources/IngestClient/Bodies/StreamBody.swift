@@ -23,8 +23,10 @@ final class StreamBody: SourceBody, @unchecked Sendable {
     private var isStarted = false
     private var isComplete = false
 
-    init(_ body: any SourceBody) {
+    /// - Parameter offset: The bytes that an earlier process has uploaded.
+    init(_ body: any SourceBody, from offset: UInt64 = 0) {
         self.body = body
+        (start, end) = (offset, offset)
     }
 
     /// For a stream, known once the end has been read.
@@ -84,7 +86,7 @@ final class StreamBody: SourceBody, @unchecked Sendable {
     private func readPiece() async throws {
         if !isStarted {
             isStarted = true
-            try await body.begin(at: 0)
+            try await body.begin(at: start)
         }
         guard let piece = try await body.next() else {
             isComplete = true

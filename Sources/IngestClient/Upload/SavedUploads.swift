@@ -28,6 +28,7 @@ final class SavedUploads: Sendable {
     private let lock: DirectoryLock
     private var path: String { directory + "/upload.json" }
     private var blocksPath: String { directory + "/base-blocks" }
+    var sectionsPath: String { directory + "/sections" }
 
     /// - Parameter words: What makes two adds the same.
     /// - Throws: `SourceError` when another process is at the same add; `IOError` when nothing can be
@@ -86,7 +87,9 @@ final class SavedUploads: Sendable {
 
     func save(_ upload: SavedUpload, base: BaseBlocks?) throws {
         var upload = upload
-        upload.base = base.map { .init(root: $0.root.description, isComplete: $0.isComplete) }
+        if let base {
+            upload.base = .init(root: base.root.description, isComplete: base.isComplete)
+        }
         try base?.save(to: blocksPath)
         try FileSystem.saveFile(path, try JSONBody.encode(upload), permissions: 0o600)
     }
@@ -95,6 +98,7 @@ final class SavedUploads: Sendable {
     func clear() throws {
         try FileSystem.removeFile(path)
         try FileSystem.removeFile(blocksPath)
+        try FileSystem.removeFile(sectionsPath)
     }
 
     /// There is nothing to go on with any more.

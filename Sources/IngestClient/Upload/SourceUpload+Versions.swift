@@ -33,7 +33,9 @@ extension SourceUpload {
     /// - Parameter newBlocks: Receives the blocks that would be stored.
     /// - Returns: `nil` if there is no base.
     package func preview(newBlocks: any BlockSink) async throws -> VersionPlan? {
-        guard let root = try await resolveBase(), let base = try await download(root) else {
+        guard let root = try await context.resolveBase(name: parameters.pin.name),
+            let base = try await context.baseBlocks(root)
+        else {
             return nil
         }
         return try await makePlan(base, newBlocks: newBlocks)
@@ -50,12 +52,14 @@ extension SourceUpload {
         if let saved = try lockedState?.load(), isPlannable {
             if let outcome = try await resume(saved) { return outcome }
         }
-        guard let root = try await resolveBase() else { return try await send() }
+        guard let root = try await context.resolveBase(name: parameters.pin.name) else {
+            return try await send()
+        }
         guard isPlannable else {
             parameters.base = root.description
             return try await send()
         }
-        guard let base = try await download(root) else { return try await send() }
+        guard let base = try await context.baseBlocks(root) else { return try await send() }
         let plan = try await makePlan(base)
         context.onEntry = { _ in }
         return try await partial(plan).send()
@@ -92,59 +96,6 @@ extension SourceUpload {
         upload.parameters.overrides = ImportOptions.Overrides()
         upload.parameters.base = plan.base.root.description
         return upload
-    }
-
-    // MARK: The base
-
-    private func resolveBase() async throws -> CID? {
-        var (name, query) = (parameters.pin.name, [QueryItem]())
-        if case .root(let text, let owner) = context.base {
-            guard !text.isEmpty else {
-                throw SourceError("the base is empty; specify a CID or a dataset name")
-            }
-            name = text
-            if let owner { query = [QueryItem(name: "owner", value: owner)] }
-        }
-        guard context.base != .disabled, !name.isEmpty else { return nil }
-        return try await requestBase {
-            let document: BaseDocument = try await client.get("/bases/\(escaped(name))", query)
-            return try CID(document.root)
-        }
-    }
-
-    private func download(_ root: CID) async throws -> BaseBlocks? {
-        try await requestBase {
-            try await BaseBlocks.download(root, client, scratch: context.workshop.scratch)
-        }
-    }
-
-    /// - Returns: `nil` if the upload proceeds without a base.
-    private func requestBase<Value>(_ request: () async throws -> Value) async throws -> Value? {
-        var (retries, rejectionCount) = (context.retries, 0)
-        let isExplicit = context.base != .newestVersion
-        while true {
-            do {
-                let value = try await request()
-                retries.noteProgress()
-                return value
-            } catch let error as ClientError {
-                if [.pathUnknown, .upgradeRequired].contains(error.errorCode) {
-                    let notice = "the service does not support bases yet; uploading everything"
-                    if isExplicit { context.notify(notice) }
-                    return nil
-                }
-                // A base that lost data stays unavailable, and a full upload is what repairs it.
-                if !error.isOfService { rejectionCount += 1 }
-                if context.isResumable, error.isPassing, rejectionCount <= 4 {
-                    try await retries.wait(after: error)
-                    continue
-                }
-                guard !isExplicit, !error.isOfService else { throw error }
-                // The upload itself reports errors of the address or the token.
-                if error.isPassing { context.notify("uploading without a base: \(error.cause)") }
-                return nil
-            }
-        }
     }
 
     // MARK: Planning

@@ -48,6 +48,9 @@ struct CommandOutcome: Error {
             )
         case let closed as OutputClosed where closed.isByReader: self.init(.local, nil)
         case let closed as OutputClosed: self = CommandOutcome(closed.cause)
+        case let error as MirrorSourceError:
+            self.init(
+                Self.code(of: error.cause), "cannot read from the source: \(error.cause.cause)")
         case let error as ClientError: self.init(Self.code(of: error), "\(error)")
         case let error as IOError: self.init(error.isNoSpace ? .noSpace : .local, "\(error)")
         case is FileChanged, is SourceChanged: self.init(.changed, "\(error)")

@@ -46,14 +46,22 @@ struct ServiceOptions: ParsableArguments {
     }
 
     private func configuration() throws -> ServiceConfiguration {
-        var configuration = try ServiceConfiguration(
-            address: api ?? environment("INGEST_API") ?? "http://127.0.0.1:9094")
+        try configuration(
+            address: api ?? environment("INGEST_API") ?? "http://127.0.0.1:9094",
+            tokenFile: tokenFile ?? Self.path(inVariable: "INGEST_TOKEN_FILE"), caFile: nil)
+    }
+
+    /// - Parameter caFile: Overrides `--ca-file`.
+    func configuration(address: String, tokenFile: RawArgument?, caFile: RawArgument?) throws
+        -> ServiceConfiguration
+    {
+        var configuration = try ServiceConfiguration(address: address)
         configuration.proxy = try ForwardProxy.selected(
             for: configuration, environment: environment)
-        if let path = caFile ?? Self.path(inVariable: "INGEST_CA_FILE") {
+        if let path = caFile ?? self.caFile ?? Self.path(inVariable: "INGEST_CA_FILE") {
             configuration.caFile = (path.description, try TypedFile(path).trimmedText())
         }
-        if let path = tokenFile ?? Self.path(inVariable: "INGEST_TOKEN_FILE") {
+        if let path = tokenFile {
             configuration.token = try TypedFile(path).token()
         }
         configuration.idleTimeout = try FlagValue.duration(

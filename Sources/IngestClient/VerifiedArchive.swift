@@ -1,11 +1,10 @@
 import FileImport
-import IngestClient
 import Multiformats
 import PosixIO
 
 /// The blocks of a CAR in the order they arrive, each verified against its CID. Workers verify
 /// while more blocks arrive.
-struct VerifiedArchive {
+package struct VerifiedArchive {
     /// Bytes that have arrived and not been taken.
     private static let windowByteCount = 8 << 20
     private static let batchByteCount = 256 << 10
@@ -27,7 +26,7 @@ struct VerifiedArchive {
     private var isEnded = false
     private var ready: ArraySlice<CARReader.Section> = []
 
-    init(_ stream: ContentStream, workers: WorkerPool, meter: ProgressMeter) {
+    package init(_ stream: ContentStream, workers: WorkerPool, meter: ProgressMeter) {
         self.stream = stream
         self.workers = workers
         self.meter = meter
@@ -36,7 +35,7 @@ struct VerifiedArchive {
     /// The next block; `nil` when the archive is complete and all blocks were taken.
     ///
     /// - Throws: `VerificationError.wrongBytes`, or what is wrong with the archive or connection.
-    mutating func next() async throws -> CARReader.Section? {
+    package mutating func next() async throws -> CARReader.Section? {
         while ready.isEmpty {
             try await receive()
             guard !underWay.isEmpty else { return nil }

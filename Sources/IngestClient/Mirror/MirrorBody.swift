@@ -1,0 +1,147 @@
+import FileImport
+import Importer
+import Multiformats
+import PosixIO
+import Spill
+
+/// The source of a mirror failed, as opposed to its destination.
+package struct MirrorSourceError: Error {
+    package let cause: ClientError
+}
+
+/// A DAG of one service as a CAR in depth-first order, without the blocks of a base.
+///
+/// The bytes depend only on the root and the base. After an error, `next` continues where it was.
+///
+/// `@unchecked Sendable`: the `StreamBody` around it requests one piece at a time.
+final class MirrorBody: SourceBody, @unchecked Sendable {
+    private let root: CID
+    private let source: ServiceClient
+    private let base: BaseBlocks?
+    private let log: SectionLog
+    private var walk: DAGWalk
+    /// The step whose block has not been loaded yet.
+    private var step: DAGWalk.Step?
+    private var archive: VerifiedArchive?
+    private var blocks: BlockPrefetch
+    private var piece = TransferBuffer(capacity: 0)
+    private var sectionCount = 0
+    /// The CAR offsets of the next section and of the first byte to send.
+    private var position: UInt64 = 0
+    private var start: UInt64 = 0
+
+    init(
+        _ root: CID, from source: ServiceClient, base: BaseBlocks?, log: SectionLog,
+        scratch: any ScratchSpace
+    ) {
+        self.root = root
+        self.source = source
+        self.base = base
+        self.log = log
+        blocks = BlockPrefetch(source, in: root)
+        walk = DAGWalk(
+            terminal: root, scope: .all, listsDuplicates: false, scratch: scratch,
+            seed: UInt64.random(in: 0...UInt64.max))
+    }
+
+    deinit { blocks.cancel() }
+
+    var byteCount: UInt64? { nil }
+
+    var omissions: [WalkOmissions] { [] }
+
+    func begin(at offset: UInt64) {
+        precondition(position == 0, "a mirror body is read once")
+        start = offset
+    }
+
+    func next() async throws -> TransferBuffer? {
+        do {
+            if position == 0 { try await open() }
+            while piece.byteCount < FormReader.pieceByteCount / 2, try await advance() {}
+        } catch {
+            // The requests in flight have probably failed too.
+            blocks.cancel()
+            (blocks, archive) = (BlockPrefetch(source, in: root), nil)
+            if let cause = error as? ClientError { throw MirrorSourceError(cause: cause) }
+            throw error
+        }
+        defer { piece = TransferBuffer(capacity: 2 * FormReader.pieceByteCount) }
+        return piece.byteCount > 0 ? piece : nil
+    }
+
+    func finish() -> ImportedEntry {
+        ImportedEntry(path: [], cid: root, cumulativeByteCount: 0, fileByteCount: 0, kind: .file)
+    }
+
+    func abandon() {}
+
+    /// If every block is needed, one response provides them in the order of the walk.
+    private func open() async throws {
+        if base == nil, start == 0 {
+            archive = VerifiedArchive(
+                try await source.openArchive(root, path: [], listsDuplicates: false),
+                workers: try WorkerPool(name: "verify", threadCount: ProcessorCount.available),
+                meter: ProgressMeter())
+        }
+        emit(CARHeader(roots: [root]).encoded)
+    }
+
+    /// - Returns: `false` at the end of the DAG.
+    private func advance() async throws -> Bool {
+        try Task.checkCancellation()
+        let current = try step ?? walk.next()
+        step = current
+        switch current {
+        case .done: return false
+        case .needBlock(let cid): try await supply(cid)
+        case .section(let cid, let mustSupply):
+            if try base?.contains(cid) != true {
+                try await addSection(cid, mustSupply: mustSupply)
+                sectionCount += 1
+            } else if mustSupply {
+                if base?.isComplete == true { walk.skipLinks() } else { try await supply(cid) }
+            }
+        }
+        step = nil
+        return true
+    }
+
+    private func supply(_ cid: CID) async throws {
+        let block = try await blocks.block(cid, soon: [])
+        try block.withUnsafeBytes { try walk.supply($0, for: cid) }
+    }
+
+    private func addSection(_ cid: CID, mustSupply: Bool) async throws {
+        if position < start, let byteCount = try log.leafByteCount(cid, at: sectionCount) {
+            let end = position + UInt64(CARWriter.sectionByteCount(cid, blockByteCount: byteCount))
+            if end <= start {
+                if mustSupply { walk.skipLinks() }
+                position = end
+                return
+            }
+        }
+        let block = try await load(cid)
+        if try block.withUnsafeBytes({ try DAGLinks.links(of: cid, $0).isEmpty }) {
+            try log.recordLeaf(cid, byteCount: block.count, at: sectionCount)
+        }
+        if mustSupply { try block.withUnsafeBytes { try walk.supply($0, for: cid) } }
+        var head: [UInt8] = []
+        CARWriter.appendSectionHead(cid, blockByteCount: block.count, to: &head)
+        emit(head)
+        emit(block)
+    }
+
+    private func load(_ cid: CID) async throws -> [UInt8] {
+        if let section = try await archive?.next(), section.cid == cid { return section.block }
+        archive = nil
+        let soon = position < start ? [] : walk.lookahead(4 * BlockPrefetch.windowCount)
+        let missing = try soon.filter { try base?.contains($0) != true }
+        return try await blocks.block(cid, soon: missing)
+    }
+
+    private func emit(_ bytes: [UInt8]) {
+        piece.append(position < start ? Array(bytes.dropFirst(Int(start - position))) : bytes)
+        position += UInt64(bytes.count)
+    }
+}

@@ -1,0 +1,149 @@
+import FileImport
+import IngestAPI
+import Multiformats
+
+/// Copies one root to another service as a resumable upload.
+struct RootCopy {
+    let root: CID
+    let source: ServiceClient
+    let parameters: AddParameters
+    /// Of the destination.
+    let context: UploadContext
+
+    private struct OpenUpload {
+        let id: String
+        let base: BaseBlocks?
+        let offset: UInt64
+    }
+
+    private var identity: [String] { ["mirror", context.client.address, "\(root)"] }
+
+    /// - Returns: The bytes that this process sent.
+    func run() async throws -> Int {
+        let (state, meter) = (try SavedUploads(identity), ProgressMeter())
+        var restartCount = 0
+        while true {
+            do {
+                try await transfer(open(state), state, meter)
+                try state.remove()
+                return meter.transferredByteCount
+            } catch let error as ClientError where error.endsUpload {
+                let stale: [ErrorCode?] = [
+                    .uploadGone, .uploadNotFound, .uploadComplete, .baseBlockMissing, .pinNotFound,
+                ]
+                restartCount += 1
+                guard stale.contains(error.errorCode), restartCount <= 2 else {
+                    try await discard(state)
+                    throw error
+                }
+                context.notify("\(root): starting over: \(error.cause)")
+                try state.clear()
+            } catch let error as MirrorSourceError where error.cause.endsUpload {
+                try await discard(state)
+                throw error
+            } catch {
+                guard let id = try state.load()?.upload, !id.isEmpty else { throw error }
+                throw UploadInterruption.stillOpen(upload: id, cause: error)
+            }
+        }
+    }
+
+    /// Removes what an earlier process left for a root that needs no copy any more.
+    func discardEarlierAttempt() async throws {
+        if SavedUploads.exists(identity) { try await discard(SavedUploads(identity)) }
+    }
+
+    private func discard(_ state: SavedUploads) async throws {
+        try await abort(state.load())
+        try state.remove()
+    }
+
+    private func abort(_ saved: SavedUpload?) async throws {
+        guard let id = saved?.upload, !id.isEmpty else { return }
+        do {
+            if try await context.client.upload(id).state != .committed {
+                try await context.client.abortUpload(id)
+            }
+        } catch let error as ClientError where error.endsUpload {
+            // It has already been aborted or has expired.
+        }
+    }
+
+    private func open(_ state: SavedUploads) async throws -> OpenUpload {
+        var (saved, base) = try await prepare(state)
+        var retries = context.retries
+        if saved.upload.isEmpty {
+            var parameters = parameters
+            parameters.base = base?.root.description
+            let key = saved.seed.map { "\($0)" }.joined(separator: "-")
+            saved.upload = try await retries.run {
+                try await context.client.openUpload(
+                    parameters, .car, contentType: nil, byteCount: nil, lease: nil, key: key)
+            }
+            try state.save(saved, base: nil)
+        }
+        let position = try await retries.run { try await context.client.position(of: saved.upload) }
+        guard case .open(let offset) = position else {
+            throw ClientError.refused(
+                ErrorDocument(.uploadGone, "an earlier copy is no longer current"))
+        }
+        if offset > 0 { context.notify("resuming upload \(saved.upload) from byte \(offset)") }
+        return OpenUpload(id: saved.upload, base: base, offset: offset)
+    }
+
+    /// The idempotency key is saved before the upload is opened, so a kill leaves no orphan.
+    private func prepare(_ state: SavedUploads) async throws -> (SavedUpload, BaseBlocks?) {
+        if let saved = try state.load() {
+            let base = saved.base.flatMap {
+                state.loadBlocks(of: $0, scratch: context.workshop.scratch)
+            }
+            // The same key with other parameters would be rejected.
+            let isUsable = !saved.upload.isEmpty || saved.fingerprints == [fingerprint]
+            if isUsable, saved.base == nil || base != nil { return (saved, base) }
+            try await abort(saved)
+        }
+        try state.clear()
+        var base: BaseBlocks?
+        if let found = try await context.resolveBase(name: parameters.pin.name) {
+            base = try await context.baseBlocks(found)
+        }
+        let saved = SavedUpload(
+            upload: "", seed: [.random(in: 0...UInt64.max), .random(in: 0...UInt64.max)],
+            bodyByteCount: 0, fingerprints: [fingerprint],
+            base: base.map { .init(root: "\($0.root)", isComplete: $0.isComplete) })
+        try state.save(saved, base: base)
+        return (saved, base)
+    }
+
+    private var fingerprint: UInt64 {
+        QueryString.encode(parameters.queryItems).utf8.reduce(0) { $0 &* 257 &+ UInt64($1) }
+    }
+
+    private func transfer(_ upload: OpenUpload, _ state: SavedUploads, _ meter: ProgressMeter)
+        async throws
+    {
+        let body = MirrorBody(
+            root, from: source, base: upload.base, log: try SectionLog(path: state.sectionsPath),
+            scratch: context.workshop.scratch)
+        var transfer = ResumingTransfer(
+            client: context.client, upload: upload.id, body: StreamBody(body, from: upload.offset),
+            sizeLimit: context.sizeLimit, pace: context.pace, meter: meter,
+            retries: context.retries,
+            isWatched: false)
+        var (retries, reached) = (context.retries, 0)
+        try await context.progress.showing(meter, totalByteCount: nil) {
+            while true {
+                do {
+                    _ = try await transfer.run()
+                    return
+                } catch let error as MirrorSourceError where error.cause.errorCode != .internalError
+                {
+                    if meter.byteCount > reached { retries.noteProgress() }
+                    reached = max(reached, meter.byteCount)
+                    guard retries.isWorthwhile(after: error.cause, at: .now) else { throw error }
+                    try await retries.wait(after: error.cause)
+                }
+            }
+        }
+    }
+}

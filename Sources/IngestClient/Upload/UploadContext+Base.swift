@@ -1,0 +1,59 @@
+import FileImport
+import IngestAPI
+import Multiformats
+
+/// Requests for the base. Each returns `nil` if the upload proceeds without one.
+extension UploadContext {
+    /// - Parameter name: The name of the upload, for `UploadBase.newestVersion`.
+    func resolveBase(name: String) async throws -> CID? {
+        var (name, query) = (name, [QueryItem]())
+        if case .root(let text, let owner) = base {
+            guard !text.isEmpty else {
+                throw SourceError("the base is empty; specify a CID or a dataset name")
+            }
+            name = text
+            if let owner { query = [QueryItem(name: "owner", value: owner)] }
+        }
+        guard base != .disabled, !name.isEmpty else { return nil }
+        return try await requestBase {
+            let document: BaseDocument = try await client.get("/bases/\(escaped(name))", query)
+            return try CID(document.root)
+        }
+    }
+
+    func baseBlocks(_ root: CID) async throws -> BaseBlocks? {
+        try await requestBase {
+            try await BaseBlocks.download(root, client, scratch: workshop.scratch)
+        }
+    }
+
+    /// - Returns: `nil` if the upload proceeds without a base.
+    private func requestBase<Value>(_ request: () async throws -> Value) async throws -> Value? {
+        var (retries, rejectionCount) = (self.retries, 0)
+        let isExplicit = base != .newestVersion
+        while true {
+            do {
+                let value = try await request()
+                retries.noteProgress()
+                return value
+            } catch let error as ClientError {
+                if [.pathUnknown, .upgradeRequired].contains(error.errorCode) {
+                    let notice = "the service does not support bases yet; uploading everything"
+                    if isExplicit { notify(notice) }
+                    return nil
+                }
+                // A base that lost data stays unavailable, and a full upload is what repairs it.
+                if !error.isOfService { rejectionCount += 1 }
+                if isResumable, error.isPassing, rejectionCount <= 4 {
+                    try await retries.wait(after: error)
+                    continue
+                }
+                guard !isExplicit, !error.isOfService else { throw error }
+                // The upload itself reports errors of the address or the token.
+                if error.isPassing { notify("uploading without a base: \(error.cause)") }
+                return nil
+            }
+        }
+    }
+
+}
