@@ -5,7 +5,7 @@ import Testing
 @testable import IngestClient
 
 struct VersionPlanTests {
-    private func read(_ body: PartialArchiveBody, from offset: Int) async throws -> [UInt8] {
+    private func read(_ body: RecipeBody, from offset: Int) async throws -> [UInt8] {
         body.begin(at: UInt64(offset))
         var bytes: [UInt8] = []
         while let piece = try await body.next() { bytes += piece.withBytes { Array($0) } }
@@ -40,7 +40,7 @@ struct VersionPlanTests {
         let planner = try VersionPlanner(
             tree.options(), base: base, log: EntryLog { _ in }, workshop: workshop)
         let plan = try await planner.plan(tree.makeInput(), meter: ProgressMeter())
-        let body = try PartialArchiveBody(tree.makeInput(), plan, form: nil)
+        let body = try RecipeBody(tree.makeInput(), plan, form: nil)
         let archive = try await read(body, from: 0)
         var (reader, sent) = (CARReader(), [CID: [UInt8]]())
         for case .section(let section) in try archive.withUnsafeBytes({ try reader.feed($0) }) {

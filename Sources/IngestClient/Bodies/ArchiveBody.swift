@@ -142,7 +142,8 @@ final class ArchiveBody: SourceBody, @unchecked Sendable {
     func finish() throws -> ImportedEntry {
         // Says why there is no header, if there is none.
         try header?.finish()
-        guard let root = roots.first else {
+        guard let root = roots.first(where: { !ArchivePart.isPlaceholder($0) }) ?? roots.first
+        else {
             throw SourceError("the CAR header has no root to pin; export the CAR with a root")
         }
         return ImportedEntry(

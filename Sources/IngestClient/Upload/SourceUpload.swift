@@ -42,6 +42,8 @@ package struct SourceUpload: Sendable {
         package let omissions: [WalkOmissions]
         /// `nil` without a base.
         package var version: VersionSummary?
+        /// The further roots of a CAR, which are pinned too.
+        package var otherRoots: [CID] = []
     }
 
     /// What one upload is made with.
@@ -251,7 +253,11 @@ package struct SourceUpload: Sendable {
         )
         let body: any SourceBody
         if let plan {
-            body = try PartialArchiveBody(input, plan, form: isForm ? writer : nil)
+            body = try RecipeBody(input, plan, form: isForm ? writer : nil)
+        } else if isArchive, input.trees.count > 1 {
+            let content = try ArchivePart.joined(
+                input.trees.map(\.argument), scratch: context.workshop.scratch)
+            body = try RecipeBody(content, form: isForm ? writer : nil)
         } else if isArchive {
             body = try ArchiveBody(
                 input, manifest, form: isForm ? writer : nil)
@@ -286,6 +292,7 @@ package struct SourceUpload: Sendable {
         work.log.cache?.commit(root: root.cid, warn: context.notify)
         var outcome = Outcome(root: root, omissions: work.body.omissions, version: plan?.summary)
         guard plan == nil else { return outcome }
+        outcome.otherRoots = try (answer.otherRoots ?? []).map { try CID($0) }
         if isArchive { outcome.root.cumulativeByteCount = answer.size ?? 0 }
         if let base = parameters.base, let stored = answer.storedBytes,
             let reused = answer.reusedBytes

@@ -1,6 +1,7 @@
 import FileImport
 import Importer
 import IngestAPI
+import Multiformats
 
 /// A hashed source, and the partial CAR that turns its base into it.
 ///
@@ -15,4 +16,14 @@ package struct VersionPlan: @unchecked Sendable {
     let recipe: ArchiveRecipe
     /// Equal for plans that produce the same CAR.
     let fingerprints: [UInt64]
+}
+
+extension RecipeBody {
+    convenience init(_ input: AddInput, _ plan: VersionPlan, form: MultipartWriter?) throws {
+        let content = Content(
+            root: plan.root, header: CARHeader(roots: [plan.root.cid]), recipe: plan.recipe,
+            locations: Dictionary(uniqueKeysWithValues: input.trees.map { ($0.name, $0.argument) }),
+            followsSymlinks: input.followsSymlinks, omissions: plan.omissions)
+        try self.init(content, form: form)
+    }
 }

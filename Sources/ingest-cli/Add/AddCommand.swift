@@ -14,7 +14,8 @@ struct AddCommand: AsyncParsableCommand {
         abstract: "Upload files and directories.",
         discussion: """
             Each path is a separate upload with its own root, unless -w wraps all paths in one \
-            directory. If any file is unreadable, all such files are listed and nothing is sent.
+            directory. If any file is unreadable, all such files are listed and nothing is sent. \
+            CAR files with the same first root, or without one, are uploaded together.
 
             Symlinks are stored as symlinks, except with --dereference-symlinks, \
             --dereference-args or a trailing slash on an argument. Entries whose names start with \
@@ -200,7 +201,9 @@ struct AddCommand: AsyncParsableCommand {
             for warning in try input.rules.add(file: rules) { Console.shared.warn(warning) }
         }
         for pattern in ignore { input.rules.add(line: pattern.bytes) }
-        let groups = wrapWithDirectory ? [paths] : paths.map { [$0] }
+        let groups =
+            format == .car
+            ? ArchivePart.groups(paths) : wrapWithDirectory ? [paths] : paths.map { [$0] }
         return try groups.map { group in
             input.source = try source(of: group)
             return input

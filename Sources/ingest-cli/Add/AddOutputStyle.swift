@@ -21,6 +21,11 @@ enum AddOutputStyle {
 
     /// Prints the root of an upload, and how it differs from its base.
     func printRoot(_ outcome: SourceUpload.Outcome) throws {
+        for cid in outcome.otherRoots {
+            let entry = ImportedEntry(
+                path: [], cid: cid, cumulativeByteCount: 0, fileByteCount: 0, kind: .file)
+            try Console.shared.printLines(line(entry))
+        }
         var text = line(outcome.root)
         let report = outcome.version.map(VersionReport.init)
         if self == .json, let report {

@@ -3,7 +3,7 @@ import Multiformats
 import PosixIO
 import Spill
 
-/// The sections of a partial CAR, in a scratch file.
+/// The sections of a CAR, in a scratch file.
 ///
 /// File content is recorded by its position in the source, so a large change needs no large spool.
 final class ArchiveRecipe {

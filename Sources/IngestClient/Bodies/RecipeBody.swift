@@ -4,13 +4,22 @@ import IngestAPI
 import Multiformats
 import PosixIO
 
-/// The partial CAR of a `VersionPlan` as a request body that can start at any offset.
+/// The CAR of an `ArchiveRecipe` as a request body that can start at any offset.
 ///
 /// `@unchecked Sendable`: the transport requests one piece at a time, and `begin` is called only
 /// between requests.
-final class PartialArchiveBody: SourceBody, @unchecked Sendable {
-    private let input: AddInput
-    private let plan: VersionPlan
+final class RecipeBody: SourceBody, @unchecked Sendable {
+    struct Content {
+        let root: ImportedEntry
+        let header: CARHeader
+        let recipe: ArchiveRecipe
+        /// The location on disk of the first name of each path in the recipe.
+        let locations: [[UInt8]: RawPath]
+        var followsSymlinks = false
+        var omissions: [WalkOmissions] = []
+    }
+
+    private let content: Content
     private let readers: WorkerPool
     private let opening: [UInt8]
     private let closing: [UInt8]
@@ -24,23 +33,22 @@ final class PartialArchiveBody: SourceBody, @unchecked Sendable {
     private var parent: (names: ArraySlice<[UInt8]>, directory: Directory)?
 
     /// - Parameter form: Wraps the CAR in a multipart form; `nil` sends it bare.
-    init(_ input: AddInput, _ plan: VersionPlan, form: MultipartWriter?) throws {
+    init(_ content: Content, form: MultipartWriter?) throws {
         var (form, head, end) = (form, [UInt8](), [UInt8]())
-        let path = try ImportPath(components: [Array("version.car".utf8)])
+        let path = try ImportPath(components: [Array("upload.car".utf8)])
         form?.appendHead(of: UploadEntry(kind: .file, path: path), to: &head)
         form?.appendEnd(to: &end)
-        head += CARHeader(roots: [plan.root.cid]).encoded
-        self.input = input
-        self.plan = plan
+        head += content.header.encoded
+        self.content = content
         opening = head
         closing = end
-        length = UInt64(head.count + end.count) + plan.recipe.byteCount
+        length = UInt64(head.count + end.count) + content.recipe.byteCount
         readers = try WorkerPool(name: "read", threadCount: 1)
     }
 
     var byteCount: UInt64? { length }
 
-    var omissions: [WalkOmissions] { plan.omissions }
+    var omissions: [WalkOmissions] { content.omissions }
 
     func begin(at offset: UInt64) {
         start = offset
@@ -52,7 +60,7 @@ final class PartialArchiveBody: SourceBody, @unchecked Sendable {
         return try await readers.run { [self] in try nextPiece() }
     }
 
-    func finish() -> ImportedEntry { plan.root }
+    func finish() -> ImportedEntry { content.root }
 
     func abandon() {}
 
@@ -73,7 +81,7 @@ final class PartialArchiveBody: SourceBody, @unchecked Sendable {
 
     private func nextSection() throws -> ArchiveRecipe.Section {
         if position == 0 { return ArchiveRecipe.Section(head: opening) }
-        while let step = try plan.recipe.step(at: &recipeOffset) {
+        while let step = try content.recipe.step(at: &recipeOffset) {
             switch step {
             case .file(let next): (source, file) = (next, nil)
             case .section(let section): return section
@@ -100,12 +108,12 @@ final class PartialArchiveBody: SourceBody, @unchecked Sendable {
 
     /// Opens one name at a time, because a whole path may exceed PATH_MAX.
     private func openSource(_ path: ImportPath) throws -> FileDescriptor {
-        let (names, follows) = (path.components, input.followsSymlinks)
+        let (names, follows) = (path.components, content.followsSymlinks)
         let name = names[names.count - 1]
         if let parent, parent.names == names.dropLast() {
             return try parent.directory.openFile(name, followingLinks: follows)
         }
-        guard let top = input.trees.first(where: { $0.name == names[0] })?.argument.bytes else {
+        guard let top = content.locations[names[0]]?.bytes else {
             preconditionFailure("every path starts with the name of a tree")
         }
         if names.count == 1 { return try Directory.current.openFile(top, followingLinks: true) }
