@@ -4,7 +4,7 @@ import Multiformats
 
 struct PinCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "pin", abstract: "List, update, remove and restore pins.",
+        commandName: "pin", abstract: "List, add, update, remove and restore pins.",
         discussion: """
             A root is a CID or a pin name. Pins with the same name and owner are versions of one \
             dataset, and the name refers to the one that was added last.
@@ -13,7 +13,9 @@ struct PinCommand: AsyncParsableCommand {
               ingest-cli pin ls --name photos
               ingest-cli pin update photos --rmin 2 --rmax 2
             """,
-        subcommands: [List.self, Update.self, Remove.self, Restore.self])
+        subcommands: [
+            List.self, Add.self, Jobs.self, Cancel.self, Update.self, Remove.self, Restore.self,
+        ])
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
