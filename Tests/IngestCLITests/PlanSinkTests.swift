@@ -48,10 +48,10 @@ struct PlanSinkTests {
         let entry = ImportedEntry(
             path: [0x61, 0xFF], cid: cid, cumulativeByteCount: 7, fileByteCount: 7, kind: .file)
         #expect(
-            EntryLog.line(entry, .full) == Array("added \(cid) a".utf8) + [0xFF, 0x0A])
-        #expect(EntryLog.line(entry, .quiet) == Array("\(cid)\n".utf8))
+            AddOutputStyle.full.line(entry) == Array("added \(cid) a".utf8) + [0xFF, 0x0A])
+        #expect(AddOutputStyle.quiet.line(entry) == Array("\(cid)\n".utf8))
         #expect(
-            String(decoding: EntryLog.line(entry, .json), as: UTF8.self)
+            String(decoding: AddOutputStyle.json.line(entry), as: UTF8.self)
                 == "{\"name\":\"a\u{FFFD}\",\"cid\":\"\(cid)\",\"size\":7}\n")
     }
 }
