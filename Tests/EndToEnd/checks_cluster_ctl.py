@@ -11,7 +11,8 @@ from wire import API
 
 # The client sends every option, with these values by default.
 PIN_OPTIONS = {
-    'replication-min': 0, 'replication-max': 0, 'name': '', 'mode': 'recursive', 'shard-size': 0, 'user-allocations': ''}
+    'replication-min': 0, 'replication-max': 0, 'name': '', 'mode': 'recursive', 'shard-size': 0,
+    'user-allocations': ''}
 ADD_OPTIONS = PIN_OPTIONS | {
     'shard-size': 104857600, 'layout': '', 'chunker': 'size-262144', 'cid-version': 0, 'hash': 'sha2-256',
     'stream-channels': 'true', 'recursive': 'true', 'format': 'unixfs',
@@ -37,7 +38,8 @@ class Ctl:
         return self.call('POST', f'/pins/ipfs/{path}?' + urlencode(PIN_OPTIONS | (options or {})), status).json
 
     def states(self, cid, local='false'):
-        return sorted(peer['status'] for peer in self.call('GET', f'/pins/{cid}?local={local}').json['peer_map'].values())
+        peers = self.call('GET', f'/pins/{cid}?local={local}').json['peer_map']
+        return sorted(peer['status'] for peer in peers.values())
 
     def listed(self, states='', cids=''):
         return [pin['cid'] for pin in self.call('GET', f'/pins?local=false&filter={states}&cids={cids}').lines]
@@ -59,7 +61,8 @@ def ipfs_cluster_ctl_adds_lists_and_monitors(bench):
         cluster.peers.append(own)
         cluster.start()
         ctl.call('GET', '/health', 204)
-        expect(ctl.call('GET', '/id').json['id'] == own.id and ctl.call('GET', '/version').json['version'], 'id, version')
+        expect(ctl.call('GET', '/id').json['id'] == own.id, 'id')
+        expect(ctl.call('GET', '/version').json['version'], 'version')
         expect({peer['id'] for peer in ctl.call('GET', '/peers').lines} == set(cluster.ids), 'peers ls')
 
         added = ctl.add(files, {'name': 'large', 'shard-size': MIB})
@@ -76,7 +79,7 @@ def ipfs_cluster_ctl_adds_lists_and_monitors(bench):
         expect(ctl.listed() == ctl.listed('pinned') == [root] and not ctl.listed('error'), 'status --filter')
         expect(ctl.listed(cids=f'{root},bafkqaaa') == [root, 'bafkqaaa'], 'status of two CIDs')
         expect(ctl.states(root, local='true') == ['pinned'], 'status --local')
-        expect(own.api.get_json('/pins/' + root)['peer_map'][own.id]['status'] == 'sharded', 'the main listener changed')
+        expect(own.api.get_json('/pins/' + root)['peer_map'][own.id]['status'] == 'sharded', 'not sharded natively')
 
         expect(ctl.call('GET', '/monitor/metrics').json == ['freespace', 'ping'], 'health metrics')
         free = sum(int(metric['value']) for metric in ctl.call('GET', '/monitor/metrics/freespace').json)
