@@ -16,7 +16,7 @@ extension ServiceClient {
     }
 
     package func placement(in root: CID, path: [[UInt8]]) async throws -> FilePlacement {
-        try await get(Self.target("placement", root, path))
+        try await requiringSupport { try await get(Self.target("placement", root, path)) }
     }
 
     /// Streams the unreadable files below a path. A truncated response is an error.
@@ -27,8 +27,9 @@ extension ServiceClient {
         _ body: (UnavailableFile) throws -> Void
     ) async throws {
         let failed = peers.isEmpty ? "" : "&without=" + escaped(peers.joined(separator: ","))
-        let response = try await execute(
-            request(.GET, Self.target("unavailable", root, path) + failed))
+        let response = try await requiringSupport {
+            try await execute(request(.GET, Self.target("unavailable", root, path) + failed))
+        }
         var pieces = response.body.makeAsyncIterator()
         var partial: [UInt8] = []
         while true {
@@ -46,6 +47,18 @@ extension ServiceClient {
             for line in lines where !line.isEmpty { try body(try decoded(Array(line))) }
         }
         if !partial.isEmpty { try body(try decoded(partial)) }
+    }
+
+    /// An older daemon takes these paths for a pin request with the wrong method.
+    private func requiringSupport<Value>(_ body: () async throws -> Value) async throws -> Value {
+        do {
+            return try await body()
+        } catch ClientError.refused(let document) where document.status == 405 {
+            throw ClientError.refused(
+                ErrorDocument(
+                    .upgradeRequired,
+                    "the daemon at \(address) is too old to locate files; upgrade it"))
+        }
     }
 
     private static func target(_ resource: String, _ root: CID, _ path: [[UInt8]]) -> String {
