@@ -80,7 +80,7 @@ final class Content {
 
     static func hash(_ words: [UInt64]) -> UInt64 {
         words.reduce(0) { hash, word in
-            var generator = SeededGenerator(seed: hash ^ word)
+            var generator = SeededGenerator(seed: hash &* 31 &+ word)
             return generator.next()
         }
     }
