@@ -14,6 +14,8 @@ struct Scenario {
     let calm: Int
     /// The cluster stays at version 1 until then.
     let upgradeTime: Int
+    /// At 1, peers often run out of space.
+    let capacityFactor: Int
     let usesBases: Bool
     /// Few, so that the same shards are added, removed and added again.
     let datasets: [Dataset]
@@ -27,7 +29,8 @@ struct Scenario {
         usesBases = bases
         isBalancing = draw(3) == 0
         disksRot = !changes && draw(3) > 0
-        calm = [1, 2, 5][draw(3)]
+        calm = [1, 3, 3, 8, 8][draw(5)]
+        capacityFactor = draw(3) == 0 ? 1 : 4
         upgradeTime = draw(4) == 0 ? draw(80_000) : 0
         datasets = (0...draw(3)).flatMap { family in
             (0..<(bases ? 3 : 1)).map { Dataset(family: family, version: $0) }

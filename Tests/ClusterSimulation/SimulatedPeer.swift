@@ -127,6 +127,7 @@ final class SimulatedPeer {
     }
 
     func crash() {
+        saveState()
         isRunning = false
         isReady = false
         isLeaving = false
@@ -211,9 +212,7 @@ final class SimulatedPeer {
                     logIndex: LogIndex(rawValue: entry.index.rawValue + 1))
             }
         }
-        disk.save(
-            state.drainChanges(),
-            leavingOut: world.mistake == .savesWithoutRequests ? .request : nil)
+        if world.random(0...15) == 0 { saveState() }
         if world.random(0...255) == 0 { world.checkState(of: self) }
         for (request, outcome) in outcomes {
             pending.removeValue(forKey: request)?.answer(outcome)
@@ -224,6 +223,13 @@ final class SimulatedPeer {
         after(1, "more of the log") { [self] in
             if state.appliedIndex < world.newestIndex { follow() }
         }
+    }
+
+    /// Only a restart reads the rows, so most saves are merged with later ones.
+    private func saveState() {
+        disk.save(
+            state.drainChanges(),
+            leavingOut: world.mistake == .savesWithoutRequests ? .request : nil)
     }
 
     private func makeRequestID() -> RequestID {

@@ -254,7 +254,8 @@ final class World {
     @discardableResult
     func addPeer(on machine: Int) -> SimulatedPeer {
         let peer = SimulatedPeer(
-            peers.count, on: machine, capacityByteCount: random(12...90) * Block.fullByteCount,
+            peers.count, on: machine,
+            capacityByteCount: random(12...90) * scenario.capacityFactor * Block.fullByteCount,
             clockSkew: random(0...SimulatedPeer.maximumClockSkew), in: self)
         peers.append(peer)
         return peer
