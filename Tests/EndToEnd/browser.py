@@ -69,6 +69,9 @@ class Page:
         eventually(lambda: path.exists() and path.stat().st_size, '%s was not downloaded' % path.name)
         return path.read_bytes()
 
+    def resize(self, width, height):
+        self.devtools('Emulation.setDeviceMetricsOverride', width=width, height=height, deviceScaleFactor=1, mobile=False)
+
     def devtools(self, command, **parameters):
         return self._driver.execute_cdp_cmd(command, parameters)
 

@@ -260,12 +260,14 @@ def the_page_shows_fragments_and_previews_their_loss(bench):
         cluster.add(files, **options)
         root = cluster.add(files | {'README.md': b'Daily means'}, base='climate', **options)
         cluster.add(dataset('weights', 6 * MIB, MIB), name='model-weights', shard_size=MIB, **copies(3))
+        page.resize(1300, 1110)
         page.open(api.url + '/ui/')
         shards = api.get_json('/shards/' + root)['shards']
         expect_matrix(page, shards)
         page.expect_text('#facts', 'erasure 4+2', '2 host failures')
         page.click('[data-key="entry temperature-2023.nc"]')
         expect_highlight(page, api, root, 'temperature-2023.nc')
+        page.run('scrollTo(0, 0)')
         page.picture('erasure')
         page.click('[data-key="entry temperature-2023.nc"]')
 
@@ -276,7 +278,7 @@ def the_page_shows_fragments_and_previews_their_loss(bench):
         eventually(lambda: page.texts('.shard.unavailable'), 'the matrix marks no shard as unavailable')
         page.devtools('Emulation.setEmulatedMedia', features=[{'name': 'prefers-color-scheme', 'value': 'dark'}])
         page.picture('erasure-preview')
-        page.devtools('Emulation.setDeviceMetricsOverride', width=400, height=1500, deviceScaleFactor=1, mobile=False)
+        page.resize(400, 1500)
         page.picture('narrow')
         expect(page.run('return document.documentElement.scrollWidth') <= 400, 'the page overflows a phone screen')
         page.expect_no_complaints()

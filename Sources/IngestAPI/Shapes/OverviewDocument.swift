@@ -19,6 +19,8 @@ package struct OverviewDocument: Equatable, Sendable, Codable {
     package var firstIndex: UInt64
     package var peers: [PeerDocument]
     package var totals: Totals
+    /// Unlike `totals`, counts a shared shard once and includes uploads and restorable roots.
+    package var distinctShards = 0
     /// The totals if the peers in `without` failed.
     package var preview: Totals?
     /// Their health assumes that the peers in `without` have failed.
@@ -28,6 +30,7 @@ package struct OverviewDocument: Equatable, Sendable, Codable {
 
     private enum CodingKeys: String, CodingKey {
         case index, time, peers, totals, preview, datasets
+        case distinctShards = "distinct_shards"
         case firstIndex = "first_index"
         case isTruncated = "truncated"
     }

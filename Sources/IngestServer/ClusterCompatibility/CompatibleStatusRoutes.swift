@@ -83,7 +83,8 @@ struct CompatibleStatusRoutes: Sendable {
             return try .lines(infos)
         }
         query.types = [.meta]
-        let (offline, only) = (try await monitor.offlinePeers(), try onlyPeer(call))
+        let offline = try await monitor.offlinePeers()
+        let only = try onlyPeer(call)
         let select: @Sendable (GlobalPinInfo) -> GlobalPinInfo? = { native in
             let info = Self.plain(native, only: only)
             return info.peerMap.values.contains { states.contains($0.status) } ? info : nil

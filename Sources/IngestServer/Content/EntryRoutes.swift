@@ -69,7 +69,10 @@ struct EntryRoutes: Sendable {
                 if position >= concurrentReads, let entry = try await group.next() {
                     entries.append(entry)
                 }
-                group.addTask { (position, try await describe(link, in: dataset)) }
+                group.addTask {
+                    let entry = try await describe(link, in: dataset)
+                    return (position, entry)
+                }
             }
             for try await entry in group { entries.append(entry) }
             return entries.sorted { $0.0 < $1.0 }.map { $0.1 }

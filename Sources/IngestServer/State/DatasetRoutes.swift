@@ -65,6 +65,7 @@ struct DatasetRoutes: Sendable {
             index: index.rawValue, time: WallTime(milliseconds: time.millisecondsSinceEpoch),
             firstIndex: try await views.history.firstKnownIndex().rawValue,
             peers: try await view.peerDocuments(liveness), totals: Self.totals(current))
+        overview.distinctShards = try await view.read { $0.shardCount }
         var survey = current
         if !view.failed.isEmpty {
             survey = try await view.read { $0.survey(offline: view.unreadable) }

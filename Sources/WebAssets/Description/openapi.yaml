@@ -720,7 +720,7 @@ paths:
       responses:
         "200":
           description: With `without`, datasets and preview assume that those peers have failed. totals never does.
-          content: {application/json: {schema: {type: object, required: [index, time, first_index, peers, totals, datasets, truncated]}}}
+          content: {application/json: {schema: {type: object, required: [index, time, first_index, peers, totals, distinct_shards, datasets, truncated]}}}
         4XX: *failure
         5XX: *unable
   /pins/{cid}/placement:

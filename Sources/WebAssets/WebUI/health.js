@@ -19,16 +19,16 @@ export function showHealth(report, error) {
   ]);
 }
 
-export function showSummary({ peers, totals: { roots, shards } }) {
+export function showSummary({ peers, distinct_shards: distinctShards, totals: { roots } }) {
   const down = peers.filter((peer) => peer.storage.state === "down").length;
   const sizes = [
     counted(peers.length, "peer"),
     counted(roots.healthy + roots.degraded + roots.unavailable, "dataset"),
-    counted(shards.total, "shard"),
+    counted(distinctShards, "shard"),
   ].join(", ");
   const faults = [
-    shards.unavailable && `${counted(shards.unavailable, "shard")} unavailable`,
-    shards.under_replicated && `${counted(shards.under_replicated, "shard")} under-replicated`,
+    roots.unavailable && `${counted(roots.unavailable, "dataset")} unavailable`,
+    roots.degraded && `${counted(roots.degraded, "dataset")} degraded`,
     down && `${counted(down, "peer")} down`,
   ].filter(Boolean).join(", ");
   render("summary", [sizes, faults], () => [sizes, faults && [": ", make("strong", { class: "alarm" }, faults)]]);
