@@ -11,7 +11,6 @@ struct RepairScenario {
     typealias Action = RepairWorkflow.Action
 
     static let gracePeriod = Duration.seconds(300)
-    private static let storageID = StorageID(high: 1, low: 1)
 
     let peers: [PeerID]
     var state = PinsetState()
@@ -32,7 +31,8 @@ struct RepairScenario {
         }
         for peer in peers {
             let join = PeerJoin(
-                peer: peer, name: "\(peer)", storageID: Self.storageID, capacityByteCount: 1 << 30)
+                peer: peer, name: "\(peer)", storageID: Self.storageID(of: peer),
+                capacityByteCount: 1 << 30)
             try apply(.joinPeer(join))
         }
         if version == 2 { try apply(.activateVersion(2, members: peers)) }
@@ -95,6 +95,10 @@ struct RepairScenario {
         }
     }
 
+    private static func storageID(of peer: PeerID) -> StorageID {
+        StorageID(high: 1, low: UInt64(peer.publicKey[0]))
+    }
+
     private var nextUpload: UploadID { UploadID(high: 1, low: state.appliedIndex.rawValue) }
 
     private mutating func tick(_ peer: PeerID) throws {
@@ -145,7 +149,7 @@ struct RepairScenario {
 
     private func receipt(_ file: ShardDescription, on peer: PeerID) -> Receipt {
         Receipt(
-            peer: peer, storageID: Self.storageID,
+            peer: peer, storageID: Self.storageID(of: peer),
             generation: state.generationToStore(ofShard: file.cid, on: peer),
             fileByteCount: file.fileByteCount)
     }

@@ -256,7 +256,7 @@ def a_peer_restored_without_its_shards_gets_its_fragments_back(bench):
         expect(contents([peer]) == original, 'the rebuilt fragments differ from the lost ones')
 
 
-@mark('ci')
+@mark('full')
 def a_coded_root_is_rebuilt_from_the_disks_of_k_peers(bench):
     files = dataset('disks', MIB, MIB)
     with Cluster(bench, environment=SETTINGS) as cluster:

@@ -100,7 +100,7 @@ def expect_nothing_left(daemon):
     expect(not daemon.api.get_lines('/uploads') and not daemon.names('uploads'), 'an upload is left')
 
 
-@mark('ci')
+@mark('full')
 def a_cluster_pins_versions_from_another_daemon(bench):
     source = bench.make_daemon()
     require_tokens(bench, [source])
@@ -179,7 +179,7 @@ def a_fetch_resumes_after_a_kill_and_an_outage(bench):
         daemon.expect_agreement()
 
 
-@mark('ci')
+@mark('full')
 def running_and_queued_fetches_can_be_cancelled(bench):
     with Gateway() as gateway:
         daemon = start(bench, gateway.url, arguments=['--capacity', '64MiB'])
