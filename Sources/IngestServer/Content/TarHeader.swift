@@ -28,7 +28,8 @@ struct TarHeader {
         var fields = Fields(name: path, seconds: Int(mtime?.seconds ?? 0))
         switch kind {
         case .file(let byteCount): fields.byteCount = byteCount
-        case .directory: (fields.type, fields.mode, fields.name) = ("5", 0o755, path + "/".utf8)
+        // No trailing slash, which Kubo's extractor rejects.
+        case .directory: (fields.type, fields.mode) = ("5", 0o755)
         case .symlink(let target): (fields.type, fields.mode, fields.target) = ("2", 0o777, target)
         }
         // Setuid, setgid and sticky bits of uploaded content are not passed on.
