@@ -50,7 +50,6 @@ struct Daemon: Sendable {
         guard try FileSystem.loadStatus(directory)?.kind == .directory else {
             throw DaemonError.noDataDirectory(directory)
         }
-        DaemonMetrics.bootstrap()
         lock = try DirectoryLock(directory)
         let disk = try WorkerPool(name: "disk", threadCount: max(8, ProcessorCount.available))
         let scratchDirectory = directory + "/scratch"

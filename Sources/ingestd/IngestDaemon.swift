@@ -8,6 +8,7 @@ import Multiformats
 import PeerTransport
 import Pinset
 import PosixIO
+import Telemetry
 
 @main
 struct IngestDaemon: AsyncParsableCommand {
@@ -54,6 +55,8 @@ struct RunCommand: AsyncParsableCommand {
         // Receive buffers of 256 KiB and blocks of 1 MiB are reused instead of mapped anew.
         cshims_tune_malloc(64 << 20, 128 << 20, 2)
         OpenFileLimit.raise()
+        // Before the first fsync, which creates its timer.
+        DaemonMetrics.bootstrap()
         let directory = settings.data.directory
         if makesDirectory, try FileSystem.loadStatus(directory + "/" + PeerIdentity.fileName) == nil
         {

@@ -43,6 +43,11 @@ struct DiskSeamTests {
             "CShims/include/CShims.h: int cshims_fallocate(int descriptor, off_t offset, off_t count);",
             "CShims/include/CShims.h: int cshims_link_unnamed(int descriptor, const char *path);",
         ],
+        "not a file operation": [
+            "ErasureCoding/ISALibrary.swift: guard let address = dlsym(handle, name) else { throw loaderError() }",
+            "IngestServer/Content/KuboContentRoutes.swift: try await listing.write(to: $0, opening: open)",
+            "UploadService/UploadBase.swift: entry.key.write(to: space)",
+        ],
         "a pipe or the terminal": [
             "ingest-cli/Support/Console.swift: let count = Glibc.write(number, bytes.baseAddress! + done, bytes.count - done)",
             "ingest-cli/Interrupts.swift: _ = write(end, &byte, 1)",

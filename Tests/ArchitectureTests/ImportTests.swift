@@ -9,6 +9,7 @@ struct ImportTests {
         "Spill": [],
         "Chunker": [],
         "Importer": ["Chunker", "Multiformats", "Spill"],
+        "DatasetIndex": ["Multiformats", "Spill"],
         "ShardPlanner": ["Multiformats"],
         "Pinset": ["Multiformats", "ShardPlanner"],
     ]
@@ -38,7 +39,7 @@ struct ImportTests {
 
     @Test func shellsDoNotReachAcross() throws {
         let never: [(String, String)] = [
-            ("ClusterCore", "Importer"), ("ClusterCore", "Hummingbird"), ("IngestAPI", "NIOCore"),
+            ("ClusterCore", "IngestAPI"), ("ClusterCore", "Hummingbird"), ("IngestAPI", "NIOCore"),
             ("IngestClient", "ClusterCore"), ("ImportPipeline", "ClusterCore"),
             ("ClusterCore", "GRDB"), ("ClusterCore", "AsyncHTTPClient"), ("ClusterCore", "NIOSSL"),
             ("ClusterCore", "EtcdClient"), ("UploadService", "Hummingbird"),
