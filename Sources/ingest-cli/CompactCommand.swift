@@ -48,7 +48,7 @@ struct CompactCommand: AsyncParsableCommand {
         guard report.postponedShards > 0 else { return }
         throw CommandOutcome(
             .partial,
-            "shards skipped because an open upload uses them or they are unavailable: "
+            "shards skipped because an open upload uses them or a version needs repair: "
                 + "\(report.postponedShards); check ingest-cli uploads and ingest-cli health")
     }
 

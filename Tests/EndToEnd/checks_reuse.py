@@ -138,7 +138,7 @@ def a_base_needs_access_and_counts_once_against_a_quota(bench):
             expect('quota' in str(added), 'the quota is not enforced: %s', added)
 
 
-@mark('ci')
+@mark('full')
 def resume_repeats_its_decisions_after_shards_return(bench):
     old = first_version()
     new = edited(old, 'second', [15])

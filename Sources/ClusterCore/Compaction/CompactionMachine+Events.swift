@@ -24,7 +24,7 @@ extension CompactionMachine {
         package var shardCount = 0
         package var copiedByteCount = 0
         package var reclaimedByteCount = 0
-        /// Shards that were skipped because an upload uses them or they are unavailable.
+        /// Shards that were skipped because an upload uses them or a version needs repair.
         package var postponedShardCount = 0
     }
 

@@ -99,10 +99,15 @@ package struct CompactionMachine: Sendable {
             dense[$0.description.cid] == nil && !examined.contains($0.description.cid)
         }
         let users = Self.users(of: shards)
-        // A user without a pin is an open upload, or a removed base that one still holds.
         let full = Set(
             users.filter { state.savedPin(using: $0) != nil && Self.layout($0, in: state) == nil })
-        let busy = Set(users.filter { state.savedPin(using: $0) == nil || state.isBase($0) })
+        // A user without a pin is an open upload, or a removed base that one still holds. The
+        // replacement of a layout that awaits repair could not be switched in.
+        let busy = Set(
+            users.filter {
+                state.savedPin(using: $0) == nil || state.isBase($0)
+                    || state.shardCountBelowRedundancy(of: $0) > 0
+            })
         let offline = Set(state.members.filter { $0.status != .up }.map(\.peer))
         var candidates: [ShardRecord] = []
         for shard in shards {
