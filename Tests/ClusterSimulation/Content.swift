@@ -13,7 +13,7 @@ struct Block: Hashable {
     var byteCount = Block.fullByteCount
 }
 
-/// One version of a dataset. Consecutive versions share about half of their blocks.
+/// One version of a dataset. Consecutive versions share about a third of their blocks.
 struct Dataset {
     static let shardLimitByteCount = 4 * Block.fullByteCount + 1
 
@@ -27,7 +27,7 @@ struct Dataset {
             let values = (0...version).map {
                 Content.hash([UInt64(family), UInt64(position), UInt64($0)])
             }
-            return Block(value: values.last { $0.isMultiple(of: 2) } ?? values[0])
+            return Block(value: values.last { !$0.isMultiple(of: 3) } ?? values[0])
         }
         // The root node. After a full shard, it makes one that is too small for erasure coding.
         blocks.append(

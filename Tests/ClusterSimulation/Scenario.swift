@@ -38,7 +38,7 @@ struct Scenario {
         var choices: [Redundancy] = (1...3).map { .replicas(min: 1, max: $0) }
         choices.append(.replicas(min: 2, max: 2))
         if draw(2) == 0 {
-            choices += [Self.erasure(2, 1), Self.erasure(2, 1)]
+            choices = [choices[draw(choices.count)], Self.erasure(2, 1), Self.erasure(2, 1)]
             // An operator leaves only three hosts.
             if !changes { choices += [Self.erasure(2, 2), Self.erasure(peers - 2, 2, missing: 1)] }
         }

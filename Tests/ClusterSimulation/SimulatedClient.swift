@@ -38,7 +38,7 @@ final class SimulatedClient {
             try await perform(.removeRoot(root, until: world.anyAddress().time(in: 10_000)))
             try await tasks.sleep(world.random(0...15_000), "undo")
             try await perform(.restoreRoot(root))
-        case 2, 3: try await update(root, to: world.pick(world.scenario.redundancies))
+        case 2, 3, 7: try await update(root, to: world.pick(world.scenario.redundancies))
         case 4, 5:
             world.provokeRemoval(ofRoot: root)
             try await tasks.call(world.anyAddress(), "get", timeout: 3000) {
@@ -80,7 +80,12 @@ final class SimulatedClient {
             let request = makeRequest(for: dataset)
             switch try await attempt({ try await upload(request, to: world.anyAddress()) }) {
             case .success(.complete(let upload, let root)):
-                return world.checkCommitted(upload, root: root, of: dataset)
+                world.checkCommitted(upload, root: root, of: dataset)
+                // Pruning the previous version leaves dead blocks to compact.
+                if let base = request.base, base != root, world.random(0...1) == 0 {
+                    try await perform(.unpin(base))
+                }
+                return
             case .failure(let failure) where Self.isRefusal(failure): refusalCount += 1
             default: break
             }

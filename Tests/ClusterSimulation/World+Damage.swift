@@ -7,7 +7,7 @@ import ShardStorage
 extension World {
     func provokeRot() {
         guard isFaulty else { return }
-        after(random(1000...6000), "rot") { [unowned self] in provokeRot() }
+        after(random(500...3000), "rot") { [unowned self] in provokeRot() }
         let holder = anyAddress()
         let candidates = truth.holdings(of: holder.id).copies.map(\.shard).filter { cid in
             guard let file = truth.shard(cid),
@@ -25,16 +25,31 @@ extension World {
         if !isInUse { damage(cid, on: holder) }
     }
 
-    /// Damages the new fragments of a conversion before anything can have verified them.
+    /// Damages the new files of a conversion or a move before anything can have verified them.
     func provokeRot(after command: Command) {
-        guard scenario.disksRot, case .sealFragments(let upload, _, let coded) = command,
-            case .repair = truth.upload(upload)?.options.purpose,
-            !intactHolders(of: coded.shard.cid).isEmpty,
-            convertedShards.insert(coded.shard.cid).inserted, isFaulty, random(0...2) == 0
-        else { return }
-        for fragment in coded.fragments.dropFirst(random(1...2)) {
-            for holder in intactHolders(of: fragment.cid) { damage(fragment.cid, on: holder) }
+        switch command {
+        case .sealFragments(let upload, _, let coded):
+            guard codedShards.insert(coded.shard.cid).inserted, let cid = repairToDamage(upload),
+                !intactHolders(of: cid).isEmpty
+            else { return }
+            for fragment in coded.fragments.dropFirst(random(1...2)) {
+                for holder in intactHolders(of: fragment.cid) { damage(fragment.cid, on: holder) }
+            }
+        case .finishRepair(let upload, let receipts):
+            guard let cid = repairToDamage(upload), let shard = truth.shard(cid),
+                truth.hasSurplus(shard),
+                intactHolders(of: cid).count > 1, let holder = peer(receipts[0].peer)
+            else { return }
+            damage(cid, on: holder)
+        default: break
         }
+    }
+
+    private func repairToDamage(_ upload: UploadID) -> CID? {
+        guard scenario.disksRot, isFaulty, random(0...1) == 0,
+            case .repair(let cid) = truth.upload(upload)?.options.purpose
+        else { return nil }
+        return cid
     }
 
     private func damage(_ cid: CID, on holder: SimulatedPeer) {

@@ -34,8 +34,8 @@ final class World {
     private(set) var givenUp: Set<CID> = []
     /// Shards that a machine had which was given up, and was not dead after all.
     var returned: Set<CID> = []
-    /// Shards that repair has encoded at least once.
-    var convertedShards: Set<CID> = []
+    /// Shards that have been erasure-coded at least once.
+    var codedShards: Set<CID> = []
     let scenario: Scenario
     let content = Content()
     let executor = ManualExecutor()
