@@ -37,6 +37,8 @@ final class SegmentWriter {
     private var head: AlignedBuffer?
     /// Sees each segment while a worker writes it.
     var tap: (any ShardTap)?
+    /// Whether `finish` synchronizes the file.
+    private(set) var isDurable = true
 
     init(file: FileDescriptor?, pool: SegmentPool, workers: WorkerPool) {
         self.file = file
@@ -109,6 +111,12 @@ final class SegmentWriter {
         return rest
     }
 
+    /// Switches to buffered writes without a final fsync. Call it before the first write.
+    func makeTransient(_ path: String) async throws {
+        file = try await workers.run { try FileDescriptor(path, for: .update) }
+        isDurable = false
+    }
+
     /// Counts bytes that the file has already. Nothing may be appended before `resume`.
     func skip(_ count: Int) {
         writtenByteCount += count
@@ -162,10 +170,10 @@ final class SegmentWriter {
         releaseFinishedWrites()
         let file = openFile
         let head = head
-        try await workers.run {
+        try await workers.run { [isDurable] in
             if let head { try file.writeAll(UnsafeRawBufferPointer(head.bytes), at: 0) }
             try file.truncate(to: byteCount)
-            try file.synchronizeData()
+            if isDurable { try file.synchronizeData() }
         }
     }
 

@@ -236,6 +236,7 @@ package final class ShardStore: Sendable {
     @discardableResult
     package func install(_ staged: StagedShard, generation: Int) throws -> Bool {
         let copy = ShardCopyID(shard: staged.cid, generation: generation)
+        if !staged.isDurable { try Self.synchronizeSpool(staged) }
         // The rename happens under the lock: whoever looks for the copy finds its file.
         let isNew = try state.withLock { state in
             let known = state.copies[copy]
@@ -254,6 +255,10 @@ package final class ShardStore: Sendable {
             throw error
         }
         return isNew
+    }
+
+    private static func synchronizeSpool(_ staged: StagedShard) throws {
+        try FileDescriptor(staged.path, for: .read).synchronizeData()
     }
 
     /// Gives the file of a claimed copy its former name again: its upload goes on from there.

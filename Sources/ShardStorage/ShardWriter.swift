@@ -3,7 +3,7 @@ import PosixIO
 import ShardPlanner
 import Spill
 
-/// A shard file whose contents are complete and durable under its staging name.
+/// A shard file whose contents are complete under its staging name.
 package struct StagedShard: Sendable {
     package let cid: CID
     package let path: String
@@ -14,6 +14,8 @@ package struct StagedShard: Sendable {
     package let payloadByteCount: Int
     /// 1, or 2 when the list of blocks has an indirect level.
     package let depth: Int
+    /// `false` for a transient spool, which `ShardStore.install` must synchronize first.
+    var isDurable = true
 
     /// Opens the file for sending it.
     package func open() throws -> ShardFile {
@@ -75,6 +77,10 @@ package final class ShardWriter {
         precondition(canAttachTap, "a tap needs the file from its first byte")
         segments.tap = tap
     }
+
+    /// Leaves a spool that need not survive a crash in the page cache. It is usually removed before
+    /// the kernel writes it to the disk.
+    package func makeTransient() async throws { try await segments.makeTransient(path) }
 
     /// Appends a block, given as the runs of bytes it consists of.
     package func append(
@@ -188,7 +194,7 @@ package final class ShardWriter {
         try await segments.finish(header: header)
         return StagedShard(
             cid: root, path: path, fileByteCount: fileByteCount, blockCount: blockCount,
-            payloadByteCount: payloadByteCount, depth: depth)
+            payloadByteCount: payloadByteCount, depth: depth, isDurable: segments.isDurable)
     }
 
     /// Waits for writes under way; the staging file is left to be removed.

@@ -8,7 +8,6 @@ struct DeliveryMachineTests {
     /// A cluster with one reserved shard. The coordinator has no capacity, so every file is sent.
     private struct Cluster {
         let upload = UploadID(high: 1, low: 2)
-        let storage = StorageID(high: 3, low: 4)
         let coordinator: PeerID
         let shard: ShardDescription
         var state = PinsetState()
@@ -26,7 +25,7 @@ struct DeliveryMachineTests {
             for (number, peer) in peers.enumerated() {
                 let join = PeerJoin(
                     peer: peer, name: "p\(number)", addresses: [], zone: nil, host: "h\(number)",
-                    storageID: storage, capacityByteCount: number == 0 ? 0 : 1 << 30,
+                    storageID: .random(), capacityByteCount: number == 0 ? 0 : 1 << 30,
                     replacesStorage: false)
                 apply(.joinPeer(join))
             }
@@ -74,6 +73,7 @@ struct DeliveryMachineTests {
                     switch action {
                     case .send(let send):
                         sends.append(send)
+                        let storage = try #require(state.peer(send.target.peer)).storageID
                         let receipt = Receipt(
                             peer: send.target.peer, storageID: storage, generation: 0,
                             fileByteCount: send.file.fileByteCount)

@@ -50,6 +50,8 @@ package final class ShardDelivery: Sendable {
         guard !opened.isEmpty else { return }
         streams.withLock { $0 = opened }
         guard let scheme else { return writer.attach(ReplicaTap(streams: Array(opened.values))) }
+        // Writing the spool as well as the fragments would make this disk the bottleneck.
+        if !isResumable { try await writer.makeTransient() }
         var numbered: [Int: ShardStream] = [:]
         for (target, stream) in opened {
             if let fragment = target.fragment { numbered[fragment] = stream }
