@@ -26,7 +26,9 @@ extension PinsetState {
                 let use = try RowKey.decodeEntry(row.key)
                 entries[use.upload, default: [:]][use.number] = try Manifest.Entry(rowValue: value)
             case .shard:
-                shards[try RowKey.decodeCID(row.key)] = try ShardRecord(rowValue: value)
+                let (cid, shard) = (try RowKey.decodeCID(row.key), try ShardRecord(rowValue: value))
+                guard shard.description.cid == cid else { throw .badValue(what: "shard row") }
+                shards[cid] = shard
             case .root:
                 let root = try RowKey.decodeCID(row.key)
                 roots[root] = try RootRecord(root, rowValue: value)
@@ -173,10 +175,7 @@ extension PinsetState {
                 manifests[id]?.payloadByteCount += Int128(payload)
             }
         }
-        for cid in shards.keys {
-            guard shards[cid]?.description.cid == cid else { throw .badValue(what: "shard row") }
-            assignGroup(to: cid)
-        }
+        for cid in shards.keys { assignGroup(to: cid) }
         let reservedOn = manifests.values.flatMap(\.reservations).flatMap(\.peers)
         let holders = placements.groups { _ in true }.flatMap(\.placement.holders)
         let named = Set(holders).union(drops.keys).union(reservedOn)

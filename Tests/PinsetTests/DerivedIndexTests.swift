@@ -24,6 +24,21 @@ struct DerivedIndexTests {
         }
     }
 
+    @Test func theShardTableFindsRecordsAfterRemovals() throws {
+        var cluster = DatasetCluster(peers: "a")
+        try cluster.add("r", ["s"])
+        var (table, record) = (ShardTable(), try cluster.record("s"))
+        let cids = (0..<2000).map { Names.cid("\($0)") }
+        for cid in cids {
+            record.description.cid = cid
+            table[cid] = record
+        }
+        for cid in cids.prefix(1200) { table[cid] = nil }
+        let found = cids.compactMap { table[$0]?.description.cid }
+        #expect(found == Array(cids.suffix(800)))
+        #expect(table.keys.sorted() == found.sorted())
+    }
+
     @Test func groupsDependOnPeersAndNotOnShards() throws {
         var cluster = DatasetCluster(peers: "abc")
         try cluster.add("r", (0..<100).map(String.init), as: "2")
