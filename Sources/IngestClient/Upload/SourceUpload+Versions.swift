@@ -17,10 +17,7 @@ extension SourceUpload {
         while true {
             do {
                 return try await upload.attempt()
-            } catch let error as ClientError
-                where [.baseBlockMissing, .pinNotFound].contains(error.errorCode)
-                && isPlannable && context.isResumable && upload.context.base != .disabled
-            {
+            } catch let error as ClientError where upload.canReplan(after: error) {
                 context.notify("starting over because the base changed: \(error.cause)")
                 if isRetry { upload.context.base = .disabled }
                 (upload.lockedState, isRetry) = (nil, true)
@@ -45,6 +42,13 @@ extension SourceUpload {
     private var isPlannable: Bool {
         // Directories of the same name are merged, so a path would not identify its source.
         !isArchive && input.stream == nil && Set(input.trees.map(\.name)).count == input.trees.count
+    }
+
+    private func canReplan(after error: ClientError) -> Bool {
+        guard isPlannable, context.isResumable, context.base != .disabled else { return false }
+        // Only a default base may be replaced by another one.
+        return error.errorCode == .baseBlockMissing
+            || error.errorCode == .pinNotFound && context.base == .newestVersion
     }
 
     /// Changes `context.onEntry` once the entries have been reported.
