@@ -57,13 +57,14 @@ struct VerifyReport {
             var ok: Bool
             var blocks, bytes: Int
             var damaged, missing: [String]
-            var unavailable: Int
-            var paths: [UnreadablePath]
+            var unavailable: Int?
+            var paths: [UnreadablePath]?
         }
         if isJSON {
             let document = Document(
                 root: root, ok: isIntact, blocks: blocks, bytes: bytes, damaged: cids(.damaged),
-                missing: cids(.missing), unavailable: unavailableCount, paths: paths)
+                missing: cids(.missing), unavailable: isIntact ? nil : unavailableCount,
+                paths: isIntact ? nil : paths)
             return try Console.shared.printLine(JSONBody.encode(document))
         }
         guard isIntact || !faults.isEmpty else { return }
