@@ -53,7 +53,8 @@ package final class BlockStream {
     /// The next block, or `nil` at the end. Throws when it reaches a block that is unreadable.
     package func next() async throws -> (cid: CID, bytes: ByteBuffer)? {
         guard let block = try await nextPlanned() else { return nil }
-        return (block.cid, try await bytes(of: block))
+        let loaded = try await bytes(of: block)
+        return (block.cid, loaded)
     }
 
     /// Skips to the next occurrence of a block, for callers that walk the same DAG themselves.

@@ -27,8 +27,10 @@ struct FileRangeReader: Sendable {
                     PeerReadRequest.Extent(copy: runs[$0].file.copy, range: runs[$0].range)
                 }
                 group.addTask {
-                    if peer == environment.peer { return (numbers, try await readLocally(extents)) }
-                    return (numbers, try await request(extents, from: members[peer]))
+                    let loaded =
+                        try await peer == environment.peer
+                        ? readLocally(extents) : request(extents, from: members[peer])
+                    return (numbers, loaded)
                 }
             }
             var outcomes = [Outcome](repeating: .unreachable, count: runs.count)

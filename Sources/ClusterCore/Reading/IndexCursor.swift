@@ -31,7 +31,8 @@ final class IndexCursor {
         guard let block = try await locate(cid, upcoming: upcoming) else { return nil }
         if block.isLeaf { return (block, nil) }
         if let bytes = nodes.removeValue(forKey: cid) { return (block, bytes) }
-        return (block, try await load(block, before: upcoming(Self.lookaheadCount)))
+        let loaded = try await load(block, before: upcoming(Self.lookaheadCount))
+        return (block, loaded)
     }
 
     func locate(_ cid: CID, upcoming: Lookahead) async throws -> IndexedBlock? {

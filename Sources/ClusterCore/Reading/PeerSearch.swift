@@ -77,7 +77,8 @@ struct PeerSearch: Sendable {
             while true {
                 while pendingCount < Self.concurrency, let member = waiting.popFirst() {
                     group.addTask {
-                        (member, try await request(from: member, hintOnly: supportsHints))
+                        let response = try await request(from: member, hintOnly: supportsHints)
+                        return (member, response)
                     }
                     pendingCount += 1
                 }

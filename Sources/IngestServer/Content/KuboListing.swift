@@ -95,7 +95,10 @@ struct KuboListing: Sendable {
     {
         try await withThrowingTaskGroup(of: (Int, [UInt8]).self) { group in
             for (number, link) in links.enumerated() {
-                group.addTask { (number, try await json(of: link, in: dataset)) }
+                group.addTask {
+                    let entry = try await json(of: link, in: dataset)
+                    return (number, entry)
+                }
             }
             var described = [[UInt8]](repeating: [], count: links.count)
             for try await (number, json) in group { described[number] = json }
