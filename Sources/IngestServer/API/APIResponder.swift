@@ -218,7 +218,8 @@ package struct APIResponder: HTTPResponder {
             body: ResponseBody(byteBuffer: ByteBuffer(bytes: body)))
         if traits.contains(.kuboErrors), problem.status == .notFound {
             // Kubo's client takes any 404 for an unknown command and discards the message.
-            response.status = .internalServerError
+            // Kubo itself responds with 500, but that would raise alerts for a mistyped CID.
+            response.status = .badRequest
         }
         if problem.code == .unauthorized {
             response.headers[.wwwAuthenticate] = "Bearer"
