@@ -53,11 +53,13 @@ async function open(query, headers) {
 async function send(path, body, signal, onProgress) {
   let [offset, requestSize, failures] = [0, LARGEST_REQUEST, 0];
   for (;;) {
+    let hasResumed = false;
     try {
       if (failures > 0) {
         const { headers } = await request(path, {}, { method: "HEAD", signal });
         if (headers.get("Upload-Complete") === "?1") return;
         offset = Number(headers.get("Upload-Offset"));
+        hasResumed = true;
       }
       const end = Math.min(offset + requestSize, body.size);
       await patch(path, body.slice(offset, end), offset, end === body.size, signal,
@@ -68,8 +70,10 @@ async function send(path, body, signal, onProgress) {
       signal.throwIfAborted();
       failures += 1;
       if (failures > RETRY_LIMIT || !isTransient(error)) throw error;
-      // A proxy that limits request bodies responds with 413, or just closes the connection.
-      requestSize = Math.max(SMALLEST_REQUEST, requestSize / 4);
+      // A proxy that limits request bodies responds with 413, or just closes the connection every time.
+      if (error.status === 413 || (hasResumed && !error.status)) {
+        requestSize = Math.max(SMALLEST_REQUEST, requestSize / 4);
+      }
       onProgress(offset, body.size, error);
       await pause(Math.min(30_000, 250 * 2 ** failures), signal);
     }
