@@ -105,7 +105,7 @@ private func decode(_ block: [UInt8], _ cid: CID = dagPB) throws(UnixFSNodeError
             description: "data as number", message: [8, 2, 0x10, 1], error: .wrongWireType(field: 2)
         ),
         .init(description: "group", message: [8, 2, 0x7b], error: .wrongWireType(field: 15)),
-        .init(description: "field 0", message: [8, 2, 0], error: .wrongWireType(field: 0)),
+        .init(description: "field 0", message: [8, 2, 0, 0], error: .wrongWireType(field: 0)),
         .init(description: "cut data", message: [8, 2, 0x12, 5, 1], error: .truncated),
         .init(
             description: "data of 2^64-1 bytes",
