@@ -24,7 +24,8 @@ extension ContentWriter {
         while true {
             switch try walk.next() {
             case .needBlock(let cid):
-                if cid != root { supplied = (cid, try await blocks.take(cid)) }
+                if cid != root { supplied.bytes = try await blocks.take(cid) }
+                supplied.cid = cid
                 try supplied.bytes.withUnsafeReadableBytes { try walk.supply($0, for: cid) }
             case .leaf(let leaf):
                 var bytes =
