@@ -237,8 +237,8 @@ def an_upload_that_resumes_after_a_kill_gets_the_same_index(bench):
         root, wanted = upload(daemon, files), index_cids(daemon)
     with bench.daemon(environment=FAST) as daemon:
         opened = daemon.api.request(
-            'POST', '/uploads?shard-size=100000&chunker=size-32768', [form.header, ('Upload-Complete', '?0')],
-            body[:half])
+            'POST', '/uploads?format=multipart&shard-size=100000&chunker=size-32768',
+            [form.header, ('Upload-Complete', '?0')], body[:half])
         expect(opened.status == 201, 'the upload was not opened: %s', opened)
         daemon.kill()
         daemon.start()
