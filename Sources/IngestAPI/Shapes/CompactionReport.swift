@@ -11,7 +11,7 @@ package struct CompactionReport: Codable, Equatable, Sendable {
     package var shards = 0
     package var copiedBytes = 0
     package var reclaimedBytes = 0
-    /// Shards that were skipped because an open upload uses them or they are unavailable.
+    /// Shards that were skipped because an open upload uses them or a version needs repair.
     package var postponedShards = 0
     package var error: String?
 
