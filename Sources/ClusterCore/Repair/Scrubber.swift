@@ -17,7 +17,7 @@ package final class Scrubber: BackgroundWorker {
     private static let interval = Duration.seconds(1)
     /// Least time between two notes of where it stands. What takes less is read again after a restart.
     private static let noteInterval = Duration.seconds(60)
-    /// Pause after each file of a scheduled round. Without it, tiny shards would occupy a core.
+    /// Pause after each file of a long scheduled round, so that tiny shards do not occupy a core.
     private static let filePause = Duration.milliseconds(50)
     /// Holdings fetched in one read of the state.
     private static let sliceCount = 256
@@ -222,7 +222,9 @@ package final class Scrubber: BackgroundWorker {
                     try await note()
                     noted = .now
                 }
-                if !isRequested.withLock({ $0 }) { try await Task.sleep(for: Self.filePause) }
+                if total > Self.sliceCount, !isRequested.withLock({ $0 }) {
+                    try await Task.sleep(for: Self.filePause)
+                }
             }
         }
         monitor.setBacklog(0)
