@@ -13,9 +13,9 @@ SCOPE = re.compile(r'\b(?:func (\w+)|(init|deinit)[(<? ]|var (\w+)[^=]*\{$)')
 NOT_REACHED = {
     'a peer of a cluster alone does it': (
         'SnapshotFiles takeTransient: removeFile', 'PeerClient saveState: FileDescriptor', 'PeerClient saveState: writeAll',
-        'PeerClient saveState: synchronize', 'ClusterFile save: saveFile', 'InitCommand run: saveFile',
-        'Reconciler setAsideWhatIsUnknown: makeDirectory',
-        'Reconciler setAsideWhatIsUnknown: makeDirectory 2', 'RootRecords setAside: rename',
+        'PeerClient saveState: synchronize', 'ClusterFile save: saveFile', 'InitCommand create: saveFile',
+        'UnknownFiles setAside: makeDirectory',
+        'UnknownFiles setAside: makeDirectory 2', 'RootRecords setAside: rename',
         'RootRecords setAside: synchronizeDirectory', 'RootRecords setAside: synchronizeDirectory 2'),
     'an etcd that the daemon starts has files of its own around it': (
         'Ballast keep: removeFile', 'Ballast keep: FileDescriptor', 'Ballast keep: preallocate', 'EtcdProcess savePlace: saveFile',
@@ -46,6 +46,26 @@ NOT_REACHED = {
     'the archive is trimmed after a million commands': ('SnapshotFiles removeOld: removeFile',),
     'scratch that is collected; what is written of it at once is come to': ('DiskScratch flush: writeAll',),
     'only `init --tls` does it': ('APICredentials save: saveFile',),
+    'only an upload with a base does it': (
+        'BaseBlocks flush: writeAll', 'BaseBlocks save: FileDescriptor', 'BaseBlocks save: removeFile',
+        'BaseBlocks save: synchronize'),
+    'only a pin by CID does it': (
+        'FetchJobFiles loadAll: removeFile', 'FetchJobFiles remove: removeFile',
+        'FetchJobFiles remove: synchronizeDirectory', 'FetchJobFiles save: makeDirectory',
+        'FetchJobFiles save: saveFile'),
+    'only offline recovery does it': (
+        'FragmentRecovery init: makeDirectory', 'FragmentRecovery init: removeTree',
+        'FragmentRecovery init: removeTree 2', 'FragmentRecovery init: synchronize', 'Reassembly decode: writeAll',
+        'Reassembly save: FileDescriptor', 'Reassembly save: removeFile', 'Reassembly save: rename',
+        'Reassembly save: synchronize', 'Reassembly save: synchronizeDirectory', 'ShardDirectory add: rename',
+        'ShardDirectory init: makeDirectory', 'ShardDirectory init: removeTree',
+        'ShardDirectory init: synchronizeDirectory', 'ShardDirectory init: synchronizeDirectory 2',
+        'ShardDirectory move: rename', 'ShardDirectory move: synchronize',
+        'ShardDirectory move: synchronizeDirectory', 'ShardDirectory synchronize: synchronizeDirectory'),
+    'only files copied from another peer need it': (
+        'ShardStore renumber: makeDirectory', 'ShardStore renumber: removeTree', 'ShardStore renumber: rename',
+        'ShardStore renumber: synchronizeDirectory'),
+    'only a small shard of a coded upload needs it': ('ShardStore synchronizeSpool: synchronizeData',),
     'it never makes a file': ('UploadJournal open: FileDescriptor',),
 }
 # Calls that it comes to when the process happens to be stopped between the name of a shard and its seal.
@@ -90,7 +110,7 @@ def around(text, pattern):
     depth = len(lines[-1])
     for line in reversed(lines):
         indent = len(line) - len(line.lstrip())
-        is_head = line.strip() and not line.strip().startswith(')')     # of what its signature's end is not indented less than
+        is_head = line.strip() and not line.strip().startswith((')', '{'))     # of what its signature's end is not indented less than
         if is_head and indent < depth or line is lines[-1]:
             depth = min(depth, indent)
             if match := pattern.search(line):
@@ -132,7 +152,7 @@ def call_sites():
     call = re.compile(r'(?<!func )\b(%s)\(' % '|'.join(sorted({function.name for function in functions})))
     sites, counts = {}, {}
     for path in sorted(SOURCES.rglob('*.swift')):
-        if 'ingest-cli' in path.parts or path.name == 'DiskUndo.swift':
+        if {'ingest-cli', 'IngestClient'} & set(path.parts) or path.name == 'DiskUndo.swift':
             continue        # another program, and the seam itself
         text = without_comments(path.read_text())
         for match in call.finditer(text):
