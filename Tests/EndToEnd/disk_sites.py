@@ -46,9 +46,6 @@ NOT_REACHED = {
     'the archive is trimmed after a million commands': ('SnapshotFiles removeOld: removeFile',),
     'scratch that is collected; what is written of it at once is come to': ('DiskScratch flush: writeAll',),
     'only `init --tls` does it': ('APICredentials save: saveFile',),
-    'only an upload with a base does it': (
-        'BaseBlocks flush: writeAll', 'BaseBlocks save: FileDescriptor', 'BaseBlocks save: removeFile',
-        'BaseBlocks save: synchronize'),
     'only a pin by CID does it': (
         'FetchJobFiles loadAll: removeFile', 'FetchJobFiles remove: removeFile',
         'FetchJobFiles remove: synchronizeDirectory', 'FetchJobFiles save: makeDirectory',
@@ -152,7 +149,7 @@ def call_sites():
     call = re.compile(r'(?<!func )\b(%s)\(' % '|'.join(sorted({function.name for function in functions})))
     sites, counts = {}, {}
     for path in sorted(SOURCES.rglob('*.swift')):
-        if {'ingest-cli', 'IngestClient'} & set(path.parts) or path.name == 'DiskUndo.swift':
+        if {'ingest-cli', 'IngestClient', 'FileImport'} & set(path.parts) or path.name == 'DiskUndo.swift':
             continue        # another program, and the seam itself
         text = without_comments(path.read_text())
         for match in call.finditer(text):
