@@ -47,7 +47,7 @@ final class FragmentTap: ShardTap {
         let (row, trailers) = try encoder.finish(header: header)
         if let row { rows.append(hashers.start { row.encode() }) }
         try await forwardRows()
-        try await forward(trailers)
+        try await forward(trailers, isLast: true)
         let layout = FragmentLayout(
             dataCount: scheme.dataCount, parityCount: scheme.parityCount, shardByteCount: byteCount)
         whenEncoded(framers.map { $0.finish(layout) })
@@ -61,12 +61,16 @@ final class FragmentTap: ShardTap {
         while !rows.isEmpty { try await forward(rows.removeFirst().value()) }
     }
 
-    private func forward(_ blocks: [FragmentBlock]) async throws {
+    private func forward(_ blocks: [FragmentBlock], isLast: Bool = false) async throws {
         for (number, block) in blocks.enumerated() {
-            if let stream = streams[number], stream.isOpen {
-                await stream.write(try framers[number].frame(block))
-            } else {
-                try framers[number].skip(block)
+            let framer = framers[number]
+            guard let stream = streams[number], stream.isOpen else {
+                try framer.skip(block)
+                continue
+            }
+            try framer.append(block)
+            if isLast || framer.pendingByteCount >= ShardStream.pieceByteCount {
+                await stream.write(framer.takePiece())
             }
         }
     }

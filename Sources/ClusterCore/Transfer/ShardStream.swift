@@ -19,9 +19,10 @@ final class ShardStream: Sendable {
         var description: String { rawValue }
     }
 
-    /// Small enough to stay in the processor's cache during encryption, and a power of two like the
-    /// capacity of a `ByteBuffer`.
-    static let pieceByteCount = 256 << 10
+    /// Each piece costs several thread switches on both peers, so pieces are large. This is a third
+    /// of a segment, and its ciphertext still fits into a buffer of 1 MiB.
+    static let pieceByteCount = 688 << 10
+    private static let startByteCount = 256 << 10
     /// Intervals without progress before an idle stream ends, well within the connection's timeouts.
     private static let idleIntervalLimit = 5
 
@@ -51,7 +52,7 @@ final class ShardStream: Sendable {
     func write(_ piece: ByteBuffer) async {
         queue.push(piece)
         // A small shard waits for its CID, which may show that the peer already has it.
-        if queue.status.queuedByteCount >= Self.pieceByteCount { start() }
+        if queue.status.queuedByteCount >= Self.startByteCount { start() }
         do { try await queue.waitForSpace() } catch { cancel() }
     }
 

@@ -71,7 +71,8 @@ struct SpooledFragment: AsyncSequence, Sendable {
             let block = try await workers.run { [extractor, reader, position] in
                 try extractor.block(at: position, reading: reader.read)
             }
-            return try framer.frame(block)
+            try framer.append(block)
+            return framer.takePiece()
         }
     }
 }

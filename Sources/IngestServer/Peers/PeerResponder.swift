@@ -20,8 +20,8 @@ package struct PeerResponder: HTTPResponder {
     package typealias Reads = @Sendable (ByteBuffer) async throws -> [ByteBuffer]
     package typealias Forwarded = @Sendable (Request, RequestTarget, APIContext) async -> Response
 
-    /// Small enough to stay in the processor's cache between encryption and the socket write.
-    private static let pieceByteCount = 256 << 10
+    /// Few writes, each with less than 1 MiB of ciphertext: a connection keeps its largest buffer.
+    private static let pieceByteCount = 960 << 10
     private static let readRequestByteCountLimit = 1 << 20
     /// Enough for half a million shards.
     private static let receiptByteCountLimit = 64 << 20
