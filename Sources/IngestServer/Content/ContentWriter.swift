@@ -5,13 +5,12 @@ import Telemetry
 
 /// Writes a response body. It joins small pieces and passes large ones on without copying them.
 final class ContentWriter {
-    private static let bufferByteCount = 256 << 10
-    private static let largePieceByteCount = 128 << 10
-
     private var writer: any ResponseBodyWriter
     private let reader: BlockReader
     private let metrics: DaemonMetrics
     private var buffer = ByteBuffer()
+    /// Each write to the connection costs more than copying a few hundred KiB.
+    private var bufferByteCount = 256 << 10
     private var deflater: GzipDeflater?
 
     private init(_ writer: any ResponseBodyWriter, reader: BlockReader, metrics: DaemonMetrics) {
@@ -44,28 +43,29 @@ final class ContentWriter {
     }
 
     func write(_ bytes: [UInt8]) async throws {
-        if isFull(before: bytes.count) { try await flush(reserving: Self.bufferByteCount) }
+        if isFull(before: bytes.count) { try await flush(isRefilled: true) }
         buffer.writeBytes(bytes)
     }
 
     func write(_ piece: ByteBuffer) async throws {
-        guard piece.readableBytes < Self.largePieceByteCount else {
+        guard piece.readableBytes < bufferByteCount / 2 else {
             try await flush()
             return try await send(piece)
         }
-        if isFull(before: piece.readableBytes) { try await flush(reserving: Self.bufferByteCount) }
+        if isFull(before: piece.readableBytes) { try await flush(isRefilled: true) }
         buffer.writeImmutableBuffer(piece)
     }
 
     private func isFull(before byteCount: Int) -> Bool {
-        buffer.readableBytes + byteCount > Self.bufferByteCount
+        buffer.readableBytes + byteCount > bufferByteCount
     }
 
-    private func flush(reserving capacity: Int = 0) async throws {
+    private func flush(isRefilled: Bool = false) async throws {
         guard buffer.readableBytes > 0 else { return }
         let piece = buffer
-        buffer = ByteBufferAllocator().buffer(capacity: capacity)
+        buffer = ByteBuffer()
         try await send(piece)
+        if isRefilled { buffer.reserveCapacity(bufferByteCount) }
     }
 
     private func send(_ bytes: ByteBuffer, isLast: Bool = false) async throws {
@@ -74,5 +74,6 @@ final class ContentWriter {
         try await writer.write(piece)
         // This waits for the connection to drain, so the piece counts against the budget until then.
         if reader.isShortOfMemory { try await writer.write(ByteBuffer()) }
+        bufferByteCount = reader.isShortOfMemory ? 128 << 10 : 1 << 20
     }
 }
