@@ -16,6 +16,12 @@ final class ResponseCollector: ChannelInboundHandler {
 
     static func add(to channel: any Channel) -> EventLoopFuture<Void> {
         channel.eventLoop.submit {
+            // The default of at most 64 KiB per read costs a pass through the pipeline each.
+            try channel.syncOptions?.setOption(
+                .recvAllocator,
+                value: AdaptiveRecvByteBufferAllocator(
+                    minimum: 2048, initial: 16 << 10, maximum: 256 << 10))
+            try channel.syncOptions?.setOption(.maxMessagesPerRead, value: 3)
             let pipeline = channel.pipeline.syncOperations
             let decoder = try pipeline.handler(type: ByteToMessageHandler<HTTPResponseDecoder>.self)
             try pipeline.addHandler(ResponseCollector(), position: .after(decoder))

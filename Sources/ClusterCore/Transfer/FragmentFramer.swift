@@ -29,6 +29,12 @@ final class FragmentFramer {
         return piece
     }
 
+    /// Returns one block as a piece of its own.
+    func frame(_ block: FragmentBlock) throws -> ByteBuffer {
+        try append(block)
+        return takePiece()
+    }
+
     /// Counts a block that is not sent.
     func skip(_ block: FragmentBlock) throws { _ = try list.append(block.cid) }
 

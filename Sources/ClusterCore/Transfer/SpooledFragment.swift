@@ -71,8 +71,7 @@ struct SpooledFragment: AsyncSequence, Sendable {
             let block = try await workers.run { [extractor, reader, position] in
                 try extractor.block(at: position, reading: reader.read)
             }
-            try framer.append(block)
-            return framer.takePiece()
+            return try framer.frame(block)
         }
     }
 }
