@@ -93,7 +93,7 @@ package struct ShardRecord: Equatable, Sendable {
     private var link: CodingLink?
     /// The shard's entry in `PlacementIndex`; `nil` while a command changes the shard.
     var group: PlacementIndex.GroupID?
-    private var decisionBox: DecisionBox
+    private var packedDecision: PackedDecision
     /// The uploads (open, or committed and still the content of a root) that use the shard.
     /// Derived from their entries, not saved.
     package internal(set) var uses: [ShardUse] = []
@@ -105,7 +105,7 @@ package struct ShardRecord: Equatable, Sendable {
         self.description = description
         self.copies = copies
         self.redundancy = redundancy
-        decisionBox = DecisionBox(decision)
+        packedDecision = PackedDecision(decision)
     }
 
     package var replicationMin: Int { redundancy.minimumFactor }
@@ -126,7 +126,7 @@ package struct ShardRecord: Equatable, Sendable {
     package static func == (left: ShardRecord, right: ShardRecord) -> Bool {
         left.description == right.description && left.copies == right.copies
             && left.redundancy == right.redundancy && left.link == right.link
-            && left.decisionBox == right.decisionBox && Set(left.uses) == Set(right.uses)
+            && left.packedDecision == right.packedDecision && Set(left.uses) == Set(right.uses)
     }
 
     func coding(_ scheme: ErasureScheme) -> ShardCoding? { codings.first { $0.scheme == scheme } }
@@ -137,8 +137,8 @@ package struct ShardRecord: Equatable, Sendable {
 
     /// The decision that placed the newest copies.
     package var decision: KeptDecision {
-        get { decisionBox.decision }
-        set { decisionBox = DecisionBox(newValue) }
+        get { packedDecision.decision }
+        set { packedDecision = PackedDecision(newValue) }
     }
 
     /// The copy that a peer holds, if it does.
@@ -152,19 +152,6 @@ package struct ShardRecord: Equatable, Sendable {
 private indirect enum CodingLink: Equatable, Sendable {
     case coded([ShardCoding])
     case fragment(FragmentPosition)
-}
-
-/// Keeps decisions, which are large and rarely read, out of the slots of the shard table.
-private final class DecisionBox: Equatable, Sendable {
-    let decision: KeptDecision
-
-    init(_ decision: KeptDecision) {
-        self.decision = decision
-    }
-
-    static func == (left: DecisionBox, right: DecisionBox) -> Bool {
-        left === right || left.decision == right.decision
-    }
 }
 
 /// The place of a shard in an upload.
