@@ -15,7 +15,7 @@ package final class BlockStream {
     private static let smallBatchByteCount = 256 << 10
     /// Counts the gaps that coalescing reads, and limits the number of tiny blocks in a batch.
     private static let blockOverheadByteCount = CoalescedRanges.maximumGap
-    private static let maximumWindow = 8
+    private static let maximumWindow = 10
     /// Only links to empty parts of files are skipped, so more indicates a pathological DAG.
     private static let skipLimit = 4096
 
@@ -24,7 +24,7 @@ package final class BlockStream {
     private var planned: [PlannedBlock] = []
     private var batches: [Batch] = []
     /// Grows with each batch consumed, so that a stalled client holds little.
-    private var window = 3
+    private var window = 6
     /// In reverse order.
     private var current: [PlannedBlock] = []
     private var currentMemory: ReadBudget.Reservation?
