@@ -6,6 +6,21 @@ import ShardStorage
 
 /// Alters what passes between a production workflow and its adapter.
 extension Mistake {
+    /// Whether a scenario reaches the faulty code. The search skips the others.
+    func isExposed(by scenario: Scenario) -> Bool {
+        switch self {
+        case .neverRebuilds, .retiresUnverified, .trustsSwappedFragments:
+            return scenario.disksRot && scenario.redundancies.contains(where: { $0.scheme != nil })
+        case .neverScrubs, .dropsUnverified: return scenario.disksRot
+        case .omitsReusedShard, .neverCompacts, .compactionOmitsShard, .compactionKeepsIndex:
+            return scenario.usesBases
+        case .removesWithoutQuorum, .leavesAtOnce, .neverHandsOver, .votesAfterLoss,
+            .believesOldLists, .keepsFormerMember:
+            return scenario.hasOperator
+        default: return true
+        }
+    }
+
     func alter(_ event: CommitMachine.Event) -> CommitMachine.Event {
         guard self == .omitsReusedShard, case .reuse(let shards, let byteCount) = event else {
             return event

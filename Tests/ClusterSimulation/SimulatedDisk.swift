@@ -103,9 +103,9 @@ struct SimulatedDisk {
             && !unsynced.contains { $0.entries.contains { $0.name == copy && $0.file == nil } }
     }
 
-    /// Whether a power cut could restore a deleted file.
-    func mayRestore(_ copy: ShardCopyID) -> Bool {
-        files[copy] == nil && unsynced.contains { $0.entries.contains { $0.name == copy } }
+    /// The deleted files that a power cut could restore.
+    var restorableFiles: [ShardCopyID] {
+        unsynced.flatMap { undo in undo.entries.map { $0.name } }.filter { files[$0] == nil }
     }
 
     mutating func install(_ file: File, as copy: ShardCopyID, from place: Place?) {

@@ -116,7 +116,7 @@ final class SimulatedPeer {
         disk.reopen()
         if world.mistake != .trustsFormerNames { disk.synchronizeDirectory() }
         daemons.append(SimulatedDaemon(on: self))
-        every(1000, "poll") { [self] in follow() }
+        every(2000, "poll") { [self] in follow() }
         every(1000, "member") { [self] in tendMember() }
         every(2000, "steer") { [self] in steer() }
         every(3000, "lease") { [self] in
@@ -164,6 +164,7 @@ final class SimulatedPeer {
                         capacityByteCount: state.peer(id)?.capacityByteCount ?? capacityByteCount))
             ) { [self] outcome in
                 if let refusal = outcome?.refusal { return world.report("cannot join: \(refusal)") }
+                world.releaseHeldCommands(of: self)
                 daemon?.start { [self] in
                     isReady = true
                     leaveIfRemoved()
@@ -212,17 +213,15 @@ final class SimulatedPeer {
                     logIndex: LogIndex(rawValue: entry.index.rawValue + 1))
             }
         }
-        if world.random(0...15) == 0 { saveState() }
-        if world.random(0...255) == 0 { world.checkState(of: self) }
+        if world.random(0...63) == 0 { saveState() }
+        if world.random(0...1023) == 0 { world.checkState(of: self) }
         for (request, outcome) in outcomes {
             pending.removeValue(forKey: request)?.answer(outcome)
         }
         leaveIfRemoved()
         sayUp()
         if isReady { daemon?.notify(changes) }
-        after(1, "more of the log") { [self] in
-            if state.appliedIndex < world.newestIndex { follow() }
-        }
+        if last.index < world.newestIndex { after(1, "more of the log") { [self] in follow() } }
     }
 
     /// Only a restart reads the rows, so most saves are merged with later ones.

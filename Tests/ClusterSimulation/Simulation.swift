@@ -98,7 +98,8 @@ struct Run {
     static func firstCatch(
         of mistake: Mistake, from first: UInt64 = 1, limit: Int, isTraced: Bool = false
     ) -> (seed: UInt64, finding: String)? {
-        for seed in first..<first + UInt64(limit) {
+        for seed in first..<first + UInt64(limit)
+        where mistake.isExposed(by: World(seed: seed).scenario) {
             guard let finding = Run(seed: seed, mistake: mistake, isTraced: isTraced).finding else {
                 continue
             }

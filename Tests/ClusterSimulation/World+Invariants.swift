@@ -1,3 +1,4 @@
+import ClusterCore
 import Multiformats
 import Pinset
 import ShardPlanner
@@ -58,8 +59,9 @@ extension World {
         }
     }
 
-    func checkAreDeleted(_ files: [ShardCopyID], on peer: SimulatedPeer) {
-        for file in files where peer.disk.mayRestore(file) {
+    func checkIsDurable(_ drop: DroppedShard, on peer: SimulatedPeer) {
+        for file in peer.disk.restorableFiles
+        where file.shard == drop.shard && file.generation < drop.generation {
             report("a power cut would undo the drop of \(file.shard) on peer \(peer.number)")
         }
     }

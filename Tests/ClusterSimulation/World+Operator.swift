@@ -58,7 +58,9 @@ extension World {
         guard removalCount < Self.removalLimit,
             able.count > Self.leastPeerCount
         else { return }
-        let peer = able[random(0...able.count - 1)]
+        // The leader is the hardest to remove.
+        let leader = able.first { $0 === voters.leader?.peer }
+        let peer = pick([leader ?? pick(able), pick(able)])
         errands.insert(peer.number)
         removalCount += 1
         anyPeer(besides: peer)?.performPersistently(.drainPeer(peer.id)) { _ in }

@@ -9,7 +9,7 @@ import ShardPlanner
 final class World {
     /// Faults end then; what was begun must come to its end.
     private static let faultyTime = 90_000
-    private static let patience = 600_000
+    private static let patience = 400_000
     private static let clientCount = 4
 
     let mistake: Mistake?
@@ -44,6 +44,8 @@ final class World {
     /// The cluster has converged, and all roots are being removed.
     private(set) var isEmptying = false
     private(set) var clients: [SimulatedClient] = []
+    /// Proposals of crashed peers that reach the log while their next process recovers its disk.
+    private var heldCommands: [Int: [SimulatedVoters.Content]] = [:]
     var cutLinks: Set<Set<Int>> = []
     /// Peers that an operator is about to remove or to bring back.
     var errands: Set<Int> = []
@@ -174,6 +176,10 @@ final class World {
             let isLate = mishap(10)
             if isLate, command.listsFiles, random(0...1) == 0 {
                 after(0, "worst moment") { [unowned self] in crash(peer, isShort: true) }
+                if random(0...1) == 0 {
+                    return heldCommands[peer.number, default: []].append(
+                        .command(command, id, time))
+                }
             }
             let life = peer.life
             let delay =
@@ -182,6 +188,13 @@ final class World {
                 if peer.life != life || !peer.isRunning { count(.lateCommand) }
                 voters.propose(.command(command, id, time))
             }
+        }
+    }
+
+    func releaseHeldCommands(of peer: SimulatedPeer) {
+        for command in heldCommands.removeValue(forKey: peer.number) ?? [] {
+            count(.lateCommand)
+            voters.propose(command)
         }
     }
 

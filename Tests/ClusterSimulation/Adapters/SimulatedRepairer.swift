@@ -30,7 +30,7 @@ final class SimulatedRepairer: Adapter {
     }
 
     private func tick() async throws {
-        try await tasks.sleep(workflow.tickDelay.inMilliseconds + 1, "repair")
+        try await tasks.sleep(workflow.tickDelay.inMilliseconds + world.random(1...2000), "repair")
         var pending: Event? = .tick(
             kept: daemon.reconciler.workflow.keptCopies, unreachable: daemon.unreachable)
         while let event = pending {

@@ -46,7 +46,8 @@ final class SimulatedSession: Adapter {
         let reused = plan.reusable.filter { blocks.contains($0.key) }
         try await writer.request(
             .reuse(Set(reused.values).sorted(), storedByteCount: writer.storedByteCount))
-        if peer.state.clusterVersion >= 2 {
+        // Building the index can fail, for example without scratch space.
+        if peer.state.clusterVersion >= 2, !world.mishap(50) {
             let index = writer.index.merging(reused) { new, _ in new }
             try await attempt { try await daemon.publish(index, for: writer.upload) }
         }

@@ -18,6 +18,8 @@ final class SimulatedStore: Adapter {
     var suspects: Set<ShardCopyID> = []
     var published: Set<ShardCopyID> = []
     var reads: [Int: Read] = [:]
+    /// Directory syncs in progress.
+    private var syncCount = 0
     private var lastClaims: [ShardCopyID: UInt64] = [:]
 
     init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
@@ -82,15 +84,16 @@ final class SimulatedStore: Adapter {
     func remove(_ drop: DroppedShard, ignoringReadsOf roots: Set<CID>) async throws -> Bool {
         try await prepareRemoval()
         let files = peer.disk.copies(of: drop.shard).filter { $0.generation < drop.generation }
-        if files.isEmpty { return true }
+
         let readers = reads.values.filter { !$0.files.isDisjoint(with: files) }
         guard files.allSatisfy({ claims[$0] == nil }),
             readers.allSatisfy({ roots.contains($0.root) })
         else { return false }
         for read in readers { world.checkCanRelocate(read) }
         for file in files { unlink(file) }
-        if world.mistake != .confirmsBeforeSync { try await synchronize() }
-        world.checkAreDeleted(files, on: peer)
+        if !files.isEmpty, world.mistake != .confirmsBeforeSync { try await synchronize() }
+        // Another task may have deleted the file as unlisted and be about to sync.
+        if syncCount == 0 { world.checkIsDurable(drop, on: peer) }
         return true
     }
 
@@ -112,6 +115,8 @@ final class SimulatedStore: Adapter {
     }
 
     private func synchronize() async throws {
+        syncCount += 1
+        defer { syncCount -= 1 }
         world.provokeCrash(of: peer)
         try await daemon.disk("sync the directory")
         peer.disk.synchronizeDirectory()
