@@ -40,6 +40,8 @@ package struct SourceChanged: Error, CustomStringConvertible {
 /// Tells whether an entry is still the same: by its path, kind, size, time and metadata, not by its bytes.
 final class EntryFingerprint {
     private let hasher: BlockHasher
+    /// Describing metadata uses reflection, which costs more than reading a small file.
+    private let emptyMetadataText = "\(EntryMetadata.none)"
 
     init() throws {
         hasher = try BlockHasher(.sha2_256)
@@ -52,7 +54,9 @@ final class EntryFingerprint {
         var bytes: [UInt8] = []
         bytes.appendNumber(UInt64(entry.path.components.count))
         for name in entry.path.components { bytes.appendRun(name) }
-        bytes.appendRun(Array("\(entry.kind) \(entry.metadata)".utf8))
+        let metadata =
+            entry.metadata == EntryMetadata.none ? emptyMetadataText : "\(entry.metadata)"
+        bytes.appendRun(Array("\(entry.kind) \(metadata)".utf8))
         switch content {
         case .directory: break
         case .file:
