@@ -166,7 +166,10 @@ package final class ReceivedShards: Sendable {
         return state.withLock { state in
             state.places[upload]?.subtract(places)
             if state.places[upload]?.isEmpty == true { state.places[upload] = nil }
-            return places.flatMap { state.copies.removeValue(forKey: $0) ?? [] }
+            let copies = places.flatMap { state.copies.removeValue(forKey: $0) ?? [] }
+            // Frees the capacity that a large upload needed.
+            if state.copies.isEmpty { state.copies = [:] }
+            return copies
         }
     }
 }

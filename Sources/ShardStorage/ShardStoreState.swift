@@ -56,6 +56,8 @@ struct ShardStoreState {
     mutating func unclaim(_ copy: ShardCopyID) -> Int {
         let left = (claims[copy] ?? 1) - 1
         claims[copy] = left > 0 ? left : nil
+        // A dictionary keeps its capacity, which is large after an upload of many shards.
+        if claims.isEmpty { claims = [:] }
         return left
     }
 

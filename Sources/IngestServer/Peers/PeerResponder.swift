@@ -5,8 +5,6 @@ import IngestAPI
 import Logging
 import Multiformats
 import NIOCore
-import NIOSSL
-import PeerTransport
 import Pinset
 import PosixIO
 import ServiceLifecycle
@@ -50,7 +48,7 @@ package struct PeerResponder: HTTPResponder {
 
     package func respond(to request: Request, context: APIContext) async throws -> Response {
         do {
-            let caller = try await caller(on: context.channel)
+            let caller = try await proven.peer(on: context.channel)
             let message = try PeerRequest(
                 method: request.method.rawValue, target: request.head.path ?? "")
             try checkAvailability(of: message)
@@ -102,11 +100,15 @@ package struct PeerResponder: HTTPResponder {
         let buffers = try await reads(message)
         let byteCount = buffers.reduce(0) { $0 + $1.readableBytes }
         let body = ResponseBody(contentLength: byteCount) { writer in
-            for var rest in buffers {
-                while let piece = rest.readSlice(length: Self.pieceByteCount) {
-                    try await writer.write(piece)
+            if byteCount <= Self.pieceByteCount {
+                try await writer.write(contentsOf: buffers)
+            } else {
+                for var rest in buffers {
+                    while let piece = rest.readSlice(length: Self.pieceByteCount) {
+                        try await writer.write(piece)
+                    }
+                    if rest.readableBytes > 0 { try await writer.write(rest) }
                 }
-                if rest.readableBytes > 0 { try await writer.write(rest) }
             }
             try await writer.finish(nil)
         }
@@ -181,13 +183,6 @@ package struct PeerResponder: HTTPResponder {
         if phase == .ready || message == .clusterInfo { return }
         if phase == .awaitingQuorum, message.isServedWithoutQuorum { return }
         throw Problem(.unavailable, "this peer is still starting, or was removed; try again")
-    }
-
-    private func caller(on channel: any Channel) async throws -> PeerID {
-        guard let certificate = try await channel.nioSSL_peerCertificate().get() else {
-            throw Problem(.forbidden, "a peer certificate of this cluster is required")
-        }
-        return try proven.peer(provenBy: certificate.toDERBytes())
     }
 
     private func checkMembership(of caller: PeerID) async throws {
