@@ -86,7 +86,7 @@ package enum MetricFamily: String, CaseIterable, Sendable {
         case .appliedIndex: "Index of the last applied log entry."
         case .residentMemory: "Resident memory."
         case .allocatedMemory:
-            "Allocated heap memory, excluding free pages that the allocator retains."
+            "Allocated heap memory, excluding free pages that the allocator retains. Up to a minute old."
         case .openFiles: "Open file descriptors."
         case .requestDuration: "Time until the response starts, by method and route."
         case .commitDuration: "Time from an upload's last byte until its root is committed."

@@ -17,6 +17,7 @@ struct MetricsCollector: Sendable {
     let workers: WorkerRegistry
     let slots: UploadSlots
     let certificateExpiry: @Sendable () -> Int?
+    let heap = HeapSampler()
 
     func scrape() async throws -> String {
         metrics.record(try await monitor.report(refresh: false))
@@ -26,6 +27,7 @@ struct MetricsCollector: Sendable {
             metrics.set(.uploads, endings[ending] ?? 0, labels: [("outcome", ending.rawValue)])
         }
         recordProcess()
+        metrics.set(.allocatedMemory, await heap.allocatedByteCount())
         return metrics.text()
     }
 
@@ -62,7 +64,6 @@ struct MetricsCollector: Sendable {
         metrics.set(.certificateEnd, certificateExpiry() ?? 0)
         metrics.set(.build, 1, labels: [("version", Version.text)])
         metrics.set(.residentMemory, ProcessFigures.residentByteCount)
-        metrics.set(.allocatedMemory, ProcessFigures.allocatedByteCount)
         metrics.set(.openFiles, ProcessFigures.openFileCount)
     }
 }
