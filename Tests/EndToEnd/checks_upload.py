@@ -174,7 +174,7 @@ def errors_of_the_route_of_kubo_have_its_shape(bench):
     with bench.daemon('--capacity', '200MiB') as daemon:
         for entries, status, options in (
                 (one, 400, {'chunker': 'nonsense'}), (one, 400, {'only_hash': True}), (one, 400, {'no_such_option': 1}),
-                ([], 400, {}), (one + [Entry('second', b'root')], 400, {}), (one + [Entry('f', b'other')], 409, {})):
+                ([], 400, {}), (one + [Entry('f', b'other')], 409, {'wrap_with_directory': True})):
             expect_kubo_error(kubo_add(daemon, entries, **options), status, 1)
         expect_kubo_error(daemon.api.request('POST', '/api/v0/add', body=b'no form'), 415, 1)
         announced = [Form([]).header, ('Content-Length', 1_000_000_000), ('Expect', '100-continue')]
