@@ -15,6 +15,7 @@ package final class BlockStream {
     private static let smallBatchByteCount = 256 << 10
     /// Counts the gaps that coalescing reads, and limits the number of tiny blocks in a batch.
     private static let blockOverheadByteCount = CoalescedRanges.maximumGap
+    private static let maximumBatchScale = 3
     private static let maximumWindow = 10
     /// Only links to empty parts of files are skipped, so more indicates a pathological DAG.
     private static let skipLimit = 4096
@@ -107,10 +108,12 @@ package final class BlockStream {
     private func startBatches() async throws {
         try Task.checkCancellation()
         let budget = dataset.reader.budget
-        while batches.count < window {
+        // A batch of a coded shard is split among k peers, and small requests cost more CPU per byte.
+        let scale = min(dataset.hints.stripeWidth, Self.maximumBatchScale)
+        while batches.count < window / scale {
             if planned.isEmpty { planned = try await planner.plan() }
             if planned.isEmpty { return }
-            let full = nextBatch(reaching: Self.batchByteCount)
+            let full = nextBatch(reaching: scale * Self.batchByteCount)
             if let memory = budget.reserveAhead(full.byteCount) {
                 start(full.blockCount, memory: memory)
             } else if batches.isEmpty {

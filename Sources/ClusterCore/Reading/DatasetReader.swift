@@ -2,6 +2,7 @@ import Importer
 import Multiformats
 import NIOCore
 import Pinset
+import ShardPlanner
 import ShardStorage
 import Synchronization
 
@@ -13,6 +14,8 @@ package final class DatasetReader: Sendable {
         var peer: PeerID?
         /// Pinned roots that may contain the DAG.
         var roots: [CID] = []
+        /// The number of peers that consecutive bytes are spread over.
+        var stripeWidth = 1
     }
 
     let reader: BlockReader
@@ -27,7 +30,8 @@ package final class DatasetReader: Sendable {
         let hints = try await reader.environment.driver.read { state -> Hints in
             guard source == nil, let pin = state.root(root) else { return Hints() }
             if let index = reader.indexes.stored(root: root, layout: pin.upload, in: state) {
-                return Hints(index: index, roots: [root])
+                let width = pin.options.policy.erasure?.dataCount ?? 1
+                return Hints(index: index, roots: [root], stripeWidth: width)
             }
             let last = state.shard(ofUpload: pin.upload, number: max(0, pin.shardCount - 1))
             let holder = last?.copies.first { $0.isGood && state.peer($0.peer)?.status == .up }
