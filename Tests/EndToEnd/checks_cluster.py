@@ -102,7 +102,7 @@ def a_coordinator_without_room_passes_the_shards_on(bench):
         holders = set(itertools.chain(*allocations.values()))
         expect(holders == set(cluster.ids[1:]), 'the shards are on %s', holders)
         full = cluster.peers[0]
-        expect(not full.names('shards'), 'the coordinator has %s', full.names('shards'))
+        expect(not full.shard_paths, 'the coordinator has %s', full.shard_paths)
         cluster.expect_reads(root, files)
         # A third copy would have to be on the coordinator.
         refused = add(full.api, entries(files), is_chunked=True, shard_size=SHARD_BYTES, **copies(3))
