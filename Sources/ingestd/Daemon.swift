@@ -20,7 +20,7 @@ struct Daemon: Sendable {
     private static let spareBufferCount = 12
 
     /// Bytes that `malloc` may keep for later.
-    private static let spareByteLimit = 192 << 20
+    private static let spareByteLimit = 80 << 20
 
     /// How long requests under way may go on after the daemon is told to stop.
     private static let shutdownPatience = Duration.seconds(60)
