@@ -49,7 +49,7 @@ struct ShardSender: Sendable {
         let metadata: Logger.Metadata = [
             "shard": "\(send.file.cid)", "peer": "\(send.target.peer)", "error": "\(error)",
         ]
-        if send.usesStream {
+        if send.usesStream, (error as? PeerError)?.isOfPeer != true {
             environment.log.info("shard stream interrupted; using the spool", metadata: metadata)
         } else {
             environment.log.warning("cannot deliver a shard to a peer", metadata: metadata)
