@@ -1,7 +1,9 @@
 """Erasure-coded roots on real peers: lost peers, damaged fragments, moves, conversion and offline recovery."""
 import itertools
 import pathlib
+import re
 import shutil
+import subprocess
 
 from catalog import mark
 from checks_damage import cut, flip, scrub, swap
@@ -53,9 +55,12 @@ def tree(directory):
     return {str(path.relative_to(directory)): path.read_bytes() for path in directory.rglob('*') if path.is_file()}
 
 
-def read_bytes(peer):
-    """What the daemon has read from files and sockets, as the kernel counts it."""
-    return int(pathlib.Path(f'/proc/{peer.process.pid}/io').read_text().split()[1])
+def received_bytes(peers, senders):
+    """What `peers` have received on their pooled connections to `senders`, as the kernel counts it."""
+    ports = ' or '.join(f'dport = :{sender.peer_address[1]}' for sender in senders)
+    sockets = subprocess.run(['ss', '-tinpOH', ports], capture_output=True, text=True, check=True).stdout
+    pids = '|'.join(str(peer.process.pid) for peer in peers)
+    return sum(map(int, re.findall(rf'pid=(?:{pids}),.* bytes_received:(\d+)', sockets)))
 
 
 def add_peers(cluster, *names, arguments=()):
@@ -120,11 +125,10 @@ def spare_peers_rebuild_two_lost_peers_from_k_fragments(bench):
         cluster.expect_agreement()
         spares = add_peers(cluster, 'spare1', 'spare2', arguments=grace)
         lost = contents(cluster.peers[4:6])
-        before = sum(map(read_bytes, spares))
         for peer in cluster.peers[4:6]:
             peer.kill()
         expect_form(cluster, root, fragments=6)
-        ratio = (sum(map(read_bytes, spares)) - before) / sum(map(len, lost.values())) / 4
+        ratio = received_bytes(spares, cluster.running) / sum(map(len, lost.values())) / 4
         expect(contents(spares) == lost, 'the rebuilt fragments differ from the lost ones')
         expect(0.99 <= ratio <= 1.05, 'repair read %.3f k fragments for each one that it rebuilt', ratio)
         for peer in cluster.peers[:2]:
