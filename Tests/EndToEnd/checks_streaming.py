@@ -84,7 +84,7 @@ def a_healthy_upload_streams_every_replica_and_fragment(bench):
         cluster.expect_agreement()
 
 
-@mark('ci')
+@mark('full')
 def a_receiver_killed_during_a_stream_is_replaced(bench):
     with streaming_cluster(bench, 4) as cluster:
         for redundancy in copies(2), CODED:

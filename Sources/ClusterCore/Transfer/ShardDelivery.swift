@@ -94,7 +94,8 @@ package final class ShardDelivery: Sendable {
             unreachable: unreachablePeers(in: state))
         return targets.reduce(into: [:]) { streams, target in
             streams[target] = sender.makeStream(
-                to: target, allocationVersion: reservation.allocationVersion,
+                to: target, streamCount: targets.count,
+                allocationVersion: reservation.allocationVersion,
                 minimumIndex: state.appliedIndex)
         }
     }

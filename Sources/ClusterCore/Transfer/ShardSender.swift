@@ -12,11 +12,14 @@ struct ShardSender: Sendable {
     let environment: TransferEnvironment
 
     func makeStream(
-        to target: DeliveryMachine.Target, allocationVersion: Int, minimumIndex: LogIndex
+        to target: DeliveryMachine.Target, streamCount: Int, allocationVersion: Int,
+        minimumIndex: LogIndex
     ) -> ShardStream {
         let transfer = makeTransfer(.stream, allocationVersion, minimumIndex)
+        // One full queue pauses all streams of the shard, so queues are as deep as the budget allows
+        // for one open and two sealing shards.
         return ShardStream(
-            queueByteCount: target.fragment == nil ? 2 << 20 : 1 << 20,
+            queueByteCount: streamCount <= 8 ? 2 << 20 : 1 << 20,
             budget: environment.streamBudget
         ) { try await transmit(transfer, body: $0, to: target.peer) }
     }
