@@ -164,7 +164,7 @@ def damaged_fragments_are_detected_and_rebuilt(bench):
         cluster.expect_reads(root, files, cluster.peers[:1])
 
 
-@mark('ci')
+@mark('full')
 def a_root_converts_to_fragments_and_back(bench):
     files = dataset('conversion', MIB, MIB)
     with Cluster(bench, peers=4, environment=SETTINGS) as cluster:
