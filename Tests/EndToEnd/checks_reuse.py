@@ -165,7 +165,7 @@ def resume_repeats_its_decisions_after_shards_return(bench):
         expect_files(first, root, newest)
 
 
-@mark('ci')
+@mark('full')
 def coded_uploads_resume_and_serve_as_a_base(bench):
     old = first_version(size=100 * KIB)
     new = edited(old, 'second', [1, 6, 11])
