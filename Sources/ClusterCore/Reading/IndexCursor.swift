@@ -15,6 +15,8 @@ final class IndexCursor {
     private let shards: ShardReader
     private let locatesLeaves: Bool
     private var located = RecentValues<CID, IndexedBlock>(capacity: 3072)
+    /// Blocks that the index does not list, such as the list nodes of a cluster DAG.
+    private var absent = RecentValues<CID, Bool>(capacity: 3072)
     private var nodes: [CID: ByteBuffer] = [:]
 
     /// - Parameter locatesLeaves: Whether the walk also looks up blocks whose codec has no links.
@@ -37,18 +39,21 @@ final class IndexCursor {
 
     func locate(_ cid: CID, upcoming: Lookahead) async throws -> IndexedBlock? {
         if let block = located.value(for: cid) { return block }
+        if absent.contains(cid) { return nil }
         try await lookUp([cid] + upcoming(Self.lookaheadCount).filter(needsLookup))
         return located.value(for: cid)
     }
 
     private func needsLookup(_ cid: CID) -> Bool {
         (locatesLeaves || DAGLinks.canHold(cid.codec)) && !cid.isIdentity && !located.contains(cid)
+            && !absent.contains(cid)
     }
 
     private func lookUp(_ cids: [CID]) async throws {
         try Task.checkCancellation()
-        for case let block? in try await index.locate(cids) {
-            located.insert(block, for: block.location.cid)
+        let found = try await index.locate(cids)
+        for (cid, block) in zip(cids, found) {
+            if let block { located.insert(block, for: cid) } else { absent.insert(true, for: cid) }
         }
     }
 
