@@ -244,8 +244,8 @@ def read_carv1(data):
     while position < len(data):
         length, start = read_varint(data, position)
         require(start + length <= len(data), 'the section at %d is cut off', position)
-        cid, body = read_cid(data[:start + length], start)
-        block = data[body:start + length]
+        cid, body = read_cid(data[start:start + length], 0)
+        block = data[start + body:start + length]
         require_block_matches(cid, block)
         sections.append((position, cid, block))
         position = start + length
