@@ -24,12 +24,6 @@ struct AddRoute: Sendable {
     let slots: UploadSlots
     let metrics: DaemonMetrics
 
-    init(maker: UploadMaker, slots: UploadSlots, metrics: DaemonMetrics) {
-        self.maker = maker
-        self.slots = slots
-        self.metrics = metrics
-    }
-
     func respond(
         to request: Request, target: RequestTarget, context: APIContext, dialect: AnswerDialect
     ) async throws -> Response {
