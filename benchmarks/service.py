@@ -112,7 +112,7 @@ def describe_machine(directory):
     sha = "with" if re.search(r"\b(sha_ni|sha2)\b", processor) else "without"
     with open("/proc/meminfo") as file:
         memory = int(re.search(r"MemTotal:\s+(\d+)", file.read())[1]) / (1 << 20)
-    system = output("findmnt", "-no", "FSTYPE", "-T", directory).strip()
+    system = output("findmnt", "-no", "FSTYPE", "-T", directory).split()[-1]
     return (f"{model[1] if model else 'unknown processor'} {sha} SHA extensions, {os.cpu_count()} cores, "
             f"{memory:.0f} GiB, Linux {os.uname().release}, {system}")
 
