@@ -19,9 +19,6 @@ struct Daemon: Sendable {
     /// Write segments and input slabs beyond what each upload owns; 2 MiB each.
     private static let spareBufferCount = 12
 
-    /// Bytes that `malloc` may keep for later.
-    private static let spareByteLimit = 80 << 20
-
     /// How long requests under way may go on after the daemon is told to stop.
     private static let shutdownPatience = Duration.seconds(60)
 
@@ -181,7 +178,7 @@ struct Daemon: Sendable {
     /// Jobs that the API needs even without quorum.
     @Sendable private func maintainProcess() async throws {
         try await withThrowingDiscardingTaskGroup { group in
-            group.addTask { try await Self.giveMemoryBack(by: peer.storage.workers) }
+            group.addTask { try await HeapTrimmer(workers: peer.storage.workers).run() }
             if let tokens = configuration.tokens {
                 group.addTask { try await tokens.file.watch(log) }
             }
@@ -201,17 +198,6 @@ struct Daemon: Sendable {
             group.addTask { try await peer.workers.run(workers) }
             if let etcd = cluster?.managed {
                 group.addTask { try await etcd.steer(by: peer.driver) }
-            }
-        }
-    }
-
-    /// Pages that `malloc` keeps for later stay resident: after many readers at once that is a lot.
-    private static func giveMemoryBack(by workers: WorkerPool) async throws {
-        while true {
-            try await Task.sleep(for: .seconds(30))
-            try await workers.run {
-                let spare = ProcessFigures.residentByteCount - ProcessFigures.allocatedByteCount
-                if spare > Self.spareByteLimit { ProcessFigures.trim() }
             }
         }
     }
