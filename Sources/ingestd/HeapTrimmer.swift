@@ -4,7 +4,7 @@ import PosixIO
 struct HeapTrimmer {
     /// Below this resident size, reusing pages is worth more than returning them.
     private static let pressureByteCount = 184 << 20
-    private static let growthByteCount = 16 << 20
+    private static let growthByteCount = 8 << 20
     /// Resident bytes beyond the live heap, including the program's code.
     private static let spareByteLimit = 80 << 20
 
@@ -16,6 +16,7 @@ struct HeapTrimmer {
         for second in 1... {
             try await Task.sleep(for: .seconds(1))
             let resident = ProcessFigures.residentByteCount
+            trimmedByteCount = min(trimmedByteCount, resident)
             let hasGrown =
                 resident > max(Self.pressureByteCount, trimmedByteCount + Self.growthByteCount)
             guard hasGrown || second.isMultiple(of: 30) else { continue }

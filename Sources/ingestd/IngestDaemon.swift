@@ -54,7 +54,8 @@ struct RunCommand: AsyncParsableCommand {
     func run() async throws {
         // Receive buffers of 256 KiB and blocks of 1 MiB are reused instead of mapped anew.
         // Larger allocations, such as spill tables, go back to the system when they are freed.
-        cshims_tune_malloc(9 << 20, 128 << 20, 2)
+        // `malloc_trim` skips the top of the second arena, so only the trim threshold bounds it.
+        cshims_tune_malloc(9 << 20, 24 << 20, 2)
         OpenFileLimit.raise()
         // Before the first fsync, which creates its timer.
         DaemonMetrics.bootstrap()
