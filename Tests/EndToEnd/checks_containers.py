@@ -78,7 +78,8 @@ class Containers(Machines):
 
     def expect_three_voters(self):
         def count():
-            return sum(bool(json.loads(line).get('voter')) for line in self.peers[0].api.get('/peers').body.splitlines())
+            lines = self.peers[0].api.get('/peers').body.splitlines()
+            return sum(bool(json.loads(line).get('voter')) for line in lines)
         eventually(lambda: count() == 3, 'the peers do not all vote')
 
 
