@@ -214,9 +214,9 @@ let package = Package(
         .target(
             name: "FuzzTargets",
             dependencies: [
-                "ClusterCore", "DatasetIndex", "ErasureCoding", "ImportPipeline", "Importer",
-                "IngestAPI", "Multiformats", "Pinset", "PosixIO", "SeededRandom", "ShardPlanner",
-                "ShardStorage", "Spill",
+                "ClusterCore", "DatasetIndex", "ErasureCoding", "FileImport", "ImportPipeline",
+                "Importer", "IngestAPI", "Multiformats", "Pinset", "PosixIO", "SeededRandom",
+                "ShardPlanner", "ShardStorage", "Spill",
                 .product(name: "NIOCore", package: "swift-nio"),
             ], path: "Tests/FuzzTargets"),
         .target(
@@ -337,7 +337,10 @@ let package = Package(
 
 // `Tests/Fuzzing/run` links instrumented modules. Other builds must not have unsafe flags.
 if Context.environment["INGEST_FUZZING"] != nil {
-    package.products.append(.library(name: "FuzzTargets", targets: ["FuzzTargets"]))
+    package.targets.append(
+        .executableTarget(
+            name: "Fuzz", dependencies: ["FuzzTargets"], path: "Tests/Fuzzing/Driver",
+            linkerSettings: [.unsafeFlags(["-sanitize=fuzzer,address", "-use-ld=lld"])]))
     for target in package.targets where target.type == .regular {
         target.swiftSettings = [.unsafeFlags(["-sanitize=fuzzer,address", "-parse-as-library"])]
     }

@@ -67,7 +67,7 @@ package struct HashCacheReader {
         return payload
     }
 
-    private static func decode(_ payload: UnsafeRawBufferPointer) throws -> [Record] {
+    package static func decode(_ payload: UnsafeRawBufferPointer) throws -> [Record] {
         var cursor = ByteCursor(payload)
         var records: [Record] = []
         while !cursor.isAtEnd {

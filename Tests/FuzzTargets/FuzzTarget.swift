@@ -30,7 +30,9 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
     case peerRequest = "peer-request"
     case pinningRequest = "pinning-request"
     case rootReceipt = "root-receipt"
+    case savedState = "saved-state"
     case sectionHead = "section-head"
+    case typedInput = "typed-input"
 
     /// Traps when something does not hold.
     public func run(_ bytes: [UInt8]) {
@@ -59,7 +61,9 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
         case .peerRequest: Self.peerRequest(bytes)
         case .pinningRequest: Self.pinningRequest(bytes)
         case .rootReceipt: Self.rootReceipt(bytes)
+        case .savedState: Self.savedState(bytes)
         case .sectionHead: Self.sectionHead(bytes)
+        case .typedInput: Self.typedInput(bytes)
         }
     }
 
