@@ -447,7 +447,14 @@ def each_synchronisation_that_is_left_out_loses_something(bench):
         return False
 
     def is_noticed(number, lie):
-        return any(loses(number, lie, (mode, cut)) for mode in LOSSES for cut in likely)
+        # A loss shows either at the end or soon after the omitted fsync, so those cuts are tried first.
+        omitted = [index for index, point in enumerate(points) if point.rsplit(' ', 1)[0] == lie]
+
+        def distance(cut):
+            position = points.index(cut)
+            return min((position - index for index in omitted if index < position), default=len(points))
+        cuts = likely[:1] + sorted(likely[1:], key=distance)
+        return any(loses(number, lie, (mode, cut)) for mode in LOSSES for cut in cuts)
 
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         noticed = list(pool.map(is_noticed, range(len(lies)), lies))

@@ -44,7 +44,6 @@ NOT_REACHED = {
         'ShardStore takeBack: rename', 'UploadJournal append: truncate',
         'UploadJournal next: truncate'),
     'the archive is trimmed after a million commands': ('SnapshotFiles removeOld: removeFile',),
-    'scratch that is collected; what is written of it at once is come to': ('DiskScratch flush: writeAll',),
     'only `init --tls` does it': ('APICredentials save: saveFile',),
     'only a pin by CID does it': (
         'FetchJobFiles loadAll: removeFile', 'FetchJobFiles remove: removeFile',
