@@ -2,10 +2,12 @@
 import contextlib
 import http.server
 import json
+import ssl
 import threading
 
 import archives
 from catalog import mark
+from checks_cluster import make_certificate
 from checks_restore import expect_report
 from client import NO_SPACE, REFUSED, Client
 from cluster import MIB, Cluster, dataset, entries
@@ -20,9 +22,14 @@ CHUNK = 50_000
 class Gateway(http.server.ThreadingHTTPServer):
     """Serves one file of raw leaves on loopback. `faults` maps a block's position to what goes wrong with it."""
 
-    def __init__(self, leaves=8):
+    def __init__(self, leaves=8, certificate=None):
         super().__init__(('127.0.0.1', 0), Handler)
         self.url = f'http://127.0.0.1:{self.server_port}'
+        if certificate:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(*certificate)
+            self.socket = context.wrap_socket(self.socket, server_side=True)
+            self.url = self.url.replace('http:', 'https:')
         self.content = random_bytes('gateway', leaves * CHUNK)
         _, archive = archives.archive_of_file(self.content, CHUNK)
         _, sections = archives.read_carv1(archive)
@@ -142,6 +149,20 @@ def a_faulty_source_gives_a_clear_error_and_leaves_nothing(bench):
         expect(not unlisted.requests, 'a gateway that is not configured was contacted')
 
 
+@mark('ci')
+def an_https_source_needs_a_trusted_certificate(bench):
+    authority = make_certificate(bench.directory, 'authority')
+    with Gateway(certificate=make_certificate(bench.directory, 'gateway', *authority)) as gateway:
+        daemon = start(bench, gateway.url, timeout='2s')
+        job = result(daemon.api, submit(daemon.api, gateway.root))
+        expect(job['state'] == 'failed' and not gateway.requests, 'an untrusted source was used: %s', job)
+        expect_report(job['error'], gateway.url, 'pin.ca-file')
+        daemon.environment |= {'INGESTD_PIN_CA_FILE': str(authority[0]), 'INGESTD_PIN_TIMEOUT': '60s'}
+        daemon.restart()
+        expect_pinned(daemon.api, submit(daemon.api, gateway.root))
+        daemon.expect_reads(gateway.root, gateway.content)
+
+
 def sources_complement_each_other_in_any_order(bench):
     with Gateway() as first, Gateway() as second:
         daemon = start(bench, first.url, second.url)
@@ -234,6 +255,7 @@ def a_stored_dag_needs_no_source_but_needs_access(bench):
 CHECKS = [
     a_cluster_pins_versions_from_another_daemon,
     a_faulty_source_gives_a_clear_error_and_leaves_nothing,
+    an_https_source_needs_a_trusted_certificate,
     sources_complement_each_other_in_any_order,
     a_fetch_resumes_after_a_kill_and_an_outage,
     running_and_queued_fetches_can_be_cancelled,

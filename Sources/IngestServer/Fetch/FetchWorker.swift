@@ -3,6 +3,7 @@ import ClusterCore
 import Multiformats
 import NIOCore
 import NIOHTTP1
+import NIOSSL
 import UploadService
 
 /// Runs the fetch queue against the configured gateways.
@@ -50,8 +51,31 @@ private struct HTTPGateway: Gateway {
         if let value = source.authorization {
             request.headers.add(name: "Authorization", value: value)
         }
-        // The caller limits the wait for each block.
-        let response = try await client.execute(request, deadline: .distantFuture)
-        return GatewayResponse(status: Int(response.status.code), body: response.body)
+        do {
+            // The caller limits the wait for each block.
+            let response = try await client.execute(request, deadline: .distantFuture)
+            return GatewayResponse(status: Int(response.status.code), body: response.body)
+        } catch {
+            throw HandshakeFailure(error) ?? error
+        }
+    }
+}
+
+/// A TLS failure that the operator can correct in the settings.
+private struct HandshakeFailure: Error, CustomStringConvertible {
+    let description: String
+
+    init?(_ error: any Error) {
+        // BoringSSL's reason is available only as text.
+        let reason = error is NIOSSLError ? "\(error)" : ""
+        if reason.contains("CERTIFICATE_VERIFY_FAILED") {
+            description = "its certificate is expired or untrusted; add a private CA to pin.ca-file"
+        } else if reason.contains("WRONG_VERSION_NUMBER") {
+            description = "this port does not use TLS; correct the URL in pin.sources"
+        } else if error as? NIOSSLExtraError == .failedToValidateHostname {
+            description = "its certificate is for another host name; correct the URL in pin.sources"
+        } else {
+            return nil
+        }
     }
 }
