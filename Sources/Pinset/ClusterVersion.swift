@@ -19,7 +19,7 @@ extension Command {
         case .openUpload(_, let options)
         where options.purpose != .content || options.base != nil || options.policy.erasure != nil: 2
         case .sealFragments, .reuseShards, .releaseShards, .switchLayouts, .attachIndex,
-            .discardIndex, .beginRepair, .finishRepair, .retireForms:
+            .discardIndex, .beginRepair, .finishRepair, .retireForms, .commitUploads:
             2
         default: ClusterVersion.first
         }

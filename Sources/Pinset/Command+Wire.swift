@@ -29,6 +29,7 @@ extension Command {
         case forgetEndedUploads = 25
         case sealFragments = 26
         case reuseShards = 27
+        case commitUploads = 28
         case unpin = 32
         case expirePins = 33
         case removeRoot = 34
@@ -89,6 +90,7 @@ extension Command {
         case .reserveShard, .extendReservation, .reallocateShard, .sealShard, .sealFragments,
             .reuseShards:
             self = try Self.shardCommand(number, &fields)
+        case .commitUploads: self = .commitUploads(try fields.take("commits"))
         case .unpin: self = .unpin(try fields.take("root"))
         case .expirePins: self = .expirePins(at: try fields.take("at"))
         case .removeRoot:
@@ -281,6 +283,9 @@ extension Command {
             fields.put("upload", id)
             commit.put(into: &fields)
             return (.commitUpload, fields)
+        case .commitUploads(let commits):
+            fields.put("commits", commits)
+            return (.commitUploads, fields)
         case .abortUpload(let id, let reason):
             fields.put("upload", id)
             fields.put("reason", reason)
@@ -407,6 +412,22 @@ extension PeerJoin {
         storageID = try fields.take("storage")
         capacityByteCount = try fields.takeCount("capacity")
         replacesStorage = try fields.take("replaceStorage")
+    }
+}
+
+extension RootCommit: WireValue {
+    var wire: CBOR {
+        var fields = FieldWriter()
+        fields.put("upload", upload)
+        commit.put(into: &fields)
+        return fields.wire
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var fields = try FieldReader(wire, "root commit")
+        upload = try fields.take("upload")
+        commit = try UploadCommit(from: &fields)
+        try fields.finish()
     }
 }
 

@@ -34,6 +34,8 @@ package enum Command: Equatable, Sendable {
     case reuseShards(UploadID, from: Int, shards: [CID])
     /// Makes the root visible, all at once.
     case commitUpload(UploadID, UploadCommit)
+    /// Commits several uploads, or none if any of them is refused.
+    case commitUploads([RootCommit])
     /// Gives up an upload and all it reserved or sealed.
     case abortUpload(UploadID, reason: String)
     case renewUpload(UploadID)

@@ -8,7 +8,7 @@ extension PinsetState {
         allOpenUploads.contains { $0.options.base == layout && $0.options.purpose == .content }
     }
 
-    /// An open upload qualifies, so that the other roots of its CAR can be pinned before it commits.
+    /// An open upload qualifies, so that the other roots of its CAR can share its shards.
     func canBeBase(_ id: UploadID) -> Bool {
         hasContent(of: id) || openUploads.contains(id) && uploads[id]?.options.purpose == .content
     }

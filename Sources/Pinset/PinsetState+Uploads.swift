@@ -32,6 +32,14 @@ extension PinsetState {
     }
 
     mutating func commitUpload(_ id: UploadID, _ commit: UploadCommit) throws(Refusal) -> Outcome {
+        let pin = try resultingPin(id, commit)
+        let isReplacement = roots[commit.root] != nil
+        finishCommit(id, commit, as: pin)
+        return .committed(CommittedUpload(root: commit.root, replaced: isReplacement))
+    }
+
+    /// Validates a commit and combines it with an existing pin of its root.
+    func resultingPin(_ id: UploadID, _ commit: UploadCommit) throws(Refusal) -> RootRecord {
         var pin = try rootRecord(id, commit)
         let previous = roots[commit.root]
         if clusterVersion >= 2 {
@@ -42,10 +50,13 @@ extension PinsetState {
             pin.options.expireAt = UploadOptions.later(
                 previous.options.expireAt, pin.options.expireAt)
         }
+        return pin
+    }
+
+    mutating func finishCommit(_ id: UploadID, _ commit: UploadCommit, as pin: RootRecord) {
         truncate(id, to: commit.shardCount)
         end(id, .committed(root: commit.root, at: logTime))
         store(pin)
-        return .committed(CommittedUpload(root: commit.root, replaced: previous != nil))
     }
 
     /// Validates a commit and returns the pin that it creates if the root is new.

@@ -73,6 +73,8 @@ extension PinsetState {
         where other.id != upload && other.options.purpose == .content
             && other.options.metadata[PinMetadata.ownerKey] == token
         {
+            // An additional root of a CAR has only shards of the open upload that is its base.
+            if let base = other.options.base, openUploads.contains(base) { continue }
             byteCount.addClamping(unchargedByteCount(samples(ofUpload: other.id), token))
         }
         return byteCount

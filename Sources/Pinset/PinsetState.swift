@@ -138,6 +138,7 @@ package struct PinsetState: Sendable {
             case .reuseShards(let id, let number, let cids):
                 return try reuseShards(id, from: number, cids)
             case .commitUpload(let id, let commit): return try commitUpload(id, commit)
+            case .commitUploads(let commits): return try commitUploads(commits)
             case .abortUpload(let id, let reason): return try abortUpload(id, reason: reason)
             case .renewUpload(let id): return try renewUpload(id)
             case .expireUpload(let id, let renewals):

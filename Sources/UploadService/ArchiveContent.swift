@@ -9,6 +9,7 @@ package enum ArchiveContentError: Error, CustomStringConvertible {
     case noArchive
     case notAFile
     case wrongHash(CID, offset: UInt64)
+    case tooManyRoots(limit: Int)
 
     package var description: String {
         switch self {
@@ -17,6 +18,9 @@ package enum ArchiveContentError: Error, CustomStringConvertible {
         case .wrongHash(let cid, let offset):
             "the block at byte \(offset) of the archive does not match its CID \(cid); recreate the "
                 + "archive"
+        case .tooManyRoots(let limit):
+            "the CAR headers list more than \(limit) roots, which is the limit for one upload; send "
+                + "the CARs in several uploads, or link the roots from a single one"
         }
     }
 }

@@ -3,6 +3,7 @@ import DatasetIndex
 import ImportPipeline
 import Importer
 import Multiformats
+import Pinset
 import PosixIO
 import ShardStorage
 import Spill
@@ -178,6 +179,10 @@ final class ArchiveImport {
         }
         for root in roots where declaredRoots.insert(root.asV1).inserted && root != Self.placeholder
         {
+            let count = declaredRoots.count - (declaredRoots.contains(Self.placeholder) ? 1 : 0)
+            guard count <= PinsetState.jointCommitLimit else {
+                throw ArchiveContentError.tooManyRoots(limit: PinsetState.jointCommitLimit)
+            }
             try completeness?.addRoot(root)
         }
     }

@@ -1,5 +1,6 @@
 import ClusterCore
 import DatasetIndex
+import Importer
 import IngestAPI
 import Logging
 import Multiformats
@@ -7,10 +8,10 @@ import NIOCore
 import Pinset
 import ShardPlanner
 
-/// Pins the additional roots of a CAR. Each is an empty partial CAR with the open upload as its base.
+/// Prepares the additional roots of a CAR. Each is an empty partial CAR with the open upload as its
+/// base, and is committed together with it.
 ///
-/// This precedes the upload's own commit, so a completed upload has pinned all of its roots and a
-/// resumed one pins them again.
+/// Their uploads have no journal. A restart aborts them, and the resumed upload opens new ones.
 struct SiblingPins {
     let plan: CommitMachine.Plan
     let shards: [CID]
@@ -19,7 +20,9 @@ struct SiblingPins {
     let reader: BlockReader
     let log: Logger
 
-    func pin(_ root: CID) async throws -> UploadResult {
+    /// - Returns: The root's entry, and its upload, which the caller aborts unless `joint` commits.
+    func prepare(_ root: CID, in joint: JointCommit) async throws -> (ImportedEntry, ShardedWriter)
+    {
         let selection = BaseSelection(
             root: root.description, layout: plan.upload.description, excludedShards: [],
             isComplete: true)
@@ -33,7 +36,7 @@ struct SiblingPins {
         try await session.open()
         do {
             try await content.take(ByteBuffer(bytes: CARWriter.archive(roots: [root], blocks: [])))
-            return try await session.commit(content, expecting: nil)
+            return try await session.prepareCommit(content, in: joint)
         } catch {
             await session.abort(reason: "\(error)")
             throw error

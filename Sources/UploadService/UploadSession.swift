@@ -156,16 +156,16 @@ final class UploadSession: BlockSink {
     /// Completes the import and pins its root.
     func commit(_ content: any UploadContent, expecting root: CID?) async throws -> UploadResult {
         let start = ContinuousClock.now
-        let entry = try await content.finish()
-        try entry.cid.checkIsExpected(root)
-        let newShards = try await writer.seal()
-        if let base { try await writer.reuse(base.usedShards) }
-        let siblings = try await pin(
-            content.archiveSummary?.otherRoots ?? [], beside: entry.cid, newShards: newShards)
-        await publishIndex(of: entry.cid, newShards: newShards)
+        let (entry, newShards) = try await seal(content, expecting: root)
         let summary = summary(of: content, root: entry)
+        var siblings: [ImportedEntry] = []
         do {
-            try await writer.commit(summary)
+            if let others = content.archiveSummary?.otherRoots, !others.isEmpty {
+                siblings = try await commit(summary, with: others, newShards: newShards)
+            } else {
+                await publishIndex(of: entry.cid, newShards: newShards)
+                try await writer.commit(summary)
+            }
         } catch CommitError.pinnedLonger(let root, let end) {
             let time = end.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) }
             throw UploadServiceError.pinnedLonger(root, until: time)
@@ -182,12 +182,32 @@ final class UploadSession: BlockSink {
             archive: content.archiveSummary, siblings: siblings)
     }
 
+    /// Completes the import and leaves the pinning of its root to `joint`.
+    func prepareCommit(_ content: any UploadContent, in joint: JointCommit) async throws
+        -> (ImportedEntry, ShardedWriter)
+    {
+        let (entry, newShards) = try await seal(content, expecting: nil)
+        await publishIndex(of: entry.cid, newShards: newShards)
+        try await joint.add(summary(of: content, root: entry), of: writer)
+        return (entry, writer)
+    }
+
     func abort(reason: String) async {
         log.notice("upload aborted", metadata: ["upload": "\(id)", "reason": "\(reason)"])
         await writer.abort(reason: reason)
     }
 
     func suspend() async { await writer.suspend() }
+
+    private func seal(_ content: any UploadContent, expecting root: CID?) async throws
+        -> (entry: ImportedEntry, newShards: [CID])
+    {
+        let entry = try await content.finish()
+        try entry.cid.checkIsExpected(root)
+        let newShards = try await writer.seal()
+        if let base { try await writer.reuse(base.usedShards) }
+        return (entry, newShards)
+    }
 
     private func summary(of content: any UploadContent, root: ImportedEntry)
         -> CommitMachine.Content
@@ -206,10 +226,10 @@ final class UploadSession: BlockSink {
         return summary
     }
 
-    private func pin(_ others: [CID], beside root: CID, newShards: [CID]) async throws
-        -> [ImportedEntry]
+    /// Pins all roots of a CAR or none, and returns the entries of the additional ones.
+    private func commit(_ first: CommitMachine.Content, with others: [CID], newShards: [CID])
+        async throws -> [ImportedEntry]
     {
-        guard !others.isEmpty else { return [] }
         try await peer.versions.require(version: 2, for: "importing a CAR with several roots")
         guard let index else {
             throw UploadServiceError.resumeDataLost(
@@ -219,11 +239,20 @@ final class UploadSession: BlockSink {
         try await writer.checkQuota()
         let pins = SiblingPins(
             plan: writer.plan, shards: newShards + (base?.usedShards ?? []),
-            index: try await index.finish(root: root, newShards: newShards), peer: peer,
+            index: try await index.finish(root: first.root, newShards: newShards), peer: peer,
             reader: reader, log: log)
-        var entries: [ImportedEntry] = []
-        for other in others { entries.append(try await pins.pin(other).entry) }
-        return entries
+        let joint = JointCommit(in: peer)
+        var prepared: [(entry: ImportedEntry, writer: ShardedWriter)] = []
+        do {
+            for other in others { prepared.append(try await pins.prepare(other, in: joint)) }
+            await publishIndex(of: first.root, newShards: newShards)
+            try await joint.add(first, of: writer)
+            try await joint.commit()
+        } catch {
+            for sibling in prepared { await sibling.writer.abort(reason: "\(error)") }
+            throw error
+        }
+        return prepared.map(\.entry)
     }
 
     /// The index is derived data, so a failure here does not fail the upload.

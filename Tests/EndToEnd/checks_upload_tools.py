@@ -1,12 +1,16 @@
 """Uploads as other tools send them: CARs, Kubo's add and dag import, and tus clients."""
+import contextlib
+import shutil
+
 from archives import DAG_CBOR, RAW, block_of, text_of_cid, write_varint
 from catalog import mark
+from checks_disk import debug_daemon
 from checks_kubo import Kubo
 from checks_resume import Resumable
 from checks_reuse import blocks_of, expect_error
 from daemon import eventually, expect
 from forms import Entry, Form, add, random_bytes
-from wire import API
+from wire import API, WireError
 
 TUS = ('Tus-Resumable', '1.0.0')
 
@@ -49,6 +53,54 @@ def every_root_of_several_cars_is_pinned(bench):
         for root in daemon.pins():
             daemon.unpin(root)
         daemon.expect_empty()
+
+
+@mark('full')
+def a_power_cut_pins_all_roots_of_a_car_or_none(bench):
+    archive = car([FIRST, SECOND, THREE], [FIRST, SECOND, ONE, TWO, THREE])
+    dags = {text_of_cid(dag[0][0]): dict(dag) for dag in ([FIRST, ONE, TWO], [SECOND, TWO, THREE], [THREE])}
+    saved, undo, log = (bench.directory / name for name in ('saved', 'undo', 'points'))
+    with bench.daemon() as daemon:
+        upload = Resumable(daemon, format='car', shard_size=100)
+        expect(upload.patch(0, archive).status == 204, 'the CAR was rejected')
+    shutil.copytree(daemon.directory, saved)
+    daemon.program = str(debug_daemon(bench))
+    seam = {'INGESTD_DISK_ROOT': str(daemon.directory), 'INGESTD_DISK_UNDO': str(undo)}
+
+    def commit(**variables):
+        """Returns the number of disk changes that preceded the request."""
+        for directory in daemon.directory, undo:
+            shutil.rmtree(directory, ignore_errors=True)
+        shutil.copytree(saved, daemon.directory)
+        undo.mkdir()
+        log.write_text('')
+        daemon.environment = seam | variables | {'INGESTD_DISK_POINTS': str(log)}
+        daemon.start()
+        startup = len(log.read_text().splitlines())
+        with contextlib.suppress(WireError):
+            upload.patch(len(archive), b'', is_last=True)
+        return startup
+
+    startup = commit()
+    daemon.kill()
+    outcomes = []
+    for point in log.read_text().splitlines()[startup:]:
+        bench.note = point
+        commit(INGESTD_DISK_FAULT='lost@' + point)
+        daemon.kill()
+        daemon.environment = {}
+        pinned = set(daemon.start().pins())
+        expect(pinned in (set(), set(dags)), 'only these roots are pinned: %s', pinned)
+        outcomes.append(bool(pinned))
+        if not pinned:
+            expect(upload.patch(len(archive), b'', is_last=True).status == 200, 'the upload cannot resume')
+        for root, blocks in dags.items():
+            expect(blocks_of(daemon, root) == blocks, 'the blocks of %s differ', root)
+            daemon.unpin(root)
+        daemon.expect_empty()
+        daemon.kill()
+    bench.note = f'{outcomes.count(False)} power cuts before the commit, {outcomes.count(True)} after it'
+    expect(set(outcomes) == {False, True}, bench.note)
 
 
 def stored_blocks_complete_a_car_only_with_access(bench):
@@ -106,5 +158,6 @@ def tus_clients_can_retry_and_terminate(bench):
 
 
 CHECKS = [
-    every_root_of_several_cars_is_pinned, stored_blocks_complete_a_car_only_with_access,
-    kubo_adds_and_imports_several_roots, tus_clients_can_retry_and_terminate]
+    every_root_of_several_cars_is_pinned, a_power_cut_pins_all_roots_of_a_car_or_none,
+    stored_blocks_complete_a_car_only_with_access, kubo_adds_and_imports_several_roots,
+    tus_clients_can_retry_and_terminate]

@@ -120,6 +120,13 @@ struct DatasetCluster {
     mutating func commit(
         _ id: UploadID, as root: String, live: Int? = nil, hasExtraBlocks: Bool = false
     ) throws {
+        let commit = try makeCommit(id, as: root, live: live, hasExtraBlocks: hasExtraBlocks)
+        try run(.commitUpload(id, commit))
+    }
+
+    func makeCommit(
+        _ id: UploadID, as root: String, live: Int? = nil, hasExtraBlocks: Bool = false
+    ) throws -> UploadCommit {
         let cids = state.shardCIDs(ofUpload: id)
         var commit = UploadCommit(
             root: Names.cid(root), clusterDAG: try ListNode.root(of: cids), shardCount: cids.count,
@@ -128,7 +135,7 @@ struct DatasetCluster {
         commit.intent = AddIntent(
             isAdmin: true, setsReplicationMin: true, setsReplicationMax: true,
             hasOnlyReachableBlocks: !hasExtraBlocks)
-        try run(.commitUpload(id, commit))
+        return commit
     }
 
     @discardableResult

@@ -69,16 +69,31 @@ struct InProcessAPI {
         _ method: HTTPRequest.Method, _ target: String, as scope: String? = "admin",
         headers: HTTPFields = [:], body: String = ""
     ) async throws -> Reply {
+        try await send(method, target, as: scope, headers: headers, bytes: Array(body.utf8))
+    }
+
+    func send(
+        _ method: HTTPRequest.Method, _ target: String, as scope: String? = "admin",
+        headers: HTTPFields, bytes: [UInt8]
+    ) async throws -> Reply {
+        let response = try await respond(method, target, as: scope, headers: headers, bytes: bytes)
+        let collector = BodyCollector()
+        try await response.body.write(collector)
+        return Reply(status: response.status.code, headers: response.headers, body: collector.bytes)
+    }
+
+    /// The response, with its body not yet written.
+    func respond(
+        _ method: HTTPRequest.Method, _ target: String, as scope: String? = "admin",
+        headers: HTTPFields = [:], bytes: [UInt8] = []
+    ) async throws -> Response {
         var head = HTTPRequest(
             method: method, scheme: "http", authority: "localhost", path: target,
             headerFields: headers)
         head.headerFields[.authorization] = scope.map { "Bearer \(Self.token($0))" }
-        let response = try await responder.respond(
-            to: Request(head: head, body: RequestBody(buffer: ByteBuffer(string: body))),
+        return try await responder.respond(
+            to: Request(head: head, body: RequestBody(buffer: ByteBuffer(bytes: bytes))),
             context: APIContext(source: .init(channel: NIOAsyncTestingChannel(), logger: Self.log)))
-        let collector = BodyCollector()
-        try await response.body.write(collector)
-        return Reply(status: response.status.code, headers: response.headers, body: collector.bytes)
     }
 
     /// Uploads a directory and returns its root. File names are percent-encoded.

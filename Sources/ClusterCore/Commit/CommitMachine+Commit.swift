@@ -43,7 +43,7 @@ extension CommitMachine {
         return prepareExpiryCheck(compatible)
     }
 
-    func publish(
+    mutating func publish(
         _ commit: UploadCommit, in state: PinsetState, at now: LogTime
     ) throws(CommitError) -> [Action] {
         let options = plan.options.pinned(at: now)
@@ -65,13 +65,17 @@ extension CommitMachine {
                 clusterNodes: try clusterDAG().nodes, shards: sealed)
             actions.append(.writeRootRecord(record))
         }
-        actions.append(.settle(.commitUpload(plan.upload, commit)))
         let replicas = sealed.map {
             ShardCopyID(shard: $0.description.cid, generation: $0.generation)
         }
         let steps: [CleanUp] =
             [.recordRoot(commit.root), .makeReadable(replicas)] + Self.completion
-        return actions + steps.map(Action.cleanUp)
+        if defersCommit {
+            let root = RootCommit(upload: plan.upload, commit: commit)
+            prepared = PreparedCommit(root: root, cleanUp: steps)
+            return actions
+        }
+        return actions + [.settle(.commitUpload(plan.upload, commit))] + steps.map(Action.cleanUp)
     }
 
     private mutating func prepareExpiryCheck(_ commit: UploadCommit) -> [Action] {

@@ -40,6 +40,13 @@ extension CommitMachine {
         }
     }
 
+    /// A commit that has passed the coordinator's checks and has a root record.
+    package struct PreparedCommit: Equatable, Sendable {
+        let root: RootCommit
+        /// The steps that follow once the state has accepted it.
+        let cleanUp: [CleanUp]
+    }
+
     /// Every event except `done` is a request, which is valid only while `isBusy` is false.
     package enum Event: Equatable, Sendable {
         /// Opens a new upload. A resumed upload starts with replayed shards instead.
@@ -58,6 +65,8 @@ extension CommitMachine {
         /// Checks the sealed and reused shards against the quota. `commit` does so too.
         case checkQuota
         case commit(Content)
+        /// Like `commit`, but sets `prepared` instead of proposing the command.
+        case prepareCommit(Content)
         /// Completes an upload that creates no pin, with the command that ends it.
         case finish(Command)
         /// All actions of the previous step succeeded.

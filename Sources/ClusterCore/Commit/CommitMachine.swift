@@ -40,6 +40,9 @@ package struct CommitMachine: Sendable {
     var deliveries: [Int] = []
     /// The part of the quota that is left for this upload, as of its newest shard.
     package private(set) var allowance = QuotaAllowance.unlimited
+    /// Whether a `JointCommit` proposes the commit.
+    var defersCommit = false
+    var prepared: PreparedCommit?
 
     package init(_ plan: Plan, gracePeriod: Duration) {
         self.plan = plan
@@ -74,6 +77,9 @@ package struct CommitMachine: Sendable {
             try checkQuota(of: shards, in: state)
             return []
         case .commit(let content): return try beginCommit(content, in: state, at: now)
+        case .prepareCommit(let content):
+            defersCommit = true
+            return try beginCommit(content, in: state, at: now)
         case .finish(let command): return [.settle(command)] + Self.completion.map(Action.cleanUp)
         case .done: return try proceed(in: state, at: now)
         }

@@ -1,0 +1,27 @@
+import Pinset
+
+/// Pins the roots of several sealed uploads with one command, so that all become visible or none.
+///
+/// One task uses it. After an error, the owner aborts or suspends each upload.
+package final class JointCommit {
+    private let state: any ReplicatedState
+    private var members: [(driver: CommitDriver, prepared: CommitMachine.PreparedCommit)] = []
+
+    package init(in environment: CommitEnvironment) {
+        state = environment.driver
+    }
+
+    /// Checks an upload and writes its root record. The upload stays open.
+    package func add(_ content: CommitMachine.Content, of writer: ShardedWriter) async throws {
+        try await writer.driver.run(.prepareCommit(content))
+        guard let prepared = writer.driver.machine.read(\.prepared) else {
+            preconditionFailure("`prepareCommit` either throws or prepares the commit")
+        }
+        members.append((writer.driver, prepared))
+    }
+
+    package func commit() async throws {
+        try await state.settle(.commitUploads(members.map(\.prepared.root)))
+        for member in members { await member.driver.cleanUp(member.prepared.cleanUp) }
+    }
+}
