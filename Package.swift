@@ -216,7 +216,7 @@ let package = Package(
             dependencies: [
                 "ClusterCore", "DatasetIndex", "ErasureCoding", "FileImport", "ImportPipeline",
                 "Importer", "IngestAPI", "Multiformats", "Pinset", "PosixIO", "SeededRandom",
-                "ShardPlanner", "ShardStorage", "Spill",
+                "ShardPlanner", "ShardStorage", "Spill", "UploadService",
                 .product(name: "NIOCore", package: "swift-nio"),
             ], path: "Tests/FuzzTargets"),
         .target(

@@ -23,6 +23,7 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
     case receipt, records, snapshot
     case unixFS = "unixfs"
     case dagJSON = "dag-json"
+    case fetchJob = "fetch-job"
     case fragmentTrailer = "fragment-trailer"
     case gateway
     case index
@@ -32,6 +33,7 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
     case rootReceipt = "root-receipt"
     case savedState = "saved-state"
     case sectionHead = "section-head"
+    case settingURL = "setting-url"
     case typedInput = "typed-input"
 
     /// Traps when something does not hold.
@@ -54,6 +56,7 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
         case .snapshot: Self.snapshot(bytes)
         case .unixFS: Self.unixFS(bytes)
         case .dagJSON: Self.dagJSON(bytes)
+        case .fetchJob: Self.fetchJob(bytes)
         case .fragmentTrailer: Self.fragmentTrailer(bytes)
         case .gateway: ReadFuzzing.gateway(bytes)
         case .index: ReadFuzzing.index(bytes)
@@ -63,6 +66,7 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
         case .rootReceipt: Self.rootReceipt(bytes)
         case .savedState: Self.savedState(bytes)
         case .sectionHead: Self.sectionHead(bytes)
+        case .settingURL: Self.settingURL(bytes)
         case .typedInput: Self.typedInput(bytes)
         }
     }

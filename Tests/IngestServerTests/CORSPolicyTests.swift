@@ -1,5 +1,6 @@
 import HTTPTypes
 import Hummingbird
+import IngestAPI
 import Testing
 
 @testable import IngestServer
@@ -23,7 +24,7 @@ struct CORSPolicyTests {
         ("http://[::1]:8080", "http://[::1]:8080"), ("*", "*"),
     ])
     func originsAreWrittenAsBrowsersSendThem(text: String, origin: String) {
-        #expect(CORSPolicy.normalize(text) == origin)
+        #expect(WebOrigin.normalize(text) == origin)
     }
 
     @Test(arguments: [
@@ -31,7 +32,7 @@ struct CORSPolicyTests {
         "http://a:70000",
     ])
     func textThatIsNotAnOriginIsRejected(text: String) {
-        #expect(CORSPolicy.normalize(text) == nil)
+        #expect(WebOrigin.normalize(text) == nil)
     }
 
     @Test func onlyListedOriginsMayReadAndWrite() throws {

@@ -13,7 +13,7 @@ package struct APISettings: Sendable {
     package var fileTokens: (@Sendable () -> [TokenRecord])?
     /// Host names that clients may use while authentication is disabled.
     package var hostNames: Set<String> = []
-    /// Results of `CORSPolicy.normalize`.
+    /// Results of `WebOrigin.normalize`.
     package var corsOrigins: Set<String> = []
     package var fetch = FetchSettings()
     /// Requests per second and client; `nil` for no limit.

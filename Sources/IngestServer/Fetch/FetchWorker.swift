@@ -1,5 +1,6 @@
 import AsyncHTTPClient
 import ClusterCore
+import IngestAPI
 import Multiformats
 import NIOCore
 import NIOHTTP1
@@ -38,7 +39,7 @@ package struct FetchWorker: BackgroundWorker {
 }
 
 private struct HTTPGateway: Gateway {
-    let source: FetchSettings.Source
+    let source: GatewaySource
     let client: HTTPClient
 
     var name: String { source.url }

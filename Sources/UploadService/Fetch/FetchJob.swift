@@ -60,7 +60,7 @@ extension FetchJob {
             document: FetchDocument(id: "\(id)", cid: "\(root)", name: pin.name, created: time))
     }
 
-    init(id: UploadID, decoding bytes: [UInt8]) throws {
+    package init(id: UploadID, decoding bytes: [UInt8]) throws {
         let saved = try JSONDecoder().decode(Saved.self, from: Data(bytes))
         self.init(
             id: id, root: try CID(saved.job.cid),
@@ -69,7 +69,7 @@ extension FetchJob {
             canRead: saved.canRead, document: saved.job)
     }
 
-    func encoded() throws -> [UInt8] {
+    package func encoded() throws -> [UInt8] {
         let saved = Saved(
             job: document, pin: QueryString.encode(pin.queryItems), base: base,
             replaces: replaces?.description, canRead: canRead)

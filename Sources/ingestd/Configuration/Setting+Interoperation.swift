@@ -1,3 +1,4 @@
+import IngestAPI
 import IngestServer
 
 extension Setting {
@@ -30,7 +31,7 @@ extension Setting {
 extension SettingValues {
     func corsOrigins() throws -> Set<String> {
         let origins = try words(.corsOrigins).map { word in
-            guard let origin = CORSPolicy.normalize(word) else {
+            guard let origin = WebOrigin.normalize(word) else {
                 throw ConfigurationError.value(
                     .corsOrigins, given: word,
                     allowed: "origins without a path, such as https://app.example.org, or *")
