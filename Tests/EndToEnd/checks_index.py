@@ -377,7 +377,7 @@ def stalled_downloads_share_one_memory_budget(bench):
             for _ in range(400):
                 readers.enter_context(Exchange(daemon.api, 'GET', f'/ipfs/{root}/file-0')).answer_head()
             daemon.expect_reads(root + '/file-1', files['file-1'])
-        daemon.expect_reads(root + '/file-0', files['file-0'])
+            daemon.expect_reads(root + '/file-0', files['file-0'])
         bench.note = f'peak of {daemon.peak_memory // MIB} MiB with 400 stalled downloads'
         expect(daemon.peak_memory < 384 * MIB, bench.note)
 

@@ -9,6 +9,9 @@ import ShardStorage
 
 /// The entry point for reading verified blocks. Copies share their caches and memory budget.
 package struct BlockReader: Sendable {
+    /// A stalled connection keeps up to three writes in memory after its batch is evicted.
+    static let smallestWriteByteCount = 32 << 10
+
     package private(set) var shards: ShardReader
     package let indexes: IndexCatalog
     let budget = ReadBudget(limit: 160 << 20, readAheadLimit: 32 << 20)
@@ -35,6 +38,12 @@ package struct BlockReader: Sendable {
 
     /// Whether readers hold so much memory that read-ahead has stopped.
     package var isShortOfMemory: Bool { budget.isUnderPressure }
+
+    /// How many bytes a response may join into one write, given the memory that readers hold.
+    package var writeByteCount: Int {
+        if budget.grantsRevocableMemory { return Self.smallestWriteByteCount }
+        return isShortOfMemory ? 128 << 10 : 1 << 20
+    }
 
     /// Begins a read of a DAG. Local shards that are unpinned meanwhile stay readable for it.
     ///

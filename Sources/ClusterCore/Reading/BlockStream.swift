@@ -10,6 +10,11 @@ package final class BlockStream {
         let memory: ReadBudget.Reservation
     }
 
+    private enum LastBlock {
+        case inBatch(CID, byteCount: Int)
+        case separate(ByteBuffer)
+    }
+
     private static let batchByteCount = 2 << 20
     /// The batch size when there is no memory for read-ahead.
     private static let smallBatchByteCount = 256 << 10
@@ -26,9 +31,8 @@ package final class BlockStream {
     private var batches: [Batch] = []
     /// Grows with each batch consumed, so that a stalled client holds little.
     private var window = 6
-    /// In reverse order.
-    private var current: [PlannedBlock] = []
-    private var currentMemory: ReadBudget.Reservation?
+    private var current: HeldBatch?
+    private var last: LastBlock?
     private var isAbandoned = false
 
     /// - Parameters:
@@ -52,13 +56,15 @@ package final class BlockStream {
     }
 
     /// The next block, or `nil` at the end. Throws when it reaches a block that is unreadable.
-    package func next() async throws -> (cid: CID, bytes: ByteBuffer)? {
+    package func next() async throws -> (cid: CID, byteCount: Int)? {
         guard let block = try await nextPlanned() else { return nil }
-        let loaded = try await bytes(of: block)
-        return (block.cid, loaded)
+        let byteCount = try await bytes(of: block).readableBytes
+        return (block.cid, byteCount)
     }
 
     /// Skips to the next occurrence of a block, for callers that walk the same DAG themselves.
+    ///
+    /// The result keeps its batch in memory. Use `piece` for bytes that wait for a client.
     package func take(_ cid: CID) async throws -> ByteBuffer {
         if !cid.isIdentity, !isAbandoned {
             for _ in 0..<Self.skipLimit {
@@ -67,16 +73,50 @@ package final class BlockStream {
             }
             isAbandoned = true
         }
-        return try await dataset.block(cid)
+        return try await readSeparately(cid)
+    }
+
+    /// The block that `next` or `take` returned last. It is read again if its batch was evicted.
+    package func lastBlock() async throws -> ByteBuffer {
+        switch last {
+        case nil: preconditionFailure("the stream has not returned a block")
+        case .separate(let bytes): return bytes
+        case .inBatch(let cid, let byteCount):
+            if let bytes = current?.current { return bytes }
+            releaseCurrent()
+            let memory = try await dataset.reader.budget.reserve(byteCount)
+            let bytes = try await dataset.block(cid)
+            current = HeldBatch([PlannedBlock(cid: cid, bytes: bytes)], memory: memory)
+            return bytes
+        }
+    }
+
+    /// A range of the last block, or a copy of its beginning if the batch can be evicted.
+    package func piece(_ range: Range<Int>) async throws -> ByteBuffer {
+        var bytes = try await lastBlock()
+        bytes.moveWriterIndex(to: bytes.readerIndex + range.upperBound)
+        bytes.moveReaderIndex(forwardBy: range.lowerBound)
+        guard current?.isRevocable == true else { return bytes }
+        return bytes.withUnsafeReadableBytes {
+            let piece = $0.prefix(BlockReader.smallestWriteByteCount)
+            return ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: piece))
+        }
+    }
+
+    private func readSeparately(_ cid: CID) async throws -> ByteBuffer {
+        let bytes = try await dataset.block(cid)
+        last = .separate(bytes)
+        return bytes
     }
 
     private func bytes(of block: PlannedBlock) async throws -> ByteBuffer {
         let bytes: ByteBuffer
         if let fetched = block.bytes {
             bytes = fetched
+            last = .inBatch(block.cid, byteCount: bytes.readableBytes)
         } else {
             // The block may have moved. Otherwise this finds out why it is unreadable.
-            bytes = try await dataset.block(block.cid)
+            bytes = try await readSeparately(block.cid)
         }
         if block.isAssumedLeaf,
             try !bytes.withUnsafeReadableBytes({ try DAGLinks.links(of: block.cid, $0).isEmpty })
@@ -87,22 +127,29 @@ package final class BlockStream {
     }
 
     private func nextPlanned() async throws -> PlannedBlock? {
-        if let block = current.popLast() { return block }
-        currentMemory = nil
+        last = nil
+        if let block = current?.next() { return block }
+        releaseCurrent()
         try await startBatches()
         guard !batches.isEmpty else {
             try planner.end?.get()
             return nil
         }
         let batch = batches.removeFirst()
-        currentMemory = batch.memory
-        current = try await withTaskCancellationHandler {
-            try await batch.task.value.reversed()
+        let blocks = try await withTaskCancellationHandler {
+            try await batch.task.value
         } onCancel: { [task = batch.task] in
             task.cancel()
         }
         window = min(window + 3, Self.maximumWindow)
-        return current.popLast()
+        current = HeldBatch(blocks, memory: batch.memory)
+        return blocks.first
+    }
+
+    /// The rest of an evicted batch is fetched next: no batch is started after a revocable one.
+    private func releaseCurrent() {
+        planned.insert(contentsOf: current?.remaining ?? [], at: 0)
+        current = nil
     }
 
     private func startBatches() async throws {

@@ -4,14 +4,18 @@ import Synchronization
 /// Bounds the bytes that all readers together have fetched and not yet sent.
 ///
 /// Read-ahead gets memory only while little is in use. Bytes that a reader needs now wait their turn.
+/// Memory beyond half the limit is revocable, so stalled clients cannot hold all of it.
 final class ReadBudget: Sendable {
     /// Memory that returns to the budget with the last reference.
     final class Reservation: Sendable {
         let byteCount: Int
-        private let budget: ReadBudget
+        /// Whether the holder must release it if its client stalls while other readers wait.
+        let isRevocable: Bool
+        let budget: ReadBudget
 
-        fileprivate init(_ byteCount: Int, of budget: ReadBudget) {
+        fileprivate init(_ byteCount: Int, isRevocable: Bool = false, of budget: ReadBudget) {
             self.byteCount = byteCount
+            self.isRevocable = isRevocable
             self.budget = budget
         }
 
@@ -38,7 +42,11 @@ final class ReadBudget: Sendable {
         self.readAheadLimit = readAheadLimit
     }
 
+    private var irrevocableLimit: Int { limit / 2 }
+
     var usedByteCount: Int { state.withLock { $0.usedByteCount } }
+    var grantsRevocableMemory: Bool { usedByteCount > irrevocableLimit }
+    var hasWaiters: Bool { state.withLock { $0.waiting.contains { !$0.grant.isDone } } }
     var isUnderPressure: Bool { usedByteCount > readAheadLimit }
 
     func reserveAhead(_ byteCount: Int) -> Reservation? {
@@ -62,19 +70,20 @@ final class ReadBudget: Sendable {
     private func release(_ byteCount: Int) {
         let granted = state.withLock { state in
             state.usedByteCount -= byteCount
-            var granted: [(byteCount: Int, grant: Grant)] = []
+            var granted: [(byteCount: Int, isRevocable: Bool, grant: Grant)] = []
             while let next = state.waiting.first {
                 if !next.grant.isDone {
                     guard state.usedByteCount + next.byteCount <= limit else { break }
                     state.usedByteCount += next.byteCount
-                    granted.append(next)
+                    let isRevocable = state.usedByteCount > irrevocableLimit
+                    granted.append((next.byteCount, isRevocable, next.grant))
                 }
                 state.waiting.removeFirst()
             }
             return granted
         }
-        for (byteCount, grant) in granted {
-            grant.resolve(.success(Reservation(byteCount, of: self)))
+        for (byteCount, isRevocable, grant) in granted {
+            grant.resolve(.success(Reservation(byteCount, isRevocable: isRevocable, of: self)))
         }
     }
 }

@@ -14,28 +14,37 @@ extension ContentWriter {
 
     /// Writes a UnixFS file, or a range of it.
     ///
-    /// - Parameter blocks: Continues with the blocks below `root`.
+    /// - Parameters:
+    ///   - block: The bytes of `root`, or `nil` if it is the stream's last block.
+    ///   - blocks: Continues with the blocks below `root`.
     func writeFile(
-        _ root: CID, block: ByteBuffer, range: Range<Int>? = nil, from blocks: BlockStream
+        _ root: CID, block: ByteBuffer?, range: Range<Int>? = nil, from blocks: BlockStream
     ) async throws {
         var walk = try FileWalk(root: root, range: range)
         // The walk requests a dag-pb leaf first, and then announces it.
-        var supplied = (cid: root, bytes: block)
+        var supplied = root
+        func bytes(of cid: CID, isSupplied: Bool) async throws -> ByteBuffer {
+            if cid == root, let block { return block }
+            return try await isSupplied ? blocks.lastBlock() : blocks.take(cid)
+        }
         while true {
             switch try walk.next() {
             case .needBlock(let cid):
-                if cid != root { supplied.bytes = try await blocks.take(cid) }
-                supplied.cid = cid
-                try supplied.bytes.withUnsafeReadableBytes { try walk.supply($0, for: cid) }
+                supplied = cid
+                try await bytes(of: cid, isSupplied: cid == root).withUnsafeReadableBytes {
+                    try walk.supply($0, for: cid)
+                }
             case .leaf(let leaf):
-                var bytes =
-                    leaf.cid == supplied.cid ? supplied.bytes : try await blocks.take(leaf.cid)
-                // A slice keeps its whole batch in memory.
-                supplied = (root, block)
-                let wanted = try bytes.withUnsafeReadableBytes { try leaf.wantedRange(in: $0) }
-                bytes.moveWriterIndex(to: bytes.readerIndex + wanted.upperBound)
-                bytes.moveReaderIndex(forwardBy: wanted.lowerBound)
-                try await write(bytes)
+                let wanted = try await bytes(of: leaf.cid, isSupplied: leaf.cid == supplied)
+                    .withUnsafeReadableBytes { try leaf.wantedRange(in: $0) }
+                supplied = root
+                if leaf.cid == root, var bytes = block {
+                    bytes.moveWriterIndex(to: bytes.readerIndex + wanted.upperBound)
+                    bytes.moveReaderIndex(forwardBy: wanted.lowerBound)
+                    try await write(bytes)
+                } else {
+                    try await write(wanted, ofLastBlockIn: blocks)
+                }
             case .inlineData(let bytes):
                 try await write(bytes)
             case .done:
@@ -48,11 +57,11 @@ extension ContentWriter {
     func writeArchive(root: CID, from blocks: BlockStream) async throws {
         try await write(CARHeader(roots: [root]).encoded)
         var head: [UInt8] = []
-        while let (cid, bytes) = try await blocks.next() {
+        while let (cid, byteCount) = try await blocks.next() {
             head.removeAll(keepingCapacity: true)
-            CARWriter.appendSectionHead(cid, blockByteCount: bytes.readableBytes, to: &head)
+            CARWriter.appendSectionHead(cid, blockByteCount: byteCount, to: &head)
             try await write(head)
-            try await write(bytes)
+            try await write(0..<byteCount, ofLastBlockIn: blocks)
         }
     }
 

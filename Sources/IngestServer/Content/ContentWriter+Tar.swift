@@ -15,18 +15,23 @@ extension ContentWriter {
         try await write(TarHeader.endOfArchive)
     }
 
+    /// - Parameter given: `nil` to take the entry's block from the stream.
     private func writeTarEntry(
-        _ cid: CID, block: ByteBuffer, at path: TreePath, mtime: UnixFSTime?,
+        _ cid: CID, block given: ByteBuffer?, at path: TreePath, mtime: UnixFSTime?,
         from blocks: BlockStream
     ) async throws {
+        var block: ByteBuffer
+        if let given { block = given } else { block = try await blocks.take(cid) }
         let node = try UnixFSNode(requested: cid, block: block)
         func header(_ kind: TarHeader.Kind) -> [UInt8] {
             TarHeader(path: path.bytes, kind: kind, mode: node.mode, mtime: node.mtime ?? mtime)
                 .encoded
         }
         if node.isFile {
+            // The block must not keep its batch in memory while the client is stalled.
+            block = ByteBuffer()
             try await write(header(.file(byteCount: node.fileByteCount)))
-            try await writeFile(cid, block: block, from: blocks)
+            try await writeFile(cid, block: given, from: blocks)
             return try await write(TarHeader.padding(after: node.fileByteCount))
         }
         if node.type == .symlink {
@@ -47,8 +52,7 @@ extension ContentWriter {
                 )
             }
             let child = try path.appending(entry, directoryByteCount: block.readableBytes)
-            try await writeTarEntry(
-                entry.cid, block: blocks.take(entry.cid), at: child, mtime: mtime, from: blocks)
+            try await writeTarEntry(entry.cid, block: nil, at: child, mtime: mtime, from: blocks)
         }
     }
 }

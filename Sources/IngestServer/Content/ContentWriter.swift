@@ -56,6 +56,18 @@ final class ContentWriter {
         buffer.writeImmutableBuffer(piece)
     }
 
+    /// Writes a range of the block that the stream returned last.
+    func write(_ range: Range<Int>, ofLastBlockIn blocks: BlockStream) async throws {
+        var rest = range
+        while !rest.isEmpty {
+            let piece = try await blocks.piece(rest)
+            // Memory may have become scarce while the stream waited for it.
+            bufferByteCount = min(bufferByteCount, reader.writeByteCount)
+            rest.removeFirst(piece.readableBytes)
+            try await write(piece)
+        }
+    }
+
     private func isFull(before byteCount: Int) -> Bool {
         buffer.readableBytes + byteCount > bufferByteCount
     }
@@ -74,6 +86,6 @@ final class ContentWriter {
         try await writer.write(piece)
         // This waits for the connection to drain, so the piece counts against the budget until then.
         if reader.isShortOfMemory { try await writer.write(ByteBuffer()) }
-        bufferByteCount = reader.isShortOfMemory ? 128 << 10 : 1 << 20
+        bufferByteCount = reader.writeByteCount
     }
 }
