@@ -7,11 +7,15 @@ package struct GatewaySource: Equatable, Sendable {
     package let authorization: String?
 
     package init?(_ text: String) {
+        // A decoded component is also absent if it is not valid UTF-8, so this uses the encoded ones.
         guard var parts = URLComponents(string: text.trimmingCharacters(in: .whitespaces)),
             ["http", "https"].contains(parts.scheme?.lowercased()), parts.host?.isEmpty == false,
-            (1...65535).contains(parts.port ?? 1), parts.query == nil, parts.fragment == nil
+            (1...65535).contains(parts.port ?? 1), parts.percentEncodedQuery == nil,
+            parts.percentEncodedFragment == nil
         else { return nil }
-        let (user, password) = (parts.user ?? "", parts.password ?? "")
+        guard let user = (parts.percentEncodedUser ?? "").removingPercentEncoding,
+            let password = (parts.percentEncodedPassword ?? "").removingPercentEncoding
+        else { return nil }
         var authorization: String?
         if !user.isEmpty || !password.isEmpty {
             authorization =
@@ -25,7 +29,9 @@ package struct GatewaySource: Equatable, Sendable {
             (authorization ?? "").utf8.allSatisfy({ (0x20..<0x7F).contains($0) })
         else { return nil }
         while url.hasSuffix("/") { url.removeLast() }
-        if parts.path.split(separator: "/").last == "ipfs" { url.removeLast("/ipfs".count) }
+        if parts.percentEncodedPath.split(separator: "/").last == "ipfs" {
+            url.removeLast("/ipfs".count)
+        }
         self.url = url
         self.authorization = authorization
     }
