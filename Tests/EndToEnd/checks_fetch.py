@@ -39,7 +39,15 @@ class Gateway(http.server.ThreadingHTTPServer):
         self.root = self.names[0]
         self.faults, self.order, self.pause, self.redirect = {}, list(range(len(self.blocks))), 0, None
         self.requests, self.closing = [], threading.Event()
+        self.sends_close_notify = bool(certificate)
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def shutdown_request(self, request):
+        # Over TLS, a response without a length is complete only after this alert.
+        if self.sends_close_notify:
+            with contextlib.suppress(OSError):
+                request.unwrap()
+        super().shutdown_request(request)
 
     def __exit__(self, *_):
         self.closing.set()
@@ -159,7 +167,12 @@ def an_https_source_needs_a_trusted_certificate(bench):
         expect_report(job['error'], gateway.url, 'pin.ca-file')
         daemon.environment |= {'INGESTD_PIN_CA_FILE': str(authority[0]), 'INGESTD_PIN_TIMEOUT': '60s'}
         daemon.restart()
-        expect_pinned(daemon.api, submit(daemon.api, gateway.root))
+        gateway.order, gateway.sends_close_notify = [], False
+        job = submit(daemon.api, gateway.root)
+        error = eventually(lambda: daemon.api.get_json('/fetches/' + job).get('error'), 'no retry is shown')
+        expect_report(error, gateway.url, 'close_notify')
+        gateway.sends_close_notify = True
+        expect_pinned(daemon.api, job)
         daemon.expect_reads(gateway.root, gateway.content)
 
 

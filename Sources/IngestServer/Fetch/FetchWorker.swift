@@ -55,15 +55,17 @@ private struct HTTPGateway: Gateway {
         do {
             // The caller limits the wait for each block.
             let response = try await client.execute(request, deadline: .distantFuture)
-            return GatewayResponse(status: Int(response.status.code), body: response.body)
+            return GatewayResponse(status: Int(response.status.code), body: response.body) {
+                TLSFailure($0) ?? $0
+            }
         } catch {
-            throw HandshakeFailure(error) ?? error
+            throw TLSFailure(error) ?? error
         }
     }
 }
 
-/// A TLS failure that the operator can correct in the settings.
-private struct HandshakeFailure: Error, CustomStringConvertible {
+/// A TLS failure that the operator can correct.
+private struct TLSFailure: Error, CustomStringConvertible {
     let description: String
 
     init?(_ error: any Error) {
@@ -75,6 +77,10 @@ private struct HandshakeFailure: Error, CustomStringConvertible {
             description = "this port does not use TLS; correct the URL in pin.sources"
         } else if error as? NIOSSLExtraError == .failedToValidateHostname {
             description = "its certificate is for another host name; correct the URL in pin.sources"
+        } else if error as? NIOSSLError == .uncleanShutdown {
+            description =
+                "it closed the connection without a TLS close_notify, so the response may be "
+                + "truncated; if this persists, make it send Content-Length or chunked responses"
         } else {
             return nil
         }

@@ -16,10 +16,18 @@ package struct GatewayResponse {
     /// The next piece of the body; `nil` at its end.
     let next: () async throws -> ByteBuffer?
 
-    package init<Body: AsyncSequence & Sendable>(status: Int, body: Body)
-    where Body.Element == ByteBuffer {
+    /// - Parameter explain: Translates an error of the body for the operator.
+    package init<Body: AsyncSequence & Sendable>(
+        status: Int, body: Body, explain: @escaping (any Error) -> any Error
+    ) where Body.Element == ByteBuffer {
         var pieces = body.makeAsyncIterator()
         self.status = status
-        next = { try await pieces.next() }
+        next = {
+            do {
+                return try await pieces.next()
+            } catch {
+                throw explain(error)
+            }
+        }
     }
 }
