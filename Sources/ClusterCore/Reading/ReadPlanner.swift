@@ -1,3 +1,4 @@
+import AsyncSupport
 import Importer
 import Multiformats
 import NIOCore
@@ -46,8 +47,10 @@ final class ReadPlanner {
     func plan() async throws -> [PlannedBlock] {
         var blocks: [PlannedBlock] = []
         var nodeByteCount = 0
+        var slice = TimeSlice()
         while end == nil, blocks.count < Self.planBlockCount, nodeByteCount < Self.planNodeByteCount
         {
+            try await slice.yieldIfElapsed()
             do {
                 guard let block = try await step() else { continue }
                 nodeByteCount += block.bytes?.readableBytes ?? 0

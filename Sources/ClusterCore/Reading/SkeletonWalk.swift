@@ -1,3 +1,4 @@
+import AsyncSupport
 import Importer
 import Multiformats
 import NIOCore
@@ -19,6 +20,12 @@ final class SkeletonWalk {
         var isIncomplete = false
 
         var isEmpty: Bool { shards.isEmpty && !isIncomplete }
+
+        func joined(with other: Damage) -> Damage {
+            Damage(
+                shards: shards.union(other.shards), isIncomplete: isIncomplete || other.isIncomplete
+            )
+        }
     }
 
     struct Summary {
@@ -31,6 +38,9 @@ final class SkeletonWalk {
     typealias Visit = (IndexedBlock) throws -> Bool
     typealias Report = (TreePath, CID, PathKind, Damage) async throws -> Void
 
+    /// The nodes of one file that are remembered for other files.
+    private static let sharedNodeLimit = 4096
+
     private let cursor: IndexCursor
     private let scratch: any ScratchSpace
     private let visit: Visit
@@ -39,6 +49,10 @@ final class SkeletonWalk {
     private let keys: CIDKeys
     /// The file counts of undamaged directories, so that a repeated subtree is walked once.
     private let finished: SpillTable
+    /// The nodes of undamaged files, whose blocks are not visited again: 1 for a top node, else 0.
+    private let intactNodes: SpillTable
+    private var damagedFiles = RecentValues<CID, Damage>(capacity: 1024)
+    private var slice = TimeSlice()
 
     init(
         _ index: IndexHandle, shards: ShardReader, visit: @escaping Visit, report: @escaping Report
@@ -51,6 +65,7 @@ final class SkeletonWalk {
         scratch = shards.environment.storage.scratch
         keys = CIDKeys(seed: seed)
         finished = SpillTable(scratch: scratch, seed: seed)
+        intactNodes = SpillTable(scratch: scratch, seed: seed)
     }
 
     /// - Parameter inherited: The damage of the directories above, which also cuts this path off.
@@ -58,19 +73,24 @@ final class SkeletonWalk {
         _ cid: CID, at path: TreePath, inherited: Damage = Damage(),
         upcoming: IndexCursor.Lookahead = { _ in [] }
     ) async throws -> Summary {
-        var damage = inherited
+        try await slice.yieldIfElapsed()
+        var damage = Damage()
         var kind = PathKind.file
-        if let bytes = try await node(cid, &damage, upcoming: upcoming) {
+        if let known = try knownDamage(ofFile: cid) {
+            damage = known
+        } else if let bytes = try await node(cid, &damage, upcoming: upcoming) {
             // A block that is not UnixFS counts as a file, with everything below it.
             let node = try? bytes.withUnsafeReadableBytes { try UnixFSNode(cid: cid, block: $0) }
             if node?.isDirectory == true {
-                return try await directory(cid, bytes, at: path, damage)
+                return try await directory(cid, bytes, at: path, damage.joined(with: inherited))
             }
             if node?.type == .symlink { kind = .symlink }
-            try await visitBlocks(below: cid, bytes, &damage)
+            let nodes = try await visitBlocks(below: cid, bytes, &damage)
+            if kind == .file { try remember(file: cid, nodes: nodes, damage) }
         } else if damage.isIncomplete, cid.codec != .raw {
             kind = .unknown
         }
+        damage = damage.joined(with: inherited)
         if !damage.isEmpty { try await report(path, cid, kind, damage) }
         return Summary(kind: kind, fileCount: kind == .file ? 1 : 0, isDamaged: !damage.isEmpty)
     }
@@ -113,20 +133,41 @@ final class SkeletonWalk {
         }
     }
 
+    private func knownDamage(ofFile cid: CID) throws -> Damage? {
+        guard cid.codec != .raw else { return nil }
+        if let damage = damagedFiles.value(for: cid) { return damage }
+        return try intactNodes.lookup(SpillKey(keys.key(of: cid))) == 1 ? Damage() : nil
+    }
+
+    private func remember(file cid: CID, nodes: [CID], _ damage: Damage) throws {
+        guard damage.isEmpty else { return damagedFiles.insert(damage, for: cid) }
+        for node in nodes { _ = try intactNodes.insertIfAbsent(SpillKey(keys.key(of: node)), 0) }
+        _ = try intactNodes.insert(SpillKey(keys.key(of: cid)), 1)
+    }
+
+    /// - Returns: The first of the nodes whose links were followed.
     private func visitBlocks(below root: CID, _ top: ByteBuffer, _ damage: inout Damage)
-        async throws
+        async throws -> [CID]
     {
+        var nodes: [CID] = []
         var walk = DAGWalk(
             terminal: root, scope: .all, listsDuplicates: false, scratch: scratch, seed: seed)
         while let (cid, _, mustSupply) = try walk.next().block {
+            try await slice.yieldIfElapsed()
+            if mustSupply, try intactNodes.lookup(SpillKey(keys.key(of: cid))) != nil {
+                walk.skipLinks()
+                continue
+            }
             let bytes =
                 cid == root ? top : try await node(cid, &damage, upcoming: { walk.lookahead($0) })
             if mustSupply, let bytes {
                 try bytes.withUnsafeReadableBytes { try walk.supply($0, for: cid) }
+                if nodes.count < Self.sharedNodeLimit { nodes.append(cid) }
             } else {
                 walk.skipLinks()
             }
         }
+        return nodes
     }
 
     /// Visits a block. Returns its bytes unless it is a leaf or cannot be read.
