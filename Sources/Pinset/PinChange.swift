@@ -60,12 +60,14 @@ package struct PinChange: Equatable, Sendable {
     package init() {}
 
     /// The options with this change applied, regardless of permissions.
-    func applied(to current: UploadOptions, peerCount: Int) throws(Refusal) -> UploadOptions {
+    func applied(to current: UploadOptions, in state: PinsetState) throws(Refusal) -> UploadOptions
+    {
         var options = current
         options.name = name ?? current.name
         options.origins = origins ?? current.origins
-        options.policy = try policy(replacing: current.policy, peerCount: peerCount)
-        options.metadata = try mergedMetadata(current.metadata)
+        options.policy = try policy(replacing: current.policy, peerCount: state.peers.count)
+        options.metadata = try mergedMetadata(
+            current.metadata, countsOwner: state.clusterVersion < 3)
         switch expiry {
         case .never: options.expireAt = nil
         case .at(let time): options.expireAt = time
@@ -124,12 +126,16 @@ package struct PinChange: Equatable, Sendable {
         }
     }
 
-    private func mergedMetadata(_ current: PinMetadata) throws(Refusal) -> PinMetadata {
+    /// - Parameter countsOwner: Whether the owner entry counts against the limit.
+    private func mergedMetadata(_ current: PinMetadata, countsOwner: Bool) throws(Refusal)
+        -> PinMetadata
+    {
         var values = current.dictionary
         for key in removedMetadataKeys { values[key] = nil }
         for entry in metadata.entries { values[entry.key] = entry.value }
         values[PinMetadata.ownerKey] = current[PinMetadata.ownerKey]
-        let byteCount = values.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
+        let counted = values.filter { countsOwner || $0.key != PinMetadata.ownerKey }
+        let byteCount = counted.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
         guard byteCount <= Self.metadataByteLimit else {
             throw .badArgument(
                 "the pin's metadata would grow to \(byteCount) bytes, the limit is "

@@ -12,7 +12,7 @@ extension PinsetState {
         let caller = PinCaller(token: added.owner, isAdmin: intent?.isAdmin ?? (added.owner == nil))
         let change = Self.change(to: pin, adding: added.options, by: caller, intent: intent)
         var merged = pin
-        merged.options = try change.applied(to: pin.options, peerCount: peers.count)
+        merged.options = try change.applied(to: pin.options, in: self)
         if let token = caller.token, token != pin.owner { merged.isShared = true }
         let names = Set([pin.options.name, added.options.name]).subtracting([""])
         if names.count > 1 { merged.hasOtherNames = true }
@@ -86,7 +86,7 @@ extension PinsetState {
         _ cid: CID, _ change: PinChange, by caller: PinCaller
     ) throws(Refusal) -> Outcome {
         guard var pin = roots[cid] else { throw .notPinned(cid) }
-        let options = try change.applied(to: pin.options, peerCount: peers.count)
+        let options = try change.applied(to: pin.options, in: self)
         try checkPermission(of: caller, toChange: pin, to: options)
         for peer in change.allocations ?? [] { try checkMember(peer) }
         if options.policy != pin.options.policy { try checkIsSatisfiable(options.policy) }
