@@ -90,6 +90,7 @@ extension PinsetState {
         dirty.indexes.append(layout)
         effects.changes.layouts.insert(layout)
         updateIndexNeed(of: layout, root: manifests[layout]?.root)
+        if let root = manifests[layout]?.root { updateOverheads(ofRoot: root) }
     }
 
     private func layouts(indexedIn groups: [PlacementGroup]) -> Set<UploadID> {

@@ -47,6 +47,10 @@ extension PinsetState {
         return .done
     }
 
+    package var hasRemovedRoots: Bool { !removedRoots.isEmpty }
+
+    package func isRestorable(_ root: CID) -> Bool { !removals(of: root).isEmpty }
+
     /// Uploads of a root that can be brought back; the one that stays longest is the last.
     func removals(of root: CID) -> [UploadID] {
         rootIndex.removals[root]?.map(\.key) ?? []
@@ -109,6 +113,7 @@ extension PinsetState {
         let others = rootsOfClusterDAG[root.clusterDAG] ?? []
         rootsOfClusterDAG[root.clusterDAG] = (others + [root.root]).sorted()
         indexLeaves(ofClusterDAG: root.clusterDAG)
+        updateOverheads(ofRoot: root.root)
         for upload in root.uploads { updateIndexNeed(of: upload, root: root.root) }
     }
 
@@ -120,6 +125,7 @@ extension PinsetState {
 
     private mutating func removeFromIndexes(_ root: RootRecord) {
         rootIndex.remove(root, shardCount: distinctShardCount(of: root))
+        updateOverheads(ofRoot: root.root)
         for upload in root.uploads { unindexedLayouts.remove(upload) }
         let others = (rootsOfClusterDAG[root.clusterDAG] ?? []).filter { $0 != root.root }
         rootsOfClusterDAG[root.clusterDAG] = others.isEmpty ? nil : others

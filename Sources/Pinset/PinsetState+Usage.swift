@@ -27,7 +27,7 @@ package struct RootSizes: Equatable, Sendable {
     package var uniqueByteCount = 0
 }
 
-/// Space accounting per peer, root and token.
+/// Space accounting per peer and root.
 extension PinsetState {
     package func fileCounts(on peer: PeerID) -> FileCounts {
         placements.groups(on: peer).reduce(into: FileCounts()) { counts, group in
@@ -63,30 +63,5 @@ extension PinsetState {
             sizes.uniqueByteCount.addClamping(sample.payloadByteCount)
         }
         return sizes
-    }
-
-    /// The block bytes of a token's pins and of its other open uploads. A shard that several of its
-    /// pins share counts once.
-    package func chargedByteCount(ofToken token: String, besides upload: UploadID) -> Int {
-        var byteCount = placements.chargedByteCounts[token] ?? 0
-        for other in allOpenUploads
-        where other.id != upload && other.options.purpose == .content
-            && other.options.metadata[PinMetadata.ownerKey] == token
-        {
-            // An additional root of a CAR has only shards of the open upload that is its base.
-            if let base = other.options.base, openUploads.contains(base) { continue }
-            byteCount.addClamping(unchargedByteCount(samples(ofUpload: other.id), token))
-        }
-        return byteCount
-    }
-
-    /// What a pin that reuses these shards adds to a token's usage.
-    package func unchargedByteCount(of cids: [CID], token: String) -> Int {
-        unchargedByteCount(cids.compactMap { shards[$0] }.map { ShardSample($0) }, token)
-    }
-
-    private func unchargedByteCount(_ samples: [ShardSample], _ token: String) -> Int {
-        samples.filter { !placement(of: $0.shard).chargedTokens.contains(token) }
-            .reduce(into: 0) { $0.addClamping($1.payloadByteCount) }
     }
 }

@@ -48,6 +48,7 @@ package struct PinsetState: Sendable {
     /// Leaf nodes, in order, of the cluster DAGs that have two levels.
     var clusterDAGLeaves: [CID: [CID]] = [:]
     var placements = PlacementIndex()
+    var pinOverheads = PinOverheads()
     /// Layouts of pinned roots that need an index and have none.
     var unindexedLayouts = SortedSet<UploadID>()
     /// Manifests that are held as a base or are being released.

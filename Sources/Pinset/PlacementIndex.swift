@@ -50,8 +50,6 @@ struct PlacementIndex: Sendable {
     private var irregular: Set<GroupID> = []
     private var byHolder: [PeerID: Set<GroupID>] = [:]
     private var counts: [ShardKind: Int] = [:]
-    /// The block bytes of each token's pins.
-    private(set) var chargedByteCounts: [String: Int] = [:]
 
     var groupCount: Int { byID.count }
 
@@ -139,8 +137,5 @@ struct PlacementIndex: Sendable {
     ) {
         byID[id]?.count(shard, times: times)
         counts[placement.kind, default: 0] += times
-        for token in placement.chargedTokens {
-            chargedByteCounts[token, default: 0] &+= times * shard.description.payloadByteCount
-        }
     }
 }

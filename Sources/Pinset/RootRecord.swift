@@ -34,7 +34,7 @@ package struct RootRecord: Equatable, Sendable {
     package var fileCount: Int?
 
     /// The ID of the token that first added the root.
-    package var owner: String? { options.metadata[PinMetadata.ownerKey] }
+    package var owner: String? { options.owner }
 }
 
 /// A root that was removed and can be brought back.

@@ -60,6 +60,8 @@ package final class UploadJournal: @unchecked Sendable {
 
     /// What opened the upload.
     package let opening: [UInt8]
+    /// The journal is rewritten when obsolete tails exceed this, and half of its length.
+    package var wasteByteLimit = UploadJournal.wasteByteLimit
     private let path: String
     private var file: FileDescriptor
     private var end: Int
@@ -121,6 +123,12 @@ package final class UploadJournal: @unchecked Sendable {
         return nil
     }
 
+    /// The approximate length after appending a checkpoint, without obsolete tails.
+    package func liveByteCount(after checkpoint: UploadCheckpoint) -> Int {
+        end - wasteByteCount - lastTailByteCount + checkpoint.records.count
+            + checkpoint.reader.count + checkpoint.tail.count + checkpoint.rest.count
+    }
+
     /// Makes a checkpoint durable.
     package func append(_ checkpoint: UploadCheckpoint) throws {
         // The tails are pieces of one content, so they overlap by what both have of it. One that begins earlier
@@ -142,7 +150,7 @@ package final class UploadJournal: @unchecked Sendable {
         }
         wasteByteCount += drop
         note(checkpoint)
-        if wasteByteCount > Self.wasteByteLimit, wasteByteCount > end / 2 {
+        if wasteByteCount > wasteByteLimit, wasteByteCount > end / 2 {
             try rewrite()
         }
     }

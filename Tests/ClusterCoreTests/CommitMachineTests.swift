@@ -50,12 +50,12 @@ struct CommitMachineTests {
     @Test func aReservationIsBoundedByTheLengthAndTheQuota() throws {
         var reserved: [Int?] = []
         for var upload in try [
-            Upload(), Upload(expectedByteCount: 100), Upload(quotaByteCount: 200),
+            Upload(), Upload(expectedByteCount: 100), Upload(quotaByteCount: 1 << 20),
         ] {
             try upload.run(begin)
             reserved.append(upload.state.reservation(upload.id, number: 0)?.byteCount)
         }
-        #expect(reserved == [11_534_336, 65_636, 65_736])
+        #expect(reserved == [11_534_336, 65_636, 69_632])
     }
 
     @Test func aThirdDeliveryWaitsForTheFirst() throws {

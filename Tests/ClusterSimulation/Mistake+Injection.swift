@@ -22,10 +22,10 @@ extension Mistake {
     }
 
     func alter(_ event: CommitMachine.Event) -> CommitMachine.Event {
-        guard self == .omitsReusedShard, case .reuse(let shards, let byteCount) = event else {
+        guard self == .omitsReusedShard, case .reuse(let shards) = event else {
             return event
         }
-        return .reuse(Array(shards.dropLast()), storedByteCount: byteCount)
+        return .reuse(Array(shards.dropLast()))
     }
 
     func alter(_ actions: [CommitMachine.Action]) -> [CommitMachine.Action] {

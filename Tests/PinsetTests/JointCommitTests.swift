@@ -64,8 +64,7 @@ struct JointCommitTests {
     @Test func sharedShardsCountOnceAgainstTheQuotaBeforeTheCommit() throws {
         var cluster = DatasetCluster(peers: "a")
         let first = try prepare(in: &cluster)[0].upload
-        #expect(cluster.state.chargedByteCount(ofToken: "alice", besides: first) == 0)
-        let other = Names.upload("other")
-        #expect(cluster.state.chargedByteCount(ofToken: "alice", besides: other) == 200_000)
+        #expect(cluster.state.charge(ofOwner: "alice", besides: first).blockByteCount == 0)
+        #expect(cluster.state.charge(ofOwner: "alice").blockByteCount == 200_000)
     }
 }

@@ -55,7 +55,7 @@ struct PinMergeTests {
         cluster.add(TestAdd(caller: .admin))
         cluster.converge()
         #expect(cluster.state.allShards(ofRoot: Names.cid("r"))?.count == 3)
-        let charged = cluster.state.chargedByteCount(ofToken: "bob", besides: Names.upload("none"))
+        let charged = cluster.state.charge(ofOwner: "bob").blockByteCount
         #expect(charged == 160)
         cluster.run(.unpin(Names.cid("r")))
         #expect(cluster.state.shardCount == 0)

@@ -80,9 +80,9 @@ struct ShardReuseTests {
                 == RootSizes(
                     logicalByteCount: 150_000, referencedByteCount: 200_000,
                     uniqueByteCount: 100_000))
-        #expect(cluster.state.chargedByteCount(ofToken: "alice", besides: id) == 300_000)
+        #expect(cluster.state.charge(ofOwner: "alice", besides: id).blockByteCount == 300_000)
         try cluster.run(.removeRoot(Names.cid("v1"), until: .zero))
-        #expect(cluster.state.chargedByteCount(ofToken: "alice", besides: id) == 200_000)
+        #expect(cluster.state.charge(ofOwner: "alice", besides: id).blockByteCount == 200_000)
     }
 
     @Test func reuseDoesNotForgetThatACARHadExtraBlocks() throws {

@@ -24,7 +24,7 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
             "the resent data differs from the data sent earlier: shard \(shard) has a different CID"
         case .quotaExceeded(let allowance):
             "token quota of \(ByteCountText.text(allowance.quotaByteCount)) exceeded: its pins and "
-                + "open uploads leave \(ByteCountText.text(allowance.byteCount)) for this upload; "
+                + "open uploads leave \(ByteCountText.text(allowance.byteCount)) for this request; "
                 + "remove pins (ingest-cli pin ls), abort uploads (ingest-cli uploads) or request "
                 + "a larger quota"
         case .holdersLost(let shard):

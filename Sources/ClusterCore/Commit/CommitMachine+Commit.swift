@@ -10,7 +10,7 @@ extension CommitMachine {
     ) throws(CommitError) -> [Action] {
         precondition(openShard == nil && deliveries.isEmpty, "a commit follows `seal`")
         // Other uploads may have used the quota since the last shard began.
-        try checkQuota(of: shards, in: state)
+        try checkQuota(in: state)
         try checkHolders(in: state, at: now)
         var commit = UploadCommit(
             root: content.root, clusterDAG: try clusterDAG().root, shardCount: shards.count,

@@ -10,7 +10,7 @@ extension CommitMachine {
         package let options: UploadOptions
         /// How the upload merges with an existing pin of its root.
         package var intent: AddIntent?
-        /// Block bytes that the upload's token may store in total.
+        /// The limit on the `Charge` of the upload's owner.
         package var quotaByteCount: Int?
         /// Whether another process may have to continue the upload.
         package var isResumable = false
@@ -61,7 +61,7 @@ extension CommitMachine {
         /// Waits until all closed shards are sealed. Precedes `reuse`, `commit` and `finish`.
         case seal
         /// Appends existing shards, and waits until they have the upload's redundancy.
-        case reuse([CID], storedByteCount: Int)
+        case reuse([CID])
         /// Checks the sealed and reused shards against the quota. `commit` does so too.
         case checkQuota
         case commit(Content)

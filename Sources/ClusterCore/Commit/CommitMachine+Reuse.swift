@@ -7,11 +7,13 @@ extension CommitMachine {
     private static let pollInterval = Duration.milliseconds(200)
     private static let stallTimeout = Duration.seconds(60)
 
-    mutating func reuse(
-        _ reused: [CID], storedByteCount: Int, in state: PinsetState
-    ) throws(CommitError) -> [Action] {
+    mutating func reuse(_ reused: [CID], in state: PinsetState) throws(CommitError) -> [Action] {
         guard !reused.isEmpty else { return [] }
-        try checkQuota(of: reused, plus: storedByteCount, in: state)
+        if plan.quotaByteCount != nil, let owner = plan.options.owner {
+            // An earlier session may have listed some of them already.
+            let added = Set(reused).subtracting(state.shardCIDs(ofUpload: plan.upload))
+            try checkQuota(adding: state.charge(ofShards: Array(added), for: owner), in: state)
+        }
         let commands = Command.reusing(reused, in: plan.upload, from: shards.count)
         shards += reused
         phase = .awaitingRedundancy(shardCount: .max, stalledFor: .zero)

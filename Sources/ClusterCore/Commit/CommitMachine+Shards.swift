@@ -14,7 +14,6 @@ extension CommitMachine {
         storedByteCount: Int, isReplay: Bool, in state: PinsetState
     ) throws(CommitError) -> [Action] {
         let number = shards.count
-        if !isReplay { updateAllowance(in: state) }
         // An earlier session may have got further than its last acknowledged offset.
         if let sealed = state.sealedShard(plan.upload, number: number) {
             openShard = OpenShard(
@@ -27,6 +26,7 @@ extension CommitMachine {
             return [.startWriter(number: number, isReplay ? .replay : .replace)]
         }
         guard !isReplay else { throw .notReserved(shard: number) }
+        try checkQuota(adding: Charge(overheadByteCount: Charge.itemByteCount), in: state)
         let fileByteCount = firstReservation(after: storedByteCount)
         phase = .reserving(fileByteCount: fileByteCount)
         let byteCount = byteCountPerPeer(forFile: fileByteCount)
@@ -106,19 +106,22 @@ extension CommitMachine {
         var expected = plan.options.expectedByteCount ?? .max
         // A CAR that is completed from stored blocks outgrows its declared length.
         if storedByteCount / 2 > expected { expected = 2 * storedByteCount }
-        // Data that the quota would reject must not take space from other uploads.
-        let total = min(expected, allowance.byteCount)
         var bounds = fullShardByteCount.map { [$0] } ?? []
-        if total < .max { bounds.append(max(0, min(total, 1 << 60) - storedByteCount) + 65_536) }
+        if expected < .max {
+            bounds.append(max(0, min(expected, 1 << 60) - storedByteCount) + 65_536)
+        }
         if reservesGradually, shards.isEmpty { bounds.append(Self.framingByteCount) }
-        return bounds.min() ?? ReservationSteps.smallestStepByteCount
+        return min(
+            bounds.min() ?? ReservationSteps.smallestStepByteCount,
+            allowance.reservationStepByteCount)
     }
 
     private func extendedReservation(atLeast needed: Int) -> Int {
         let usual =
             fullShardByteCount == nil
             ? ReservationSteps.byteCount(atLeast: needed) : needed + Self.extensionByteCount
-        return reservesGradually ? min(usual, needed + needed / 2) : usual
+        let gradual = reservesGradually ? min(usual, needed + needed / 2) : usual
+        return min(gradual, needed + allowance.reservationStepByteCount)
     }
 
     private func byteCountPerPeer(forFile byteCount: Int) -> Int {

@@ -38,7 +38,7 @@ package struct CommitMachine: Sendable {
     package internal(set) var shards: [CID] = []
     /// Numbers of the shards in delivery, oldest first.
     var deliveries: [Int] = []
-    /// The part of the quota that is left for this upload, as of its newest shard.
+    /// The part of the quota that is left for this upload, as of its latest reservation.
     package private(set) var allowance = QuotaAllowance.unlimited
     /// Whether a `JointCommit` proposes the commit.
     var defersCommit = false
@@ -51,8 +51,6 @@ package struct CommitMachine: Sendable {
 
     package var isBusy: Bool { phase != .idle }
 
-    var token: String? { plan.options.metadata[PinMetadata.ownerKey] }
-
     /// - Parameter state: Includes the commands of all earlier actions.
     package mutating func step(
         _ event: Event, in state: PinsetState, at now: LogTime
@@ -60,21 +58,24 @@ package struct CommitMachine: Sendable {
         switch event {
         case .open:
             phase = .opening
+            updateAllowance(in: state)
+            try allowance.check(Charge(recordOf: plan.options))
             return [.register, .perform(.openUpload(plan.upload, plan.options))]
         case .beginShard(let storedByteCount, let isReplay):
             return try beginShard(storedByteCount: storedByteCount, isReplay: isReplay, in: state)
         case .resume:
             updateAllowance(in: state)
             return []
-        case .grow(let fileByteCount): return grow(to: fileByteCount)
+        case .grow(let fileByteCount):
+            try checkQuota(adding: Charge(overheadByteCount: fileByteCount), in: state)
+            return grow(to: fileByteCount)
         case .closeShard(let cid): return try closeShard(cid, in: state)
         case .seal:
             defer { deliveries = [] }
             return deliveries.map { .awaitDelivery(number: $0) }
-        case .reuse(let reused, let storedByteCount):
-            return try reuse(reused, storedByteCount: storedByteCount, in: state)
+        case .reuse(let reused): return try reuse(reused, in: state)
         case .checkQuota:
-            try checkQuota(of: shards, in: state)
+            try checkQuota(in: state)
             return []
         case .commit(let content): return try beginCommit(content, in: state, at: now)
         case .prepareCommit(let content):
@@ -102,18 +103,18 @@ package struct CommitMachine: Sendable {
     package func suspend() -> [CleanUp] { [.stopWriting, .leaveClaims] }
 
     mutating func updateAllowance(in state: PinsetState) {
-        guard let quota = plan.quotaByteCount, let token else { return }
-        let used = state.chargedByteCount(ofToken: token, besides: plan.upload)
-        allowance = QuotaAllowance(quotaByteCount: quota, byteCount: max(0, quota - used))
+        guard let quota = plan.quotaByteCount, let owner = plan.options.owner else { return }
+        allowance = QuotaAllowance(
+            quotaByteCount: quota, used: state.charge(ofOwner: owner, besides: plan.upload))
     }
 
-    /// Shards that the token's pins already use cost nothing.
+    /// Checks what the state has of this upload, and what is about to be added to it.
     mutating func checkQuota(
-        of shards: [CID], plus byteCount: Int = 0, in state: PinsetState
+        adding added: Charge = Charge(), in state: PinsetState
     ) throws(CommitError) {
-        guard plan.quotaByteCount != nil, let token else { return }
+        guard plan.quotaByteCount != nil else { return }
         updateAllowance(in: state)
-        try allowance.check(byteCount + state.unchargedByteCount(of: shards, token: token))
+        try allowance.check(state.charge(ofUpload: plan.upload) + added)
     }
 
     private mutating func proceed(

@@ -23,6 +23,8 @@ package final class ShardedWriter {
     // Copied from the machine after each request, so that a block costs no step.
     private var shard: CommitMachine.OpenShard?
     private var allowance = QuotaAllowance.unlimited
+    /// What the new shards take besides their blocks.
+    private var overheadByteCount = 0
     /// The peers of the newest shard.
     package private(set) var allocations: [PeerID] = []
     package private(set) var blockCount = 0
@@ -32,6 +34,10 @@ package final class ShardedWriter {
         self.plan = plan
         driver = CommitDriver(plan, in: environment, log: log)
         packer = ShardPacker(limit: plan.options.shardLimitByteCount)
+    }
+
+    private var charge: Charge {
+        Charge(blockByteCount: storedByteCount, overheadByteCount: overheadByteCount)
     }
 
     /// - Throws: `CommandRefused` if the expected bytes cannot fit.
@@ -56,7 +62,7 @@ package final class ShardedWriter {
         let byteCount = prefix.count + payload.count + suffix.count
         let shard = try await place(cid, byteCount: byteCount, isReplay: false)
         if shard.isSealed { return try skip(cid, byteCount: byteCount, in: shard) }
-        try allowance.check(storedByteCount)
+        try allowance.check(charge)
         let writer = driver.files.writer
         let needed =
             writer.fileByteCount + listByteCount + ShardFormat.closingByteCount
@@ -104,10 +110,14 @@ package final class ShardedWriter {
 
     /// Lists existing shards after the sealed ones.
     package func reuse(_ shards: [CID]) async throws {
-        try await request(.reuse(shards, storedByteCount: storedByteCount))
+        try await request(.reuse(shards))
     }
 
-    package func checkQuota() async throws { try await request(.checkQuota) }
+    /// - Parameter pending: What the upload stores outside its shards.
+    package func checkQuota(adding pending: Charge = Charge()) async throws {
+        try await request(.checkQuota)
+        try allowance.check(charge + pending)
+    }
 
     /// Pins the root of a sealed upload.
     package func commit(_ content: CommitMachine.Content) async throws {
@@ -135,11 +145,14 @@ package final class ShardedWriter {
         if try packer.add(blockByteCount: byteCount) {
             try await closeShard()
             try await request(.beginShard(storedByteCount: storedByteCount, isReplay: isReplay))
+            overheadByteCount += Charge.itemByteCount
         }
         guard let shard else { preconditionFailure("a block was appended after `seal`") }
         listByteCount += cid.byteCount + Self.linkOverheadByteCount
         blockCount += 1
         storedByteCount += byteCount
+        overheadByteCount +=
+            ShardFormat.byteCount(of: cid, blockByteCount: byteCount) - byteCount + cid.byteCount
         return shard
     }
 

@@ -8,8 +8,3 @@ struct FileTokens: Sendable {
 
     func token(id: String) -> TokenRecord? { current().first { $0.id == id } }
 }
-
-extension TokenRecord {
-    /// Whether the token may see the pins of other owners.
-    var mayListAllPins: Bool { !scopes.isDisjoint(with: [.read, .admin]) }
-}

@@ -127,7 +127,7 @@ final class SimulatedCompactor: Adapter {
         let writer = SimulatedWriter(options: options, in: daemon)
         round.replacements.append(writer)
         try await writer.request(.open)
-        try await writer.request(.reuse(shards, storedByteCount: 0))
+        try await writer.request(.reuse(shards))
         try await daemon.publish(round.relocated, for: writer.upload)
         return LayoutSwitch(
             upload: writer.upload, clusterDAG: try ListNode.root(of: shards),

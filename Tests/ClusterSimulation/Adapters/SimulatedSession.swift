@@ -45,7 +45,7 @@ final class SimulatedSession: Adapter {
         try await writer.seal()
         let reused = plan.reusable.filter { blocks.contains($0.key) }
         try await writer.request(
-            .reuse(Set(reused.values).sorted(), storedByteCount: writer.storedByteCount))
+            .reuse(Set(reused.values).sorted()))
         // Building the index can fail, for example without scratch space.
         if peer.state.clusterVersion >= 2, !world.mishap(50) {
             let index = writer.index.merging(reused) { new, _ in new }

@@ -1,0 +1,66 @@
+import Multiformats
+
+/// What stored data counts against a quota. Redundancy is not counted.
+package struct Charge: Equatable, Sendable {
+    /// The cost of a shard file, a pin or an open upload besides its content: a disk block, and a
+    /// record in every peer's state.
+    package static let itemByteCount = 4 << 10
+    /// Overhead that is not counted, so that a small quota can be filled with blocks.
+    package static let freeOverheadByteCount = 64 << 10
+
+    package var blockByteCount: Int
+    /// Everything else: framing, files, indexes, records, reservations and journals.
+    package var overheadByteCount: Int
+
+    package init(blockByteCount: Int = 0, overheadByteCount: Int = 0) {
+        self.blockByteCount = blockByteCount
+        self.overheadByteCount = overheadByteCount
+    }
+
+    /// The amount that is compared with the quota, if this is all that an owner stores.
+    package var byteCount: Int {
+        var total = blockByteCount
+        total.addClamping(max(0, overheadByteCount - Self.freeOverheadByteCount))
+        return total
+    }
+
+    package static func + (left: Charge, right: Charge) -> Charge {
+        var sum = left
+        sum.blockByteCount.addClamping(right.blockByteCount)
+        sum.overheadByteCount.addClamping(right.overheadByteCount)
+        return sum
+    }
+}
+
+extension Charge {
+    /// The record of a pin or an open upload.
+    package init(recordOf options: UploadOptions) {
+        let texts =
+            [options.name] + options.origins
+            + options.metadata.entries.flatMap { [$0.key, $0.value] }
+        self.init(overheadByteCount: texts.reduce(Self.itemByteCount) { $0 + $1.utf8.count })
+    }
+
+    init(shardCount: Int, payloadByteCount: Int, fileByteCount: Int) {
+        self.init(
+            blockByteCount: payloadByteCount, overheadByteCount: shardCount * Self.itemByteCount)
+        if fileByteCount > payloadByteCount {
+            overheadByteCount.addClamping(fileByteCount - payloadByteCount)
+        }
+    }
+}
+
+/// The overhead of pinned roots besides their shards, by owner. Derived from them, never saved.
+struct PinOverheads: Sendable {
+    typealias Item = (owner: String, byteCount: Int)
+
+    private var byRoot: [CID: [Item]] = [:]
+    /// Sums wrap, so that a removal undoes an addition whatever sizes a command claims.
+    private(set) var byOwner: [String: Int] = [:]
+
+    mutating func set(_ items: [Item], for root: CID) {
+        for item in byRoot[root] ?? [] { byOwner[item.owner, default: 0] &-= item.byteCount }
+        for item in items { byOwner[item.owner, default: 0] &+= item.byteCount }
+        byRoot[root] = items.isEmpty ? nil : items
+    }
+}

@@ -1,0 +1,126 @@
+import Multiformats
+import ShardPlanner
+
+/// What owners have stored, for their quotas. No command depends on it.
+extension PinsetState {
+    /// The cost of one entry in a layout's list of shards.
+    private static let shardReferenceByteCount = 64
+
+    /// An owner's pins and open uploads. A shard that several of its pins share counts once.
+    package func charge(ofOwner owner: String, besides excluded: UploadID? = nil) -> Charge {
+        var total = Charge(overheadByteCount: pinOverheads.byOwner[owner] ?? 0)
+        for group in placements.groups(where: { $0.chargedTokens.contains(owner) }) {
+            total = total + Charge(group.total)
+        }
+        for upload in clientUploads(where: { $0.owner == owner }) where upload.id != excluded {
+            total = total + charge(ofUpload: upload.id) + charge(ofReservationsOf: upload)
+        }
+        return total
+    }
+
+    /// What an open upload adds to its owner's pins: its record, sealed shards and index.
+    package func charge(ofUpload id: UploadID) -> Charge {
+        guard let options = uploads[id]?.options, let owner = options.owner else { return Charge() }
+        let own = Charge(recordOf: options) + Charge(overheadByteCount: overhead(ofLayout: id))
+        // An additional root of a CAR has only shards of the open upload that is its base.
+        if let base = options.base, openUploads.contains(base) { return own }
+        let isNew = { (placement: Placement) in
+            placement.kind != .fragment && !placement.chargedTokens.contains(owner)
+        }
+        guard manifests[id]?.entries.count ?? 0 > placements.groupCount else {
+            return own + charge(ofShards: shardCIDs(ofUpload: id), for: owner)
+        }
+        return placements.groups(where: isNew).compactMap { $0.uses[id] }
+            .reduce(own) { $0 + Charge($1) }
+    }
+
+    /// What a pin that uses these shards adds to an owner's pins.
+    package func charge(ofShards cids: [CID], for owner: String) -> Charge {
+        Set(cids).compactMap { shards[$0] }
+            .filter { !placement(of: $0).chargedTokens.contains(owner) }
+            .reduce(Charge()) { $0 + Charge($1.description) }
+    }
+
+    /// What restoring a removed root adds, by owner.
+    package func charges(ofRestoring cid: CID) -> [String: Charge] {
+        guard roots[cid] == nil, let upload = removals(of: cid).last,
+            let root = removedRoots[upload]?.record
+        else { return [:] }
+        var cids: [String: [CID]] = [:]
+        for (owner, layout) in chargedLayouts(of: root) {
+            cids[owner, default: []] += shardCIDs(ofUpload: layout)
+        }
+        var charges: [String: Charge] = [:]
+        for (owner, shards) in cids { charges[owner] = charge(ofShards: shards, for: owner) }
+        for item in overheads(of: root) {
+            charges[item.owner, default: Charge()].overheadByteCount.addClamping(item.byteCount)
+        }
+        return charges
+    }
+
+    /// What an update adds to a pin's record, by owner. Empty for an update that the state refuses.
+    package func charges(ofUpdating cid: CID, with change: PinChange) -> [String: Charge] {
+        guard let pin = roots[cid], let owner = pin.owner,
+            let options = try? change.applied(to: pin.options, in: self)
+        else { return [:] }
+        let growth =
+            Charge(recordOf: options).overheadByteCount
+            - Charge(recordOf: pin.options).overheadByteCount
+        return [owner: Charge(overheadByteCount: max(0, growth))]
+    }
+
+    /// Must follow every change to a pinned root or to one of its indexes.
+    mutating func updateOverheads(ofRoot cid: CID) {
+        pinOverheads.set(roots[cid].map { overheads(of: $0) } ?? [], for: cid)
+    }
+
+    private func overheads(of root: RootRecord) -> [PinOverheads.Item] {
+        let record = root.owner.map { [($0, Charge(recordOf: root.options).overheadByteCount)] }
+        return (record ?? []) + chargedLayouts(of: root).map { ($0, overhead(ofLayout: $1)) }
+    }
+
+    private func chargedLayouts(of root: RootRecord) -> [(owner: String, layout: UploadID)] {
+        root.layouts.compactMap { layout in
+            guard case .pin(_, let owner?) = root.manifestOwner(of: layout, isPinned: true) else {
+                return nil
+            }
+            return (owner, layout.upload)
+        }
+    }
+
+    /// The list of a layout's shards, and its index files.
+    private func overhead(ofLayout id: UploadID) -> Int {
+        var byteCount = (manifests[id]?.entries.count ?? 0) * Self.shardReferenceByteCount
+        for file in indexes[id].map({ shards(ofUpload: $0.upload) }) ?? [] {
+            byteCount.addClamping(file.description.fileByteCount)
+            byteCount.addClamping(Charge.itemByteCount)
+        }
+        return byteCount
+    }
+
+    /// Only the coordinator knows how much of a reservation is filled, so all of it counts.
+    private func charge(ofReservationsOf upload: UploadRecord) -> Charge {
+        var charge = Charge()
+        for reservation in manifests[upload.id]?.reservations ?? [] {
+            charge.overheadByteCount.addClamping(Charge.itemByteCount)
+            for _ in 0..<(upload.options.policy.erasure?.dataCount ?? 1) {
+                charge.overheadByteCount.addClamping(reservation.byteCount)
+            }
+        }
+        return charge
+    }
+}
+
+extension Charge {
+    fileprivate init(_ tally: PlacementGroup.Tally) {
+        self.init(
+            shardCount: tally.count, payloadByteCount: tally.payloadByteCount,
+            fileByteCount: tally.fileByteCount)
+    }
+
+    fileprivate init(_ shard: ShardDescription) {
+        self.init(
+            shardCount: 1, payloadByteCount: shard.payloadByteCount,
+            fileByteCount: shard.fileByteCount)
+    }
+}
