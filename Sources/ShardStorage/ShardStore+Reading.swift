@@ -55,6 +55,16 @@ extension ShardStore {
         return nil
     }
 
+    /// All readable shards here that have a block. Throws only if that finds none.
+    package func shards(containing cid: CID) throws -> [CID] {
+        let candidates = try catalogueBox.withLock { $0 }?.candidates(
+            for: CatalogueKey.key(of: cid))
+        var failure: (any Error)?
+        let shards = (candidates ?? []).compactMap { locate(cid, in: $0, nil, &failure)?.shard }
+        if shards.isEmpty, let failure { throw failure }
+        return shards
+    }
+
     /// - Parameter failure: Set when the copy cannot be read: another one may have the block as well.
     private func locate(
         _ cid: CID, in serial: UInt32, _ lease: ReadLease?, _ failure: inout (any Error)?

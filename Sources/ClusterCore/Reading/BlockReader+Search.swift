@@ -8,15 +8,19 @@ extension BlockReader {
     /// `nil` if no local replica has the block.
     func searchCatalogue(for cid: CID) async throws -> SearchResponse? {
         let storage = environment.storage
-        let shard: CID?
+        let shards: [CID]
         do {
-            shard = try await storage.workers.run { try storage.store.locate(cid)?.shard }
+            shards = try await storage.workers.run { try storage.store.shards(containing: cid) }
         } catch {
             // A damaged file may have the block. The request for it then reports the cause.
             return SearchResponse(hasBlock: true)
         }
-        guard let shard else { return nil }
-        let roots = try await environment.driver.read { $0.pinnedRoots(using: shard) }
+        guard !shards.isEmpty else { return nil }
+        let roots = try await environment.driver.read { state in
+            Array(
+                shards.flatMap { state.pinnedRoots(using: $0) }.prefix(
+                    SearchResponse.maximumRootCount))
+        }
         return SearchResponse(hasBlock: true, roots: roots)
     }
 
@@ -49,8 +53,8 @@ extension BlockReader {
 extension PinsetState {
     /// Some of the pinned roots that use a shard.
     func pinnedRoots(using cid: CID) -> [CID] {
-        (shard(cid)?.uses ?? []).prefix(SearchResponse.maximumRootCount)
-            .compactMap { savedPin(using: $0.upload) }.filter { $0.removedUntil == nil }.map(
-                \.record.root)
+        let pins = (shard(cid)?.uses ?? []).lazy.compactMap { savedPin(using: $0.upload) }
+        return Array(pins.filter { $0.removedUntil == nil }.prefix(SearchResponse.maximumRootCount))
+            .map(\.record.root)
     }
 }

@@ -101,6 +101,19 @@ struct PeerSearch: Sendable {
         }
     }
 
+    /// What the reachable peers know about the block. Empty at cluster version 1.
+    func hints() async throws -> [SearchResponse] {
+        guard supportsHints else { return [] }
+        return try await withThrowingTaskGroup(of: Response.self) { group in
+            for member in others where !environment.isDown(member) {
+                group.addTask { try await request(from: member, hintOnly: true) }
+            }
+            var hints: [SearchResponse] = []
+            for try await case .hint(let hint) in group { hints.append(hint) }
+            return hints
+        }
+    }
+
     private func request(from member: PeerRecord, hintOnly: Bool) async throws -> Response {
         guard let network = environment.network else { return .absent }
         do {
