@@ -58,6 +58,12 @@ package final class UploadBase {
         return reusable.filter { used.contains($0) }
     }
 
+    /// Whether `take` would succeed.
+    func contains(_ cid: CID) throws -> Bool {
+        try index?.entries(for: cid.multihashKey32).contains { table[$0.extent.shard] != nil }
+            ?? false
+    }
+
     /// Reuses the block with this multihash, if a reusable shard holds it.
     func take(_ cid: CID) throws -> Block? {
         for entry in try index?.entries(for: cid.multihashKey32) ?? [] {

@@ -22,6 +22,8 @@ CHUNK = 50_000
 class Gateway(http.server.ThreadingHTTPServer):
     """Serves one file of raw leaves on loopback. `faults` maps a block's position to what goes wrong with it."""
 
+    request_queue_size = 64
+
     def __init__(self, leaves=8, certificate=None):
         super().__init__(('127.0.0.1', 0), Handler)
         self.url = f'http://127.0.0.1:{self.server_port}'
@@ -38,7 +40,7 @@ class Gateway(http.server.ThreadingHTTPServer):
         self.names = [archives.text_of_cid(cid) for cid, _ in self.blocks]
         self.root = self.names[0]
         self.faults, self.order, self.pause, self.redirect = {}, list(range(len(self.blocks))), 0, None
-        self.requests, self.closing = [], threading.Event()
+        self.requests, self.agents, self.closing = [], set(), threading.Event()
         self.sends_close_notify = bool(certificate)
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
@@ -63,6 +65,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         gateway = self.server
         position = gateway.names.index(self.path.partition('?')[0].removeprefix('/ipfs/'))
         gateway.requests.append(position)
+        gateway.agents.add(self.headers['User-Agent'])
         is_archive = 'format=car' in self.path
         status = {'omit': 404, 'busy': 503, 'redirect': 302}.get(gateway.faults.get(position), 200)
         self.send_response(406 if is_archive and not gateway.order else status)
@@ -188,6 +191,7 @@ def sources_complement_each_other_in_any_order(bench):
             daemon.expect_reads(first.root, first.content)
             daemon.unpin(first.root)
             daemon.expect_empty()
+        expect(all(str(agent).startswith('ingestd/') for agent in first.agents), 'User-Agent: %s', first.agents)
 
 
 @mark('ci')
@@ -217,20 +221,24 @@ def running_and_queued_fetches_can_be_cancelled(bench):
     with Gateway() as gateway:
         daemon = start(bench, gateway.url, arguments=['--capacity', '64MiB'])
         gateway.faults = {6: 'stall'}
-        for number in range(6):
+        for number in range(18):
             submit(daemon.api, gateway.root, name=f'job {number}', shard_size=2 * CHUNK)
 
         def jobs():
             return [(job['state'], job['blocks']) for job in daemon.api.get_lines('/fetches')]
-        waiting = [('fetching', 6)] * 4 + [('queued', 0)] * 2
-        eventually(lambda: jobs() == waiting, 'the jobs do not reach the stalled block')
+
+        def are_waiting():
+            # Stalled jobs free their slots, so the number of running jobs grows from 4 to 16.
+            found = jobs()
+            return found[:4] == [('fetching', 6)] * 4 and found[16:] == [('queued', 0)] * 2
+        eventually(are_waiting, 'the jobs do not reach the stalled block')
         daemon.restart()
-        eventually(lambda: jobs() == waiting, 'the queue does not survive a restart')
+        eventually(are_waiting, 'the queue does not survive a restart')
         expect_report(Client(bench, daemon.api).run('pin', 'jobs')[0], 'job 5', 'queued', 'fetching')
         Client(bench, daemon.api).run('pin', 'cancel', gateway.root)
         expect_nothing_left(daemon)
         daemon.restart()
-        expect([state for state, _ in jobs()] == ['cancelled'] * 6, 'after a restart: %s', jobs())
+        expect([state for state, _ in jobs()] == ['cancelled'] * 18, 'after a restart: %s', jobs())
 
 
 @mark('full')

@@ -7,6 +7,7 @@ import Logging
 import NIOCore
 import NIOEmbedded
 import Testing
+import UploadService
 
 @testable import IngestServer
 @testable import ingestd
@@ -37,7 +38,16 @@ struct InProcessAPI {
 
     private static let log = Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
 
-    let responder: APIResponder
+    private(set) var responder: APIResponder
+    let compatibilityResponder: APIResponder
+    let fetcher: PinFetcher
+
+    /// The same daemon through the listener for ipfs-cluster-ctl.
+    var compatible: InProcessAPI {
+        var api = self
+        api.responder = compatibilityResponder
+        return api
+    }
 
     /// The token that has only this scope.
     static func token(_ scope: String) -> String { "token-with-the-scope-\(scope)" }
@@ -60,7 +70,11 @@ struct InProcessAPI {
             }
             for await _ in ready {}
             if !daemon.peer.isReady { try await group.next() }
-            try await body(InProcessAPI(responder: daemon.api.responder))
+            try await body(
+                InProcessAPI(
+                    responder: daemon.api.responder,
+                    compatibilityResponder: daemon.api.compatibilityResponder,
+                    fetcher: daemon.api.fetcher))
             group.cancelAll()
         }
     }

@@ -1,5 +1,6 @@
 import AsyncHTTPClient
 import ClusterCore
+import Foundation
 import IngestAPI
 import Multiformats
 import NIOCore
@@ -25,6 +26,9 @@ package struct FetchWorker: BackgroundWorker {
             tlsConfiguration: settings.tls, redirectConfiguration: .disallow)
         configuration.httpVersion = .http1Only
         configuration.connectionPool.retryConnectionEstablishment = false
+        // The fetcher bounds its requests. One that waited here for a connection could be stuck
+        // behind responses that were requested ahead.
+        configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 1024
         let client = HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
         var failure: (any Error)?
         do {
@@ -49,15 +53,19 @@ private struct HTTPGateway: Gateway {
         let type = asArchive ? "car; version=1; order=dfs; dups=n" : "raw"
         var request = HTTPClientRequest(url: "\(source.url)/ipfs/\(cid)?\(query)")
         request.headers.add(name: "Accept", value: "application/vnd.ipld." + type)
+        request.headers.add(name: "User-Agent", value: "ingestd/" + Version.text)
         if let value = source.authorization {
             request.headers.add(name: "Authorization", value: value)
         }
         do {
             // The caller limits the wait for each block.
             let response = try await client.execute(request, deadline: .distantFuture)
-            return GatewayResponse(status: Int(response.status.code), body: response.body) {
-                TLSFailure($0) ?? $0
+            let delay = response.headers.first(name: "Retry-After").flatMap {
+                RetryAfter.delay($0, now: Date())
             }
+            return GatewayResponse(
+                status: Int(response.status.code), retryAfter: delay, body: response.body
+            ) { TLSFailure($0) ?? $0 }
         } catch {
             throw TLSFailure(error) ?? error
         }

@@ -84,7 +84,7 @@ struct KuboPinRoutes: Sendable {
         pin.metadata = old.options.metadata.dictionary
         let job = try await fetcher.submit(
             cids[1], pin: pin.storedLike(old), base: old.root.description,
-            replaces: unpins ? old.root : nil, token: call.token)
+            replaces: unpins ? [old.root] : [], token: call.token)
         _ = try await fetcher.wait(for: job.id)
         return response
     }

@@ -61,13 +61,27 @@ struct PinningServiceRoutes: Sendable {
     }
 
     /// The old pin stays until the new one is complete, and passes on its redundancy.
+    ///
+    /// If the old request is itself an incomplete replacement, the new one takes over its work.
     private func replace(_ call: APICall) async throws -> Response {
         let (cid, requested) = try await request(in: call)
         _ = try await status(call)
-        let old = try await pins.driver.read { $0.root(try call.cid()) }
+        let target = try call.cid().asV1
+        let incomplete = try await fetcher.jobs().filter {
+            $0.root.asV1 == target && $0.state != .pinned && $0.state != .cancelled
+        }
+        let candidates = [target] + incomplete.flatMap(\.replaces)
+        let pinned = try await pins.driver.read { state in
+            candidates.compactMap { state.root($0) }
+        }
+        var replaced = Set(pinned.map(\.root.asV1))
+        // A running job may still pin the target before it is cancelled.
+        if incomplete.contains(where: { !$0.state.isFinal }) { replaced.insert(target) }
+        replaced.remove(cid.asV1)
+        let old = pinned.first
         let job = try await fetcher.submit(
             cid, pin: old.map { try requested.storedLike($0) } ?? requested,
-            base: old?.root.description, replaces: old?.root.asV1 == cid.asV1 ? nil : old?.root,
+            base: old?.root.description, replaces: replaced.sorted(),
             token: call.token)
         try await forgetJobs(call, keeping: job)
         return try accepted(job)

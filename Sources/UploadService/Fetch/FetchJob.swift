@@ -10,8 +10,8 @@ package struct FetchJob: Equatable, Sendable {
     package let root: CID
     package let pin: PinParameters
     let base: String?
-    /// A root to remove once this one is pinned.
-    let replaces: CID?
+    /// Roots to remove once this one is pinned.
+    package let replaces: [CID]
     /// Whether the requester may use the blocks of other owners' pins.
     let canRead: Bool
     package internal(set) var document: FetchDocument
@@ -42,13 +42,15 @@ extension FetchJob {
         let job: FetchDocument
         let pin: String
         let base: String?
+        /// The first replaced root, which is all that release 0.2.0 reads.
         let replaces: String?
+        let alsoReplaces: [String]?
         let canRead: Bool
     }
 
     /// - Throws: `ParameterError` for options that the query of an upload could not carry.
     init(
-        id: UploadID, root: CID, pin: PinParameters, base: String?, replaces: CID?,
+        id: UploadID, root: CID, pin: PinParameters, base: String?, replaces: [CID],
         token: TokenRecord?, at time: WallTime
     ) throws {
         var owned = pin
@@ -62,17 +64,20 @@ extension FetchJob {
 
     package init(id: UploadID, decoding bytes: [UInt8]) throws {
         let saved = try JSONDecoder().decode(Saved.self, from: Data(bytes))
+        let replaces = [saved.replaces].compactMap(\.self) + (saved.alsoReplaces ?? [])
         self.init(
             id: id, root: try CID(saved.job.cid),
             pin: try PinParameters(parsing: QueryString.parse(saved.pin), now: saved.job.created),
-            base: saved.base, replaces: try saved.replaces.map { try CID($0) },
+            base: saved.base, replaces: try replaces.map { try CID($0) },
             canRead: saved.canRead, document: saved.job)
     }
 
     package func encoded() throws -> [UInt8] {
         let saved = Saved(
             job: document, pin: QueryString.encode(pin.queryItems), base: base,
-            replaces: replaces?.description, canRead: canRead)
+            replaces: replaces.first?.description,
+            alsoReplaces: replaces.count > 1 ? replaces.dropFirst().map(\.description) : nil,
+            canRead: canRead)
         return Array(try JSONEncoder().encode(saved))
     }
 }

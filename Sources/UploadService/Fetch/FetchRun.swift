@@ -75,7 +75,9 @@ struct FetchRun: Sendable {
         case .committed, .completed: break
         }
         try await maker.peer.recorder.record(job.root)
-        try await removeReplacedRoot()
+        for replaced in job.replaces where replaced.asV1 != job.root.asV1 {
+            try await remove(replaced)
+        }
     }
 
     private func open() async throws {
@@ -129,9 +131,7 @@ struct FetchRun: Sendable {
         if let selection = try await maker.opening(of: job.id).base, selection.isComplete {
             base = try await maker.bases.load(selection)
         }
-        let walk = FetchWalk(root: job.root, scratch: storage.scratch) { [base] in
-            try base?.take($0) != nil
-        }
+        let walk = FetchWalk(root: job.root, scratch: storage.scratch, base: base)
         let local = job.canRead ? maker.bases.reader : nil
         let sources = FetchSources(gateways, local: local, timeout: timeout) { message in
             progress.value.withLock { $0.retrying = message }
@@ -149,8 +149,7 @@ struct FetchRun: Sendable {
         return archive
     }
 
-    private func removeReplacedRoot() async throws {
-        guard let replaced = job.replaces, replaced.asV1 != job.root.asV1 else { return }
+    private func remove(_ replaced: CID) async throws {
         let (root, now) = try await driver.read { state in
             let root = state.root(job.root) == nil ? nil : state.root(replaced)?.root
             return (root, max(state.logTime, LogTime.wallClock()))

@@ -6,8 +6,10 @@ import NIOCore
 
 /// Obtains each block of a fetch from this cluster or from the first gateway that has it.
 final class FetchSources {
-    /// The longest wait before another gateway is tried.
+    /// The longest wait for a block in one response.
     private static let attemptTimeout = Duration.seconds(60)
+    /// The number of requests that one job sends ahead.
+    private static let prefetchCount = 8
 
     /// Each block is a read of its own, because an open read delays the deletion of shards.
     private let local: BlockReader?
@@ -52,6 +54,14 @@ final class FetchSources {
             reportRetry(message)
             try await Task.sleep(for: backoff.next())
         }
+    }
+
+    /// Requests the walk's next blocks concurrently, unless a stream supplies them.
+    ///
+    /// Call it before descending into the last block, whose own stream has its children.
+    func prefetch(along walk: FetchWalk) throws {
+        guard let source = gateways.first, source.needsPrefetch else { return }
+        source.prefetch(try walk.upcoming(limit: Self.prefetchCount))
     }
 
     private struct Failures {

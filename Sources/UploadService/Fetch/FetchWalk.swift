@@ -9,20 +9,22 @@ import Spill
 /// whichever source supplies them.
 final class FetchWalk {
     private static let pendingLimit = 1 << 20
+    /// How far `upcoming` looks, so that its cost is constant when most blocks are stored.
+    private static let lookaheadLimit = 64
 
     private let keys: CIDKeys
     private let visited: SpillTable
-    private let isStored: (CID) throws -> Bool
+    private let base: UploadBase?
     /// The next block is last.
     private var pending: [CID]
 
-    /// - Parameter isStored: Whether the base supplies a block and everything below it.
-    init(root: CID, scratch: any ScratchSpace, isStored: @escaping (CID) throws -> Bool) {
+    /// - Parameter base: Supplies each of its blocks and everything below it.
+    init(root: CID, scratch: any ScratchSpace, base: UploadBase?) {
         let seed = UInt64.random(in: 0...UInt64.max)
         keys = CIDKeys(seed: seed)
         visited = SpillTable(scratch: scratch, seed: seed)
         pending = [root]
-        self.isStored = isStored
+        self.base = base
     }
 
     /// The next block to obtain. Descend into it before the next call.
@@ -33,11 +35,23 @@ final class FetchWalk {
             }
             if let data = cid.identityData {
                 try descend(into: cid, data)
-            } else if try !isStored(cid) {
+            } else if try base?.take(cid) == nil {
                 return cid
             }
         }
         return nil
+    }
+
+    /// Blocks that `next` will return, without advancing the walk.
+    func upcoming(limit: Int) throws -> [CID] {
+        var found: [CID] = []
+        for cid in pending.suffix(Self.lookaheadLimit).reversed() where found.count < limit {
+            guard !cid.isIdentity, try visited.lookup(SpillKey(keys.key(of: cid.asV1))) == nil,
+                try base?.contains(cid) != true
+            else { continue }
+            found.append(cid)
+        }
+        return found
     }
 
     /// The import rejects codecs whose links are unknown.

@@ -11,6 +11,8 @@ final class FetchProgress: Sendable {
         var blockCount = 0
         var byteCount = 0
         var retrying: String?
+        /// When the job began to wait for the block that it needs next.
+        var waitingSince: ContinuousClock.Instant?
     }
 
     let value = Mutex(Value())
@@ -90,7 +92,9 @@ final class FetchedArchive: @unchecked Sendable {
             position = piece.writeBytes(CARHeader(roots: [root]).encoded)
         } else {
             guard let cid = try walk.next() else { return nil }
+            progress.value.withLock { $0.waitingSince = $0.waitingSince ?? .now }
             let block = try await sources.block(cid)
+            try sources.prefetch(along: walk)
             try walk.descend(into: cid, block)
             var head: [UInt8] = []
             CARWriter.appendSectionHead(cid, blockByteCount: block.count, to: &head)

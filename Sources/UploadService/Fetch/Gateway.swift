@@ -11,17 +11,22 @@ package protocol Gateway: Sendable {
 }
 
 /// Releasing a response cancels its request.
-package struct GatewayResponse {
+///
+/// `@unchecked Sendable`: one task receives it, and then one task at a time reads its body.
+package struct GatewayResponse: @unchecked Sendable {
     let status: Int
+    let retryAfter: Duration?
     /// The next piece of the body; `nil` at its end.
     let next: () async throws -> ByteBuffer?
 
     /// - Parameter explain: Translates an error of the body for the operator.
     package init<Body: AsyncSequence & Sendable>(
-        status: Int, body: Body, explain: @escaping (any Error) -> any Error
+        status: Int, retryAfter: Duration?, body: Body,
+        explain: @escaping (any Error) -> any Error
     ) where Body.Element == ByteBuffer {
         var pieces = body.makeAsyncIterator()
         self.status = status
+        self.retryAfter = retryAfter
         next = {
             do {
                 return try await pieces.next()

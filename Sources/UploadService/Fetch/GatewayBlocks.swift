@@ -6,81 +6,122 @@ import NIOCore
 /// Obtains verified blocks from one gateway.
 ///
 /// A request for a node streams its whole subtree, which answers the following calls as long as
-/// they are in the same order. After any deviation, the wanted block gets a request of its own.
+/// they are in the same order. After any deviation, the wanted block gets a request of its own,
+/// and the following ones are requested ahead.
 ///
 /// `@unchecked Sendable`: one task at a time uses it.
 final class GatewayBlocks: @unchecked Sendable {
     /// A failure that a retry would repeat.
     struct Rejection: Error, CustomStringConvertible {
         let description: String
+        /// The gateway rejects the response format rather than this content.
+        var concernsFormat = false
     }
 
     private struct Outage: Error, CustomStringConvertible {
         let description: String
+        var isTimeout = false
     }
 
     /// Skipping more unwanted bytes than this costs more than a new request.
     private static let skipLimit = 1 << 20
+    /// After a CAR has timed out, blocks are requested singly for this many timeouts.
+    private static let archivePauseFactor = 10
 
     let gateway: any Gateway
     private let timeout: Duration
     private let verifier = BlockVerifier()
+    private let lookahead: GatewayLookahead
     private var stream: GatewayResponse?
     private var reader = CARReader()
     private var buffered: ArraySlice<CARReader.Event> = []
     private var sendsArchives = true
+    private var archivesResumeAt = ContinuousClock.now
+    /// The last block needed a request of its own, so its siblings will too.
+    private(set) var needsPrefetch = false
 
-    /// - Parameter timeout: The longest wait for one block.
+    /// - Parameter timeout: The longest wait for one block in one response.
     init(_ gateway: any Gateway, timeout: Duration) {
         self.gateway = gateway
         self.timeout = timeout
+        lookahead = GatewayLookahead(gateway)
     }
 
-    var isStreaming: Bool { stream != nil }
+    var isStreaming: Bool { stream != nil || !lookahead.isEmpty }
 
     /// - Throws: `Rejection`, or an error that may be temporary.
     func block(_ cid: CID) async throws -> [UInt8] {
         do {
-            guard let block = try await withTimeout(timeout, { try await self.receive(cid) }) else {
-                throw Outage(description: "timed out after \(timeout)")
-            }
+            let block = try await receive(cid)
             guard try block.withUnsafeBytes({ try verifier.verify(cid, $0) }) else {
                 throw Rejection(description: "it sent bytes that do not match the CID")
             }
             return block
         } catch {
             stream = nil
+            prefetch([])
             throw error
         }
     }
 
+    /// Requests these blocks concurrently, and abandons earlier requests for other blocks.
+    func prefetch(_ cids: [CID]) {
+        needsPrefetch = false
+        lookahead.keep(Set(cids.map { preferredRequest(for: $0) }))
+    }
+
+    private func preferredRequest(for cid: CID) -> GatewayLookahead.Request {
+        let usesArchives = sendsArchives && archivesResumeAt <= .now
+        return .init(cid: cid, asArchive: usesArchives && DAGLinks.canHold(cid.codec))
+    }
+
     private func receive(_ cid: CID) async throws -> [UInt8] {
-        // If the stream has failed, the next request reports the cause.
-        if let block = try? await search(for: cid) { return block }
+        // If an earlier response has failed or gone stale, the next request reports the cause.
+        if stream != nil, let block = try? await limited({ try await self.search(for: cid) }) {
+            return block
+        }
+        needsPrefetch = true
+        let request = preferredRequest(for: cid)
+        if lookahead.contains(request), let block = try? await send(request) { return block }
+        do {
+            return try await send(request)
+        } catch  where request.asArchive {
+            // A missing descendant or a size limit can fail a CAR, so one failure proves little.
+            // Only if the block itself is available was the format at fault.
+            let block = try await send(.init(cid: cid, asArchive: false))
+            if error is CARError || (error as? Rejection)?.concernsFormat == true {
+                sendsArchives = false
+            } else if (error as? Outage)?.isTimeout == true {
+                archivesResumeAt = .now + timeout * Self.archivePauseFactor
+            }
+            return block
+        }
+    }
+
+    private func send(_ request: GatewayLookahead.Request) async throws -> [UInt8] {
         stream = nil
         try Task.checkCancellation()
-        guard sendsArchives, DAGLinks.canHold(cid.codec) else { return try await requestBlock(cid) }
-        var isSupported = true
-        do {
-            (reader, buffered) = (CARReader(), [])
-            stream = try await request(cid, asArchive: true)
-            if let block = try await search(for: cid) { return block }
-            isSupported = false
-        } catch {
-            // A missing descendant can also fail the whole request.
-            try Task.checkCancellation()
-            isSupported = !(error is CARError || error is Rejection)
+        return try await limited {
+            let response = try await self.lookahead.response(to: request)
+            try Self.check(status: response.status)
+            guard request.asArchive else { return try await Self.readBlock(response) }
+            (self.stream, self.reader, self.buffered) = (response, CARReader(), [])
+            return try await self.search(for: request.cid)
         }
-        stream = nil
-        let block = try await requestBlock(cid)
-        sendsArchives = isSupported
+    }
+
+    private func limited(_ body: @escaping @Sendable () async throws -> [UInt8]) async throws
+        -> [UInt8]
+    {
+        guard let block = try await withTimeout(timeout, body) else {
+            throw Outage(description: "timed out after \(timeout)", isTimeout: true)
+        }
         return block
     }
 
-    /// - Returns: `nil` if the stream does not have the block nearby.
-    private func search(for cid: CID) async throws -> [UInt8]? {
+    private func search(for cid: CID) async throws -> [UInt8] {
         var skipped = 0
-        while let stream, skipped <= Self.skipLimit {
+        while skipped <= Self.skipLimit {
             switch buffered.popFirst() {
             case .section(let section):
                 if section.cid.asV1 == cid.asV1 { return section.block }
@@ -89,15 +130,16 @@ final class GatewayBlocks: @unchecked Sendable {
             case .header: break
             case nil:
                 try Task.checkCancellation()
-                guard let piece = try await stream.next() else { return nil }
+                guard let piece = try await stream?.next() else {
+                    throw Outage(description: "its CAR ended before the block")
+                }
                 buffered = try piece.withUnsafeReadableBytes { try reader.feed($0) }[...]
             }
         }
-        return nil
+        throw Rejection(description: "its CAR is not in depth-first order", concernsFormat: true)
     }
 
-    private func requestBlock(_ cid: CID) async throws -> [UInt8] {
-        let response = try await request(cid, asArchive: false)
+    private static func readBlock(_ response: GatewayResponse) async throws -> [UInt8] {
         var block: [UInt8] = []
         while let piece = try await response.next() {
             piece.withUnsafeReadableBytes { block.append(contentsOf: $0) }
@@ -109,14 +151,14 @@ final class GatewayBlocks: @unchecked Sendable {
         return block
     }
 
-    private func request(_ cid: CID, asArchive: Bool) async throws -> GatewayResponse {
-        let response = try await gateway.get(cid, asArchive: asArchive)
-        let status = "HTTP \(response.status)"
-        switch response.status {
-        case 200: return response
+    private static func check(status code: Int) throws {
+        let status = "HTTP \(code)"
+        switch code {
+        case 200: return
         case 404, 410: throw Rejection(description: "it does not have the block (\(status))")
         case 401, 403: throw Rejection(description: "access denied (\(status)); check its token")
         case 300..<400: throw Rejection(description: "redirects are not followed (\(status))")
+        case 400, 406, 415, 501: throw Rejection(description: status, concernsFormat: true)
         case 408, 429, 500, 502...: throw Outage(description: status)
         default: throw Rejection(description: status)
         }

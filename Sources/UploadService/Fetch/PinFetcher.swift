@@ -11,6 +11,8 @@ import Synchronization
 /// The durable queue of this peer's requests to pin a DAG by its CID (RFC 0022).
 package actor PinFetcher {
     private static let concurrency = 4
+    /// Stalled jobs give up their slots but keep their upload buffers, so this bounds all jobs.
+    private static let runningLimit = 16
     private static let queueLimit = 10_000
     /// The number of finished jobs that stay listed.
     private static let historyLimit = 1000
@@ -32,6 +34,7 @@ package actor PinFetcher {
     private var cancelling: Set<UploadID> = []
     /// `nil` unless `run` is active.
     private var gateways: [any Gateway]?
+    private var stallTimeout = Duration.zero
 
     /// - Parameter timeout: How long a job retries without progress.
     package init(uploads: OpenUploads, maker: UploadMaker, timeout: Duration) {
@@ -45,11 +48,14 @@ package actor PinFetcher {
     }
 
     /// Works through the queue until the task is cancelled.
-    package func run(gateways: [any Gateway]) async throws {
+    ///
+    /// - Parameter stallTimeout: How long a job may wait for one block before it frees its slot.
+    package func run(gateways: [any Gateway], stallTimeout: Duration = .seconds(10)) async throws {
         try await load()
-        self.gateways = gateways
-        startJobs()
-        while (try? await Task.sleep(for: .seconds(3600))) != nil {}
+        self.gateways = gateways.map { ThrottledGateway($0) }
+        self.stallTimeout = stallTimeout
+        // The sleep fails only on cancellation.
+        repeat { startJobs() } while (try? await Task.sleep(for: stallTimeout / 2)) != nil
         self.gateways = nil
         let tasks = running.values.map { $0.task }
         for task in tasks { task.cancel() }
@@ -61,9 +67,9 @@ package actor PinFetcher {
     ///
     /// - Parameters:
     ///   - base: A root or pin name whose blocks are neither fetched nor stored again.
-    ///   - replaces: A root to remove afterwards. The caller must have authorized that.
+    ///   - replaces: Roots to remove afterwards. The caller must have authorized that.
     package func submit(
-        _ root: CID, pin: PinParameters, base: String? = nil, replaces: CID? = nil,
+        _ root: CID, pin: PinParameters, base: String? = nil, replaces: [CID] = [],
         token: TokenRecord?
     ) async throws -> FetchJob {
         try await maker.checkLog()
@@ -73,7 +79,7 @@ package actor PinFetcher {
         if let base {
             baseRoot = try await maker.bases.describe(base, owner: nil, token: token).root
         }
-        let job = try FetchJob(
+        var job = try FetchJob(
             id: .random(), root: root, pin: pin, base: baseRoot, replaces: replaces, token: token,
             at: .now)
         try await load()
@@ -86,6 +92,7 @@ package actor PinFetcher {
         guard queue.count < Self.queueLimit else {
             throw FetchError(.tooManyUploads, "\(queue.count) fetches are queued; retry later")
         }
+        job.document.created = distinctTime(near: job.created)
         try await files.save(job)
         known[job.id] = job
         queue.append(job.id)
@@ -172,14 +179,31 @@ package actor PinFetcher {
         isLoaded = true
     }
 
+    /// The Pinning Service API pages by time. Pins use the first half of each millisecond.
+    private func distinctTime(near time: WallTime) -> WallTime {
+        let taken = Set(
+            known.values.filter { $0.created.seconds == time.seconds }.map(\.created.nanoseconds))
+        var nanoseconds = time.nanoseconds + 500_000
+        while taken.contains(nanoseconds) { nanoseconds += 1 }
+        return WallTime(seconds: time.seconds, nanoseconds: nanoseconds)
+    }
+
     private func startJobs() {
-        while gateways != nil, running.count < Self.concurrency, !queue.isEmpty {
+        while gateways != nil, !queue.isEmpty, hasFreeSlot {
             guard let job = known[queue.removeFirst()] else { continue }
             let run = makeRun(job)
             running[job.id] = (Task { await self.execute(run) }, run.progress)
         }
         monitor.setBacklog(queue.count + running.count)
         monitor.setProgress(running.isEmpty ? nil : "fetches in progress: \(running.count)")
+    }
+
+    private var hasFreeSlot: Bool {
+        let cutoff = ContinuousClock.now - stallTimeout
+        let activeCount = running.values.count { job in
+            job.progress.value.withLock { $0.waitingSince }.map { $0 > cutoff } ?? true
+        }
+        return activeCount < Self.concurrency && running.count < Self.runningLimit
     }
 
     private func makeRun(_ job: FetchJob) -> FetchRun {
