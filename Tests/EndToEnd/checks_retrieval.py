@@ -5,6 +5,7 @@ import os
 import shutil
 import socket
 import subprocess
+import time
 
 from catalog import mark
 from checks_cluster import make_certificate
@@ -68,7 +69,9 @@ def the_read_only_listener_serves_cids_and_nothing_else(bench):
         for method, path, status in [
                 ('GET', '/ipfs/private', 400), ('GET', '/routing/v1/providers/private', 400), ('GET', '/pins', 404),
                 ('GET', '/metrics', 404), ('POST', '/add', 404), ('DELETE', f'/pins/{root}', 404),
-                ('PUT', f'/ipfs/{root}', 405), ('OPTIONS', f'/ipfs/{root}', 204), ('HEAD', '/ipfs/bafkqaaa', 200)]:
+                ('PUT', f'/ipfs/{root}', 405), ('OPTIONS', f'/ipfs/{root}', 204), ('HEAD', '/ipfs/bafkqaaa', 200),
+                ('GET', '/routing/v1/peers/x', 501), ('GET', '/routing/v1/ipns/x', 501),
+                ('PUT', '/routing/v1/ipns/x', 501)]:
             answer = gateway.request(method, path)
             expect(answer.status == status, '%s %s: %s', method, path, answer)
         record = {'Schema': 'peer', 'ID': daemon.id, 'Addrs': [f'/ip4/127.0.0.1/tcp/{port}/http'],
@@ -80,6 +83,16 @@ def the_read_only_listener_serves_cids_and_nothing_else(bench):
             expect(gateway.get(path, ('Accept', 'application/x-ndjson')).lines == records, '%s as NDJSON', path)
         anonymous = API('127.0.0.1', daemon.api.port).get(f'/routing/v1/providers/{root}')
         expect(anonymous.status == 401, 'the API port needs no token: %s', anonymous)
+
+
+def the_read_only_listener_delays_requests_above_the_rate(bench):
+    port = free_port()
+    with bench.daemon(environment=gateway_settings(port) | {'INGESTD_API_REQUEST_RATE': '20'}):
+        wait_for_port(port)
+        start = time.monotonic()
+        statuses = {API('127.0.0.1', port).get('/ipfs/bafkqaaa').status for _ in range(50)}
+        expect(statuses == {200}, 'the responses are %s', statuses)
+        expect(time.monotonic() - start > 1.4, 'the 30 requests after the burst were not limited')
 
 
 @mark('ci')
@@ -127,4 +140,4 @@ def kubo_retrieves_a_sharded_dataset(bench):
 
 
 CHECKS = [the_read_only_listener_serves_cids_and_nothing_else, the_read_only_listener_negotiates_http2,
-          kubo_retrieves_a_sharded_dataset]
+          the_read_only_listener_delays_requests_above_the_rate, kubo_retrieves_a_sharded_dataset]

@@ -21,23 +21,36 @@ final class RequestRates: Sendable {
 
     /// - Throws: A `Problem` when a client has made too many.
     func take(from client: String, at now: ContinuousClock.Instant = .now) throws {
-        let isAllowed = accounts.withLock { accounts in
+        _ = try reserve(for: client, within: .zero, at: now)
+    }
+
+    /// Reserves the client's next turn.
+    ///
+    /// - Returns: How long the request must wait for it.
+    /// - Throws: A `Problem` if that would exceed `limit`.
+    func reserve(
+        for client: String, within limit: Duration, at now: ContinuousClock.Instant = .now
+    ) throws -> Duration {
+        let delay = accounts.withLock { accounts in
             if accounts.count >= Self.clientLimit {
-                accounts = accounts.filter { now - $0.value.time < .seconds(1) }
+                accounts = accounts.filter { balance(of: $0.value, at: now) < rate }
             }
-            var account = accounts[client] ?? Account(left: rate, time: now)
-            let elapsed = (now - account.time) / .seconds(1)
-            account = Account(left: min(rate, account.left + elapsed * rate), time: now)
-            let isAllowed = account.left >= 1
-            if isAllowed { account.left -= 1 }
-            accounts[client] = account
-            return isAllowed
+            // A negative balance counts the requests that are waiting.
+            let left = accounts[client].map { balance(of: $0, at: now) } ?? rate
+            let delay = Duration.seconds(max(0, 1 - left) / rate)
+            if delay <= limit { accounts[client] = Account(left: left - 1, time: now) }
+            return delay
         }
-        guard isAllowed else {
+        guard delay <= limit else {
             throw Problem(
                 .tooManyRequests,
                 "rate limit of \(Int(rate)) requests per second exceeded; retry later",
                 retryAfterSeconds: 1)
         }
+        return delay
+    }
+
+    private func balance(of account: Account, at now: ContinuousClock.Instant) -> Double {
+        min(rate, account.left + (now - account.time) / .seconds(1) * rate)
     }
 }

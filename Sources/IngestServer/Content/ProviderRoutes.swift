@@ -36,8 +36,18 @@ struct ProviderRoutes: Sendable {
         [
             Route(.get, "/routing/v1/providers/{cid}", scopes: [.read]) {
                 try await respond(to: $0)
-            }
+            },
+            Self.unimplemented(.get, "peers"), Self.unimplemented(.get, "ipns"),
+            Self.unimplemented(.put, "ipns"),
         ]
+    }
+
+    /// The specification requires 501, because clients read 404 as "no records".
+    private static func unimplemented(_ method: HTTPRequest.Method, _ kind: String) -> Route {
+        Route(
+            method, "/routing/v1/\(kind)/{id}", scopes: [.read], freshness: .local,
+            availability: .always
+        ) { _ in throw Problem(.notImplemented, "this router serves only /routing/v1/providers") }
     }
 
     private func respond(to call: APICall) async throws -> Response {

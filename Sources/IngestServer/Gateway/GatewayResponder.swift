@@ -12,6 +12,9 @@ import Telemetry
 package struct GatewayResponder: HTTPResponder {
     package typealias Context = APIContext
 
+    /// Requests above the rate wait for up to this long, because Kubo drops a provider after a 429.
+    private static let delayLimit = Duration.seconds(30)
+
     private let table: RouteTable
     private let rates: RequestRates?
     private let phase: @Sendable () -> PeerPhase
@@ -69,7 +72,10 @@ package struct GatewayResponder: HTTPResponder {
     }
 
     private func run(_ route: Route, _ call: APICall) async throws -> Response {
-        try rates?.take(from: call.context.channel.remoteAddress?.ipAddress ?? "unknown")
+        let client = call.context.channel.remoteAddress?.ipAddress ?? "unknown"
+        if let delay = try rates?.reserve(for: client, within: Self.delayLimit), delay > .zero {
+            try await Task.sleep(for: delay)
+        }
         try route.checkAvailability(in: phase())
         guard let freshness else { return try await route.handler(call) }
         return try await freshness.run(route, call)

@@ -217,6 +217,28 @@ paths:
           content: {application/json: {schema: {type: object, required: [Providers]}}, application/x-ndjson: {}}
         4XX: *failure
         5XX: *unable
+  /routing/v1/peers/{id}:
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [content]
+      operationId: findPeer
+      summary: Delegated routing. Peer routing is not implemented, so the status is always 501.
+      security: [{token: [read]}]
+      responses: {4XX: *failure, 5XX: *unable}
+  /routing/v1/ipns/{id}:
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [content]
+      operationId: getIPNS
+      summary: Delegated routing. IPNS is not implemented, so the status is always 501.
+      security: [{token: [read]}]
+      responses: {4XX: *failure, 5XX: *unable}
+    put:
+      tags: [content]
+      operationId: putIPNS
+      summary: Delegated routing. IPNS is not implemented, so the status is always 501.
+      security: [{token: [read]}]
+      responses: {4XX: *failure, 5XX: *unable}
 
   /uploads:
     get:
@@ -1141,7 +1163,7 @@ paths:
     get:
       tags: [service]
       operationId: ready
-      summary: Readiness probe. Fails until the peer has started with quorum, and after its removal.
+      summary: Readiness probe. Fails until the peer has started with quorum and its voter has rejoined, and after its removal.
       responses: {"200": *text, 4XX: *failure, 5XX: *unable}
   /ui/:
     get:
