@@ -107,6 +107,19 @@ def ipfs_cluster_ctl_adds_lists_and_monitors(bench):
 
 
 @mark('ci')
+def ipfs_cluster_ctl_waits_for_the_minimum_replicas(bench):
+    ctl = Ctl()
+    cluster = Cluster(bench, peers=2, environment={'INGESTD_CLUSTER_REPAIR_RATE': '0'})
+    cluster.peers[0].environment |= ctl.environment
+    with cluster:
+        root = cluster.add({'small': b'one replica'}, replication_min=1, replication_max=1)
+        for factor, state in (2, 'pinning'), (1, 'pinned'):
+            ctl.pin(root, {'replication-min': factor, 'replication-max': factor})
+            expect(ctl.states(root) == [state] * 2, 'with factor %d the status is %s', factor, ctl.states(root))
+            expect(ctl.listed(state) == [root], 'the filter %s omits the root', state)
+
+
+@mark('ci')
 def ipfs_cluster_ctl_pins_updates_and_recovers(bench):
     token, token_file = 'a-token-of-24-characters', bench.directory / 'token'
     token_file.write_text(token)
@@ -161,4 +174,4 @@ def a_list_without_a_limit_is_streamed_in_full(bench):
 
 CHECKS = [
     ipfs_cluster_ctl_adds_lists_and_monitors, ipfs_cluster_ctl_pins_updates_and_recovers,
-    a_list_without_a_limit_is_streamed_in_full]
+    ipfs_cluster_ctl_waits_for_the_minimum_replicas, a_list_without_a_limit_is_streamed_in_full]

@@ -48,7 +48,7 @@ struct CompatibleStatusRoutes: Sendable {
         let isPlain = query.types.contains(.pin)
         if isPlain { query.types.insert(.meta) }
         var listing = PinListing<PinDocument>(driver: driver, query: query) { pin, state in
-            isPlain ? PinDocument(plain: pin, in: state) : PinDocument(pin)
+            isPlain ? PinDocument(plain: pin, in: state) : PinDocument(compatible: pin)
         }
         if isPlain { listing.prefix = try await pendingJobs().map { PinDocument($0) } }
         return try await listing.response(on: call.context)
@@ -86,11 +86,11 @@ struct CompatibleStatusRoutes: Sendable {
         let offline = try await monitor.offlinePeers()
         let only = try onlyPeer(call)
         let select: @Sendable (GlobalPinInfo) -> GlobalPinInfo? = { native in
-            let info = Self.plain(native, only: only)
+            let info = Self.visible(native, only: only)
             return info.peerMap.values.contains { states.contains($0.status) } ? info : nil
         }
         var listing = PinListing<GlobalPinInfo>(driver: driver, query: query) {
-            select(GlobalPinInfo($0, in: $1, offline: offline))
+            select(Self.status(of: $0, in: $1, offline: offline))
         }
         let members = try await driver.read { $0.members }
         listing.prefix = try await pendingJobs().compactMap {
@@ -104,13 +104,13 @@ struct CompatibleStatusRoutes: Sendable {
         let job = try await pendingJobs(for: cid).first
         let offline = try await monitor.offlinePeers()
         let read: @Sendable (PinsetState) -> GlobalPinInfo = { state in
-            state.pins(for: cid).first.map { GlobalPinInfo($0, in: state, offline: offline) }
+            state.pins(for: cid).first.map { Self.status(of: $0, in: state, offline: offline) }
                 ?? status(ofUnpinned: cid, job: job, state.members)
         }
         var info = try await driver.read(.plain, read)
         // Stale state must not report a pin as removed.
         if info.health == nil, job == nil { info = try await driver.read(.linearizable, read) }
-        return Self.plain(info, only: try onlyPeer(call))
+        return Self.visible(info, only: try onlyPeer(call))
     }
 
     private func status(ofUnpinned cid: CID, job: FetchJob?, _ members: [PeerRecord])
@@ -134,13 +134,25 @@ struct CompatibleStatusRoutes: Sendable {
             ? monitor.localID.description : nil
     }
 
-    /// Any online peer can serve a root, so each reports it as pinned.
-    private static func plain(_ native: GlobalPinInfo, only peer: String?) -> GlobalPinInfo {
-        var info = native
-        if let peer { info.peerMap = native.peerMap.filter { $0.key == peer } }
-        for (id, state) in native.peerMap where state.status == .sharded {
-            info.peerMap[id]?.status = .pinned
+    /// Any online peer can serve a root, so all report the same status.
+    ///
+    /// The client's `--wait` counts pinned peers as replicas, so a root is `pinning` until every
+    /// shard has its minimum.
+    private static func status(of pin: PinRecord, in state: PinsetState, offline: Set<PeerID>)
+        -> GlobalPinInfo
+    {
+        var info = GlobalPinInfo(pin, in: state, offline: offline)
+        let census = state.root(pin.root).map { state.census(of: $0, offline: offline) }
+        for (id, peer) in info.peerMap where peer.status == .sharded {
+            info.peerMap[id]?.status = census?.underReplicated == 0 ? .pinned : .pinning
         }
+        return info
+    }
+
+    private static func visible(_ all: GlobalPinInfo, only peer: String?) -> GlobalPinInfo {
+        var info = all
+        if let peer { info.peerMap = all.peerMap.filter { $0.key == peer } }
+        info.origins = all.origins.filter(OriginAddress.isValid)
         return info
     }
 

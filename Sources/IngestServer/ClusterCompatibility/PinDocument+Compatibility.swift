@@ -4,9 +4,15 @@ import Pinset
 import UploadService
 
 extension PinDocument {
+    /// A pin of any type, without the origins that the client cannot parse.
+    init(compatible pin: PinRecord) {
+        self.init(pin)
+        origins = origins.filter(OriginAddress.isValid)
+    }
+
     /// Shows a root as an ordinary recursive pin that is allocated to the holders of its shards.
     init(plain pin: PinRecord, in state: PinsetState) {
-        self.init(pin)
+        self.init(compatible: pin)
         guard pin.type == .meta, let root = state.root(pin.root) else { return }
         (type, maxDepth, reference) = (.pin, -1, nil)
         allocations = state.holders(of: root).keys.sorted().map(\.description)
@@ -17,7 +23,7 @@ extension PinDocument {
         self.init(cid: job.root.description, type: .pin)
         name = job.pin.name
         metadata = job.pin.metadata
-        origins = job.pin.origins
+        origins = job.pin.origins.filter(OriginAddress.isValid)
         replicationFactorMin = job.pin.replication.minimum
         replicationFactorMax = job.pin.replication.maximum
         userAllocations = job.pin.userAllocations.map(\.description)
