@@ -7,6 +7,8 @@ struct RootIndex: Sendable {
     /// Omits unnamed roots.
     private(set) var byName: [String: SortedSet<VersionKey>] = [:]
     private(set) var byOwner: [String: SortedSet<VersionKey>] = [:]
+    private(set) var byTime = SortedSet<PinTimeKey>()
+    private(set) var byOwnerAndTime: [String: SortedSet<PinTimeKey>] = [:]
     private(set) var expiries = SortedSet<Deadline<CID>>()
     private(set) var withReplaceableLayouts: Set<CID> = []
     private(set) var singleReplicaCount = 0
@@ -24,6 +26,10 @@ struct RootIndex: Sendable {
         let (key, name) = (VersionKey(pin), pin.options.name)
         if !name.isEmpty { byName[name, default: SortedSet()].insert(key) }
         byOwner[pin.owner ?? PinsetState.noOwner, default: SortedSet()].insert(key)
+        byTime.insert(PinTimeKey(pin))
+        if let owner = pin.owner {
+            byOwnerAndTime[owner, default: SortedSet()].insert(PinTimeKey(pin))
+        }
         if let time = pin.options.expireAt { expiries.insert(Deadline(time: time, key: pin.root)) }
         if pin.retained.contains(where: \.hasOnlyReachableBlocks) {
             withReplaceableLayouts.insert(pin.root)
@@ -37,6 +43,8 @@ struct RootIndex: Sendable {
         all.remove(pin.root)
         byName.remove(VersionKey(pin), under: pin.options.name)
         byOwner.remove(VersionKey(pin), under: pin.owner ?? PinsetState.noOwner)
+        byTime.remove(PinTimeKey(pin))
+        if let owner = pin.owner { byOwnerAndTime.remove(PinTimeKey(pin), under: owner) }
         if let time = pin.options.expireAt { expiries.remove(Deadline(time: time, key: pin.root)) }
         withReplaceableLayouts.remove(pin.root)
         if pin.options.policy.replicationMax == 1 { singleReplicaCount -= 1 }

@@ -30,9 +30,21 @@ struct SortedSet<Element: Comparable & Sendable>: Sequence, Sendable {
     /// The elements greater than `bound`, ascending; all of them for `nil`.
     func elements(after bound: Element?) -> Iterator {
         guard let bound else { return Iterator(runs: runs, run: 0, offset: 0) }
-        let run = runs.partitionPoint { $0[$0.count - 1] <= bound }
-        let offset = run < runs.count ? runs[run].partitionPoint { $0 <= bound } : 0
+        return elements { $0 <= bound }
+    }
+
+    /// The elements after a prefix. `isSkipped` must hold for that prefix only.
+    func elements(skipping isSkipped: (Element) -> Bool) -> Iterator {
+        let run = runs.partitionPoint { isSkipped($0[$0.count - 1]) }
+        let offset = run < runs.count ? runs[run].partitionPoint { isSkipped($0) } : 0
         return Iterator(runs: runs, run: run, offset: offset)
+    }
+
+    /// The number of elements between two positions, or 0 if `end` comes first.
+    func distance(from start: Iterator, to end: Iterator) -> Int {
+        guard start.run <= end.run else { return 0 }
+        let spanned = runs[start.run..<end.run].reduce(0) { $0 + $1.count }
+        return Swift.max(0, spanned - start.offset + end.offset)
     }
 
     mutating func insert(_ element: Element) {

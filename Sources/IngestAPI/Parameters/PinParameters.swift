@@ -2,8 +2,9 @@ import Multiformats
 
 /// What a request says about the pin it makes: ipfs-cluster's pin options as query parameters.
 package struct PinParameters: Equatable, Sendable {
-    /// Kubo's bound on the name of a pin, in bytes.
-    package static let maximumNameByteCount = 255
+    /// The Pinning Service API's limit on a name, in Unicode code points.
+    package static let maximumNameLength = 255
+    package static let maximumNameByteCount = 4 * maximumNameLength
     /// Bytes of all metadata keys and values together; a pin lives in replicated state.
     package static let maximumMetadataByteCount = 16 << 10
     package static let maximumUserAllocationCount = 1024
@@ -98,10 +99,11 @@ package struct PinParameters: Equatable, Sendable {
         guard names.count == 1 || names[0] == names[1] else {
             throw .contradiction("name", "pin-name", advice: "specify only one")
         }
-        guard name.utf8.count <= maximumNameByteCount, !name.utf8.contains(where: isControl) else {
+        guard name.unicodeScalars.count <= maximumNameLength, !name.utf8.contains(where: isControl)
+        else {
             throw .invalid(
                 name: "name", value: name,
-                expected: "at most \(maximumNameByteCount) bytes without control characters")
+                expected: "at most \(maximumNameLength) characters without control characters")
         }
         return name
     }

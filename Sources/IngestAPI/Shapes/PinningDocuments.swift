@@ -58,9 +58,12 @@ package struct PinningResults: Equatable, Sendable, Codable {
 
     package init() {}
 
-    package mutating func add(_ statuses: [PinningStatus], matching filter: PinningFilter) {
+    /// - Parameter olderCount: Further matches, which are too old to be listed.
+    package mutating func add(
+        _ statuses: [PinningStatus], matching filter: PinningFilter, olderCount: Int = 0
+    ) {
         let matches = statuses.filter(filter.matches)
-        count += matches.count
+        count += matches.count + olderCount
         results = Array((results + matches).sorted { $0.created > $1.created }.prefix(filter.limit))
     }
 }

@@ -14,8 +14,8 @@ package struct PinningFilter: Sendable {
     package let limit: Int
     private let name: String?
     private let match: Match
-    private let before: WallTime?
-    private let after: WallTime?
+    package let before: WallTime?
+    package let after: WallTime?
     private let meta: [String: String]
 
     package init(parsing items: [QueryItem]) throws {
@@ -40,6 +40,9 @@ package struct PinningFilter: Sendable {
 
     /// The name that every match has, if there is one.
     package var exactName: String? { match == .exact ? name : nil }
+
+    /// Whether a pin within the time range can still fail to match.
+    package var inspectsPins: Bool { name != nil || !meta.isEmpty }
 
     /// Checks everything but `cids`, which the caller looks up.
     package func matches(_ status: PinningStatus) -> Bool {

@@ -6,6 +6,8 @@ import UploadService
 
 /// Presents the cluster's pins and this peer's fetches as the Pinning Service API's pin objects.
 struct PinningCatalog: Sendable {
+    private static let scanPageLimit = 1000
+
     let localID: PeerID
     let driver: any ReplicatedState
     let fetcher: PinFetcher
@@ -13,28 +15,47 @@ struct PinningCatalog: Sendable {
     /// The outcome of the token's latest request for a root, or else the root's pin.
     func status(of cid: CID, for token: TokenRecord?) async throws -> PinningStatus? {
         let job = try await latestJobs(for: token)[cid.asV1]
-        let pin = try await driver.read { $0.root(cid) }
-        let pinned = pin.flatMap { status(of: $0, for: token, job: job) }
-        guard let job, job.state != .pinned else { return pinned }
+        let pinned = try await driver.read { state in
+            state.root(cid).flatMap {
+                Self.isVisible($0, to: token) ? status(of: $0, in: state) : nil
+            }
+        }
+        guard let job else { return pinned }
+        guard job.state != .pinned else {
+            let exists = try await driver.read { $0.root(cid) != nil }
+            return pinned ?? (exists ? status(of: job) : nil)
+        }
         if let pinned, job.state == .failed, job.created < pinned.created { return pinned }
         return status(of: job)
     }
 
     func list(_ filter: PinningFilter, for token: TokenRecord?) async throws -> PinningResults {
         let jobs = try await latestJobs(for: token)
-        // A pinned root is never listed as failed: clients delete those, which would remove the pin.
-        let pending = try await driver.read { state in
-            jobs.values.filter { $0.state != .pinned && state.root($0.root) == nil }
+        let requests = try await driver.read { state in
+            jobs.values.filter { job in
+                guard filter.cids.isEmpty || filter.cids.contains(job.root.asV1) else {
+                    return false
+                }
+                // A pinned root is never listed as failed: clients delete those, which would remove the pin.
+                guard let root = state.root(job.root) else { return job.state != .pinned }
+                return job.state == .pinned && !Self.isVisible(root, to: token)
+            }
         }
         var results = PinningResults()
-        let selected = pending.filter { filter.cids.isEmpty || filter.cids.contains($0.root.asV1) }
-        results.add(selected.map { status(of: $0) }, matching: filter)
+        results.add(requests.map { status(of: $0) }, matching: filter)
         guard filter.states.contains(.pinned) else { return results }
-        try await forEachCandidate(of: filter) { pins in
-            results.add(
-                pins.compactMap { status(of: $0, for: token, job: jobs[$0.root.asV1]) },
-                matching: filter)
+        if filter.cids.isEmpty, filter.exactName == nil {
+            try await addPinsByTime(to: &results, matching: filter, for: token)
+            return results
         }
+        let pins = try await driver.read { state in
+            let roots =
+                filter.cids.isEmpty
+                ? state.versions(named: filter.exactName, owner: nil)
+                : filter.cids.compactMap { state.root($0) }
+            return roots.filter { Self.isVisible($0, to: token) }.map { status(of: $0, in: state) }
+        }
+        results.add(pins, matching: filter)
         return results
     }
 
@@ -56,29 +77,21 @@ struct PinningCatalog: Sendable {
     }
 
     /// A token that cannot list pins sees another owner's pin only through its own request.
-    private func status(of root: RootRecord, for token: TokenRecord?, job: FetchJob?)
-        -> PinningStatus?
-    {
-        if let token, !token.mayListAllPins, root.owner != token.id {
-            return job.flatMap { $0.state == .pinned ? self.status(of: $0) : nil }
-        }
+    private static func isVisible(_ root: RootRecord, to token: TokenRecord?) -> Bool {
+        token?.mayListAllPins != false || root.owner == token?.id
+    }
+
+    private func status(of root: RootRecord, in state: PinsetState) -> PinningStatus {
         let pin = PinningRequest(
             cid: root.root, name: root.options.name, origins: root.options.origins,
             meta: root.options.metadata.dictionary.filter { $0.key != PinMetadata.ownerKey })
         var status = PinningStatus(
-            pin, .pinned, created: Self.creation(of: root), delegate: localID)
+            pin, .pinned, created: WallTime(state.pinTime(of: root)), delegate: localID)
         status.info["dag_size"] = "\(root.liveByteCount ?? root.payloadByteCount)"
         status.info["pinned_until"] = root.options.expireAt.map {
             WallTime(milliseconds: $0.millisecondsSinceEpoch).description
         }
         return status
-    }
-
-    /// Clients page by time alone, so pins of the same millisecond are separated by their CIDs.
-    private static func creation(of root: RootRecord) -> WallTime {
-        let time = WallTime(milliseconds: root.pinnedAt.millisecondsSinceEpoch)
-        let offset = root.root.bytes.reduce(UInt32(0)) { ($0 * 257 + UInt32($1)) % 999_983 }
-        return WallTime(seconds: time.seconds, nanoseconds: time.nanoseconds + offset)
     }
 
     private func latestJobs(for token: TokenRecord?) async throws -> [CID: FetchJob] {
@@ -88,16 +101,49 @@ struct PinningCatalog: Sendable {
         return Dictionary(jobs.map { ($0.root.asV1, $0) }) { _, newer in newer }
     }
 
-    private func forEachCandidate(of filter: PinningFilter, _ body: ([RootRecord]) -> Void)
-        async throws
-    {
-        if !filter.cids.isEmpty {
-            body(try await driver.read { state in filter.cids.compactMap { state.root($0) } })
-        } else if let name = filter.exactName {
-            body(try await driver.read { $0.versions(named: name, owner: nil) })
-        } else {
-            try await driver.forEachPageOfRoots(body)
+    /// Reads one page of the time index, or its whole range if each pin must be inspected.
+    private func addPinsByTime(
+        to results: inout PinningResults, matching filter: PinningFilter, for token: TokenRecord?
+    ) async throws {
+        let owner = token?.mayListAllPins == false ? token?.id : nil
+        let limit = filter.inspectsPins ? Self.scanPageLimit : filter.limit
+        var before = filter.before
+        while true {
+            try Task.checkCancellation()
+            let (pins, count) = try await driver.read { [before] state in
+                let found = state.roots(
+                    pinnedAfter: filter.after.map { PinTime($0) },
+                    before: before.map { PinTime($0) }, token: owner, limit: limit)
+                return (found.newest.map { status(of: $0, in: state) }, found.count)
+            }
+            let olderCount = count - pins.count
+            results.add(pins, matching: filter, olderCount: filter.inspectsPins ? 0 : olderCount)
+            guard filter.inspectsPins, olderCount > 0 else { return }
+            before = pins.last?.created
         }
+    }
+}
+
+// Clients page by time alone, so a pin's ordinal becomes the nanoseconds within its millisecond.
+extension WallTime {
+    fileprivate init(_ pin: PinTime) {
+        let time = WallTime(milliseconds: pin.time.millisecondsSinceEpoch)
+        self.init(
+            seconds: time.seconds, nanoseconds: time.nanoseconds + UInt32(min(pin.ordinal, 999_999))
+        )
+    }
+}
+
+extension PinTime {
+    fileprivate init(_ time: WallTime) {
+        guard time.seconds >= 0 else {
+            self.init(time: .zero, ordinal: -1)
+            return
+        }
+        let milliseconds = UInt64(time.seconds) * 1000 + UInt64(time.nanoseconds / 1_000_000)
+        self.init(
+            time: LogTime(millisecondsSinceEpoch: milliseconds),
+            ordinal: Int(time.nanoseconds % 1_000_000))
     }
 }
 
