@@ -1,4 +1,5 @@
 import ClusterCore
+import EtcdClient
 import Foundation
 import Glibc
 import Multiformats
@@ -208,7 +209,17 @@ package struct EtcdSettings: Sendable {
             try FileSystem.rename(logPath, to: former)
         }
         let output = try FileDescriptor(logPath, for: .append, permissions: 0o600)
-        return try await program.start(arguments(beginning), output: output)
+        // A program that reports no version fails or hangs when it is started, which is reported.
+        let version = try? await program.version()
+        return try await program.start(
+            arguments(beginning) + [Self.addressCheckFlag(for: version)], output: output)
+    }
+
+    /// Stops etcd from comparing a member's source address with its certificate, which fails
+    /// behind NAT, on secondary addresses and with stale DNS. The cluster's CA authenticates members.
+    static func addressCheckFlag(for version: EtcdVersion?) -> String {
+        let isStable = version.map { $0 >= EtcdVersion(major: 3, minor: 6) } ?? false
+        return (isStable ? "--" : "--experimental-") + "peer-skip-client-san-verification"
     }
 
     private var logPath: String { directory + "/log" }

@@ -35,6 +35,10 @@ package final class ManagedEtcd: Sendable {
     package let isRemoved = Mutex(false)
     /// The running etcd, with its member ID if it was started to join. Shared with the steering task.
     let running = Mutex<(child: ChildProcess, joinedID: UInt64?)?>(nil)
+    private let hasReturned = Atomic(false)
+
+    /// Whether this peer's voter has had a leader since the start, or the peer was not a voter.
+    package var isVoterReady: Bool { hasReturned.load(ordering: .relaxed) }
 
     /// - Parameters:
     ///   - namespace: Begins all keys, as for the log.
@@ -65,6 +69,7 @@ package final class ManagedEtcd: Sendable {
             group.addTask { try await self.live() }
             group.addTask { try await self.followMembers(peers) }
             group.addTask { try await self.keepRoom() }
+            group.addTask { await self.waitForOwnVoter() }
             group.addTask {
                 try FileSystem.makeDirectory(self.settings.directory, permissions: 0o700)
                 let path = Ballast.path(in: self.settings.directory)
@@ -372,6 +377,29 @@ package final class ManagedEtcd: Sendable {
             var voters: [PeerID: Bool] = [:]
             for await voter in group { voters.merge(voter) { $0 || $1 } }
             return voters
+        }
+    }
+
+    private func waitForOwnVoter() async {
+        var backoff = Backoff(limit: .milliseconds(250))
+        while await Self.isVoterMissing(settings.name, through: client) {
+            guard await backoff.wait() else { return }
+        }
+        hasReturned.store(true, ordering: .relaxed)
+    }
+
+    /// Whether the member with this name may be a voter, and does not take part yet.
+    static func isVoterMissing(_ name: String, through client: EtcdClient) async -> Bool {
+        do {
+            let members = try await client.listMembers()
+            guard let own = members.first(where: { $0.name == name && !$0.isLearner }) else {
+                return false
+            }
+            guard let url = own.clientURLs.first else { return true }
+            return try await client.status(of: url).leader == 0
+        } catch {
+            // The member is still starting, and its own task reports any failure.
+            return true
         }
     }
 

@@ -281,9 +281,10 @@ package final class EtcdLog: ClusterLog {
                         + found.commands.map { .delete($0.key) },
                     timeout: limits.answerTimeout)
             }
-            // An etcd that peers do not run themselves may keep what was deleted until somebody says otherwise. Where
-            // somebody has, this fails.
-            if compactsOnTrim, forgotten > 0 { _ = await isCompacted(through: forgotten) }
+            // etcd keeps deleted keys until it is compacted.
+            if compactsOnTrim, forgotten > 0 {
+                try await client.ensureCompacted(through: forgotten)
+            }
         } catch {
             throw .unavailable(cause: Self.cause(of: error))
         }

@@ -3,6 +3,7 @@ import ClusterCore
 import EtcdClient
 import EtcdSupervisor
 import Foundation
+import IngestServer
 import Logging
 import NIOSSL
 import PeerTransport
@@ -66,6 +67,19 @@ struct ClusterConnection: Sendable {
         EtcdLog(
             client: etcd, namespace: namespace, process: process,
             compactsOnTrim: settings.compactsEtcd)
+    }
+
+    var probes: EtcdProbes {
+        var probes = EtcdProbes()
+        probes.storage = {
+            try await EtcdStorageStatus(
+                probing: etcd, isManaged: managed != nil, compacts: settings.compactsEtcd)
+        }
+        if let managed {
+            probes.voters = { try await managed.voters() }
+            probes.isVoterReady = { managed.isVoterReady }
+        }
+        return probes
     }
 
     /// For who wants to join.

@@ -112,7 +112,7 @@ struct Daemon: Sendable {
             scrubber: jobs.scrubber, compactor: jobs.compactor, repairer: jobs.repairer,
             workers: peer.workers,
             slabs: SlabPool(spareCount: Self.spareBufferCount),
-            voters: { try await cluster?.managed?.voters() ?? [:] })
+            etcd: cluster?.probes ?? EtcdProbes())
         workers = jobs.all + [FetchWorker(fetcher: api.fetcher, settings: configuration.fetch)]
         let reads = PeerReadService(
             reader: reader, makeReadable: { [peer] in try await peer.reconciler.makeReadable() })

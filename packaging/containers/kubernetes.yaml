@@ -40,6 +40,8 @@ spec:
   replicas: 3
   # No peer becomes ready without a quorum, so they must start together.
   podManagementPolicy: Parallel
+  # After a restart, the other peers may resolve a pod's previous IP address for 30 s.
+  minReadySeconds: 60
   selector:
     matchLabels: {app: ingestd}
   template:

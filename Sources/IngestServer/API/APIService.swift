@@ -14,11 +14,10 @@ package struct APIService: Sendable {
     package let uploads: OpenUploads
     package let fetcher: PinFetcher
 
-    /// - Parameter voters: Whether each voter's etcd works; empty unless the peers manage etcd.
     package init(
         peer: LocalPeer, settings: APISettings, reader: BlockReader, scrubber: Scrubber,
         compactor: Compactor, repairer: Repairer?, workers: WorkerRegistry, slabs: SlabPool,
-        voters: @escaping @Sendable () async throws -> [PeerID: Bool]
+        etcd: EtcdProbes
     ) {
         let (driver, log, metrics) = (peer.driver, peer.log, DaemonMetrics())
         let access = settings.fileTokens.map {
@@ -39,7 +38,7 @@ package struct APIService: Sendable {
         let monitor = HealthMonitor(
             localID: peer.id, driver: driver, liveness: peer.liveness,
             isClustered: peer.client != nil, defaultReplicas: settings.defaultReplicas,
-            defaultErasure: settings.defaultErasure, voters: voters)
+            defaultErasure: settings.defaultErasure, voters: etcd.voters)
         let collector = MetricsCollector(
             metrics: metrics, localID: peer.id, driver: driver, monitor: monitor,
             scrubber: scrubber, workers: workers, slots: slots,
@@ -61,7 +60,9 @@ package struct APIService: Sendable {
             TokenRoutes(
                 driver: driver, liveness: peer.liveness, isAuthenticationEnabled: access != nil
             ).routes,
-            MonitoringRoutes(monitor: monitor, collector: collector).routes,
+            MonitoringRoutes(
+                monitor: monitor, collector: collector, isVoterReady: etcd.isVoterReady
+            ).routes,
             WorkerRoutes(registry: workers).routes,
             PageRoutes().routes,
         ]

@@ -7,6 +7,7 @@ import Pinset
 struct MonitoringRoutes: Sendable {
     let monitor: HealthMonitor
     let collector: MetricsCollector
+    let isVoterReady: @Sendable () -> Bool
 
     var routes: [Route] {
         [
@@ -14,7 +15,14 @@ struct MonitoringRoutes: Sendable {
                 .text("alive\n")
             },
             Route(.get, "/readyz", scopes: [], freshness: .local, availability: .whenReady) { _ in
-                .text("ready\n")
+                // A rolling update stops the next voter as soon as this succeeds.
+                guard isVoterReady() else {
+                    throw Problem(
+                        .unavailable,
+                        "this peer is a voter, but its etcd has not rejoined the others yet; if "
+                            + "this persists, run `ingest-cli health`", retryAfterSeconds: 1)
+                }
+                return .text("ready\n")
             },
             Route(
                 .get, "/version", scopes: [.read, .ingest], freshness: .local, availability: .always

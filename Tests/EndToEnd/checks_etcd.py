@@ -1,0 +1,28 @@
+"""What probes and health report about etcd."""
+import os
+
+from catalog import mark
+from checks_quorum import etcd_script
+from checks_voters import VotingCluster
+from daemon import eventually, expect
+
+
+@mark('full')
+def a_restarted_voter_is_ready_only_with_its_etcd(bench):
+    with VotingCluster(bench) as cluster:
+        cluster.expect_voters(3)
+        peer = cluster.peers[2]
+        peer.stop()
+        peer.environment['PATH'] = f'{etcd_script(bench, "exit 1")}:{os.environ["PATH"]}'
+        cluster.start()
+        cluster.add({'small': b'the peer works without its voter'}, through=2)
+        answer = peer.api.get('/readyz')
+        expect(answer.status == 503 and b'etcd has not rejoined' in answer.body, '/readyz returns %s', answer)
+        del peer.environment['PATH']
+        eventually(lambda: all(other.api.get('/readyz').status == 200 for other in cluster.peers[:2]), 'not ready')
+        peer.stop()
+        cluster.start()
+        eventually(lambda: peer.api.get('/readyz').status == 200, 'the peer does not become ready')
+
+
+CHECKS = [a_restarted_voter_is_ready_only_with_its_etcd]
