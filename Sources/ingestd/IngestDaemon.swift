@@ -67,16 +67,29 @@ struct RunCommand: AsyncParsableCommand {
         }
         let configuration = try await settings.load()
         let log = Logger.daemon(configuration.logLevel, isJSON: configuration.logsJSON)
+        let removal = RemovalMarker(in: configuration.dataDirectory)
+        guard try !removal.exists else {
+            log.error("\(removal.explanation)")
+            throw Self.removedExitCode
+        }
         do {
             try await Daemon(
                 configuration: configuration, replacesStorage: replaceStorage, log: log
             ).run()
         } catch let error as PeerRemoved {
             log.notice("\(error)")
+            // Not earlier: until now the others may have needed this peer's vote, also after a restart.
+            do {
+                try removal.save()
+            } catch {
+                log.error(
+                    "cannot record the removal, so a restart would rejoin the cluster",
+                    metadata: ["error": "\(error)"])
+            }
             throw Self.removedExitCode
         }
     }
 
-    /// Known to the systemd unit: starting again would undo the removal.
+    /// The systemd unit does not restart after this status.
     private static let removedExitCode = ExitCode(7)
 }

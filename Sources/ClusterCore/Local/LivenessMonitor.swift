@@ -139,8 +139,8 @@ package struct PeerRemoved: Error, CustomStringConvertible {
 
     package var description: String {
         """
-        peer \(peer) was removed from the cluster and is exiting. If restarted, it rejoins as a new member \
-        with its existing shards; disable its service to prevent that
+        peer \(peer) was removed from the cluster and is exiting; disable its service. To rejoin as a new \
+        member with the existing shards, delete the file `removed` in its data directory
         """
     }
 }

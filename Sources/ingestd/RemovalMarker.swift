@@ -1,0 +1,23 @@
+import PosixIO
+
+/// The file `removed`, which keeps a removed peer from rejoining when a supervisor restarts it.
+struct RemovalMarker {
+    private let path: String
+
+    init(in directory: String) {
+        path = directory + "/removed"
+    }
+
+    var exists: Bool {
+        get throws { try FileSystem.loadStatus(path) != nil }
+    }
+
+    var explanation: String {
+        "this peer was removed from its cluster and does not start; disable its service, or delete "
+            + "\(path) to rejoin as a new member with the existing shards"
+    }
+
+    func save() throws {
+        try FileSystem.saveFile(path, Array((explanation + "\n").utf8))
+    }
+}
