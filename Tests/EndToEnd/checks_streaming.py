@@ -8,6 +8,7 @@ from catalog import mark
 from checks_disk import debug_daemon
 from checks_resume import open_form
 from cluster import MIB, Cluster, copies, dataset, entries
+from cluster_version import expect_newest_version
 from daemon import eventually, expect
 from forms import Added, Form, add
 from wire import Exchange, query
@@ -18,13 +19,12 @@ ONE_SHARD = {'shard_size': 100 * MIB}
 
 @contextlib.contextmanager
 def streaming_cluster(bench, count):
-    """Peers on distinct hosts, at cluster version 2."""
+    """Peers on distinct hosts, at the newest cluster version."""
     cluster = Cluster(bench, peers=count)
     for peer in cluster.peers:
         peer.environment['INGESTD_PEER_HOST'] = peer.directory.name
     with cluster:
-        api = cluster.peers[0].api
-        eventually(lambda: api.get('/health/report').json['cluster_version'] >= 2, 'version 2 is not activated')
+        expect_newest_version(cluster.peers[0])
         yield cluster
 
 
