@@ -9,12 +9,23 @@ from daemon import Daemon
 class Bench:
     """The options, a private directory, a seeded generator, and daemons that are killed after the check."""
 
-    def __init__(self, options, directory):
+    def __init__(self, options, directory, is_reduced=False):
         self.options, self.directory = options, pathlib.Path(directory)
+        # Whether the check runs in its reduced form; see tiers.REDUCED.
+        self.is_reduced = is_reduced
         self.random = random.Random(options.seed)
         # Shown beside the outcome.
         self.note = ''
         self._daemons = []
+
+    def scaled(self, complete, *, reduced):
+        """The value for the form in which the check runs."""
+        return reduced if self.is_reduced else complete
+
+    def sample(self, cases, *, reduced):
+        """All cases, or in the reduced form that many of them, selected by the seed."""
+        cases = list(cases)
+        return self.random.sample(cases, reduced) if self.is_reduced else cases
 
     def make_daemon(self, *arguments, **settings):
         """A daemon that is not started yet."""

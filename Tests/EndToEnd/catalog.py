@@ -18,6 +18,7 @@ class Check:
     tier: str = 'default'
     exclusive: bool = False
     timeout: float = TIMEOUT_SECONDS['default']
+    is_reduced: bool = False
 
     @property
     def name(self):
@@ -42,9 +43,15 @@ def discover():
 
 def select(checks, tier, pattern):
     """The checks up to `tier` whose name or module name matches `pattern`."""
+    if tier == 'ci':
+        checks = [_reduce(check) if check.name in tiers.REDUCED else check for check in checks]
     return [
         check for check in checks if TIERS.index(check.tier) <= TIERS.index(tier)
         and any(re.search(pattern, text) for text in (check.name, check.function.__module__))]
+
+
+def _reduce(check):
+    return Check(check.function, 'ci', exclusive=False, timeout=TIMEOUT_SECONDS['ci'], is_reduced=True)
 
 
 def _describe(function):

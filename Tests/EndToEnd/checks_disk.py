@@ -349,19 +349,37 @@ def expect_served(mode, point, ingest, roots, status):
         expect(len(ingest.failures) <= 1 and status in (None, 0), 'ended with %s: %s', status, failures)
 
 
+def worker_count(bench):
+    """The reduced form shares the machine with other checks."""
+    return bench.scaled(4, reduced=1)
+
+
 class Changes:
     """What some ingests without a fault changed on the disk. Cases are a mode, a change, and what else there is."""
     # At once, as the cases are: how many changes make one transaction depends on what the machine has to do.
     INGEST_COUNT = 4
 
     def __init__(self, bench, program, kind=''):
-        with concurrent.futures.ThreadPoolExecutor(self.INGEST_COUNT) as pool:
+        self._bench = bench
+        with concurrent.futures.ThreadPoolExecutor(worker_count(bench)) as pool:
             known = list(pool.map(
                 lambda number: run(program, bench.directory / ('without-%d' % number), is_long=True),
-                range(self.INGEST_COUNT)))
+                range(bench.scaled(self.INGEST_COUNT, reduced=2))))
         changes = [{point for point in points if point.startswith(kind)} for points, _ in known]
         self.all, self.certain, self.ingest = sorted(set.union(*changes)), set.intersection(*changes), known[0][1]
         self.sites = set.union(*(ingest.sites for _, ingest in known))
+
+    def select(self, variants_of):
+        """(variant, change) pairs: a share of each change's variants or, if reduced, three changes for each variant."""
+        random = self._bench.random
+        if not self._bench.is_reduced:
+            share = self._bench.options.disk_share
+            return [(variant, point) for point in self.all for variant in drawn(variants_of(point), random, share)]
+        points = collections.defaultdict(list)
+        for point in sorted(self.certain):
+            for variant in variants_of(point):
+                points[variant].append(point)
+        return [(variant, point) for variant, candidates in points.items() for point in random.sample(candidates, 3)]
 
     def try_all(self, cases, attempt):
         """Attempts each case until its change comes up. Those that came up without a fault each time must come up.
@@ -382,11 +400,14 @@ class Changes:
                     return failures.append(str(failure))
             missed.append(case)
 
-        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        with concurrent.futures.ThreadPoolExecutor(worker_count(self._bench)) as pool:
             list(pool.map(one, range(len(cases)), cases))
         expect(not failures, '%d of %d cases failed:\n%s', len(failures), len(cases), '\n'.join(failures))
         left = [case for case in missed if case[1] in self.certain]
-        expect(not left, '%d of %d cases did not come up in %d runs each: %s', len(left), len(cases), TRIES, left)
+        # Two ingests under a varying load do not establish that a change is certain.
+        allowed = self._bench.scaled(0, reduced=len(cases) // 2)
+        expect(len(left) <= allowed, '%d of %d cases did not come up in %d runs each: %s',
+               len(left), len(cases), TRIES, left)
         modes = collections.Counter(case[0] for case in cases if case not in missed)
         return '%d changes, %d of them not in every ingest; %d cases (%s) in %d runs, %d not reached' % (
             len(self.all), len(self.all) - len(self.certain), len(cases),
@@ -396,12 +417,10 @@ class Changes:
 def a_fault_at_any_change_of_the_disk_loses_nothing_that_was_acknowledged(bench):
     program = debug_daemon(bench)
     changes = Changes(bench, program)
-    sites = expect_reached(changes.sites)
+    sites = 'a sample' if bench.is_reduced else expect_reached(changes.sites)
     roots = changes.ingest.roots
     expect(sorted(roots) == ['archived', 'kept', 'last', 'removed', 'resumed'], 'without a fault comes %s', roots)
-    cases = [
-        (mode, point) for point in changes.all
-        for mode in drawn(MODES[point.split(' ', 1)[0]], bench.random, bench.options.disk_share)]
+    cases = changes.select(lambda point: MODES[point.split(' ', 1)[0]])
     bench.note = sites + '; ' + changes.try_all(
         cases, lambda name, fault: run(program, bench.directory / name, fault, roots, is_long=True))
 
@@ -421,9 +440,7 @@ def a_power_cut_after_a_kill_and_a_start_loses_nothing_that_was_told(bench):
     program = debug_daemon(bench)
     # Just before it is synchronised, there is most to lose.
     changes = Changes(bench, program, 'synchronize ')
-    cases = [
-        ('kill', point, goes_on) for point in changes.all
-        for goes_on in drawn((False, True), bench.random, bench.options.disk_share)]
+    cases = [('kill', point, goes_on) for goes_on, point in changes.select(lambda _: (False, True))]
     bench.note = changes.try_all(cases, lambda name, case: run(
         program, bench.directory / name, case[:2], changes.ingest.roots, then=(CUT, case[2]), is_long=True))
 
@@ -433,6 +450,9 @@ def each_synchronisation_that_is_left_out_loses_something(bench):
     program = debug_daemon(bench)
     points, ingest = run(program, bench.directory / 'without')
     lies = sorted({point.rsplit(' ', 1)[0] for point in points if point.startswith('synchronize ')})
+    # The data of a shard, its name, and the offset of an upload: an early trial finds the loss of each.
+    lies = bench.scaled(
+        lies, reduced=['synchronize /staging/ID/0', 'synchronize /shards', 'synchronize /uploads/ID.journal'])
     # Power goes when much has been acknowledged, rather than early.
     likely = [point for point in points if point.startswith(('begin', 'commit', 'remove', 'create'))][::-1]
 
@@ -456,7 +476,7 @@ def each_synchronisation_that_is_left_out_loses_something(bench):
         cuts = likely[:1] + sorted(likely[1:], key=distance)
         return any(loses(number, lie, (mode, cut)) for mode in LOSSES for cut in cuts)
 
-    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+    with concurrent.futures.ThreadPoolExecutor(worker_count(bench)) as pool:
         noticed = list(pool.map(is_noticed, range(len(lies)), lies))
         # Some matter for a moment only, between two changes of other kinds: power goes at each of them.
         for lie in [lie for lie, is_known in zip(lies, noticed) if not is_known]:

@@ -80,7 +80,8 @@ def any_two_of_six_peers_may_stop(bench):
         root = Client(bench, cluster.peers[0].api).run(
             'add', '-Q', '-r', '--erasure', '4+2', '--shard-size', '4MiB', str(source))[0].strip()
         expect_form(cluster, root, fragments=6)
-        for number, pair in enumerate(itertools.combinations(cluster.peers, 2)):
+        pairs = bench.sample(itertools.combinations(cluster.peers, 2), reduced=2)
+        for number, pair in enumerate(pairs):
             for peer in pair:
                 peer.stop()
             Client(bench, cluster.running[number % 4].api).run('get', root, '-o', str(output))
@@ -102,7 +103,7 @@ def any_two_of_six_peers_may_stop(bench):
                 errors.append(name)
         expect(errors, 'no request failed with three of six peers stopped')
         cluster.start()
-        bench.note = f'{len(files)} files, 15 pairs; {len(errors)} files rejected without three peers'
+        bench.note = f'{len(files)} files, {len(pairs)} pairs; {len(errors)} files rejected without three peers'
 
 
 @mark('full')
@@ -183,9 +184,10 @@ def a_root_converts_to_fragments_and_back(bench):
         cluster.expect_empty()
 
 
-def kill_at(cluster, step):
-    """Kills the next peer that stages a file (`step` is None) or logs `step`."""
+def convert_and_kill(cluster, root, flags, step):
+    """Updates a pin, and kills the next peer that stages a file (`step` is None) or logs `step`."""
     starts = [len(peer.log) for peer in cluster.peers]
+    Client(cluster.bench, cluster.peers[0].api).run('pin', 'update', root, *flags)
 
     def find():
         for peer, start in zip(cluster.peers, starts, strict=True):
@@ -200,13 +202,13 @@ def a_kill_during_a_conversion_loses_nothing(bench):
     files = dataset('kills', *[4 * MIB] * 3)
     coded = ['--erasure', '2+1'], {'fragments': 3}
     replicated = ['--replication-min', '2', '--replication-max', '2'], {'replicas': 2}
+    staged = [(coded, None), (replicated, None)]
+    stored = [(coded, 'encoded a shard'), (replicated, 'created a replica')]
+    converted = [(coded, 'converted a shard'), (replicated, 'converted a shard')]
     with Cluster(bench, environment=SETTINGS) as cluster:
         root = cluster.add(files, shard_size=4 * MIB + 100_000, **copies(2))
-        for (flags, form), step in (
-                (coded, None), (replicated, None), (coded, 'encoded a shard'), (replicated, 'created a replica'),
-                (coded, 'converted a shard'), (replicated, 'converted a shard')):
-            Client(bench, cluster.peers[0].api).run('pin', 'update', root, *flags)
-            kill_at(cluster, step)
+        for (flags, form), step in bench.scaled(staged + stored + converted, reduced=stored):
+            convert_and_kill(cluster, root, flags, step)
             # Both forms tolerate one failure, and so does every step between them.
             cluster.expect_reads(root, files, cluster.running[:1])
             cluster.start()

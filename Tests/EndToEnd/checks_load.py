@@ -375,19 +375,22 @@ class Repair:
 
 
 def any_peer_killed_at_a_random_moment_costs_copies_only_for_a_while(bench):
-    rounds, repairs = max(3, bench.options.kills // 10), []
-    files = dataset('any peer', 30 * MIB, *[1_000_003] * 12, 0, 6 * MIB)
+    rounds, repairs = bench.scaled(max(3, bench.options.kills // 10), reduced=1), []
+    sizes = bench.scaled([30 * MIB, *[1_000_003] * 12, 0, 6 * MIB], reduced=[14 * MIB, 1_000_003, 0, 2 * MIB])
+    files = dataset('any peer', *sizes)
+    # A single kill comes late, so that the peer has replicas to lose.
+    earliest = bench.scaled(0, reduced=3 * SHARD_BYTES)
     arguments = ['--grace-period', '%ds' % GRACE_SECONDS, '--repair-rate', str(REPAIR_BYTES_PER_SECOND)]
     with bench.daemon() as alone:
         undisturbed = add(alone.api, entries(files), is_chunked=True, shard_size=SHARD_BYTES).root
     with Cluster(bench, arguments=arguments) as cluster:
         for number in range(rounds):
             through, killed = bench.random.sample(cluster.peers, 2)
-            moment, delay = bench.random.randrange(sum(map(len, files.values()))), bench.random.uniform(0, 0.1)
+            moment, delay = bench.random.randrange(earliest, sum(sizes)), bench.random.uniform(0, 0.1)
             try:
                 repair = upload_with_a_kill(cluster, files, through, killed, moment, delay)
                 expect(repair.root == undisturbed, 'the root is %s, without a kill %s', repair.root, undisturbed)
-                expect(repair.seconds <= repair.bound, 'too slow: %s', repair)
+                expect(repair.seconds <= repair.bound or bench.is_reduced, 'too slow: %s', repair)
                 cluster.expect_agreement()
                 cluster.expect_sound()
                 cluster.expect_reads(repair.root, files)

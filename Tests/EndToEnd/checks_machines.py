@@ -182,8 +182,8 @@ class Prober:
 # ---- a machine that dies
 
 def uploads_of_a_round(history, name, through):
-    """20 uploads through the machines of these numbers, small ones and some of several shards, as calls to be made."""
-    for number in range(20):
+    """Uploads through the machines of these numbers, small ones and some of several shards, as calls to be made."""
+    for number in range(history.cluster.bench.scaled(20, reduced=6)):
         label = '%s upload %d' % (name, number)
         sizes = (2 * SHARD_BYTES + 1000, 70_000) if number % 4 == 3 else (40_000 + number, 0)
         files = dataset(label, *sizes)
@@ -232,13 +232,13 @@ def pauses_of_a_death(cluster, history, name, before, doomed, end):
 
 
 def no_acknowledged_command_is_lost_when_the_leaders_machine_dies(bench):
-    rounds = max(3, bench.options.kills // 10)
+    rounds = bench.scaled(max(3, bench.options.kills // 10), reduced=1)
     # Of every other round: pause and reading.
     found = {'killed': [], 'without power': []}
     # So few commands that a machine which was away finds the log shortened, and takes another's state.
     with Machines(bench, environment={'INGESTD_CLUSTER_KEPT_COMMANDS': '100'}) as cluster:
         history = History(cluster)
-        before = history.upload('before', dataset('before', 6 * SHARD_BYTES), 0, **copies(2))
+        before = history.upload('before', dataset('before', bench.scaled(6, reduced=2) * SHARD_BYTES), 0, **copies(2))
         expect(before.root, 'an upload failed: %s', before)
         for number in range(rounds):
             doomed, how, since = cluster.leader(), list(found)[number % 2], len(history.uploads)
@@ -254,11 +254,11 @@ def no_acknowledged_command_is_lost_when_the_leaders_machine_dies(bench):
     pauses, readings = zip(*itertools.chain(*found.values()))
     bench.note = 'pause %.1f s in the median, %.1f s at worst (%s); reading %.1f s at worst; %s' % (
         statistics.median(pauses), max(pauses),
-        ', '.join(how + ''.join(' %.1f' % pause for pause, _ in some) for how, some in found.items()),
+        ', '.join(how + ''.join(' %.1f' % pause for pause, _ in some) for how, some in found.items() if some),
         max(readings), history)
     for who, seconds in ('clients', pauses), ('readers', readings):
         is_soon = statistics.median(seconds) <= PAUSE_SECONDS
-        expect(is_soon, '%s waited for more than %d s: %s', who, PAUSE_SECONDS, bench.note)
+        expect(is_soon or bench.is_reduced, '%s waited for more than %d s: %s', who, PAUSE_SECONDS, bench.note)
 
 
 def members_run_by_daemons_go_on_when_the_leaders_machine_loses_power(bench):

@@ -203,8 +203,8 @@ def a_disk_error_during_a_stream_is_retried(bench):
 
 @mark('full')
 def a_power_loss_during_a_stream_loses_nothing(bench):
-    inject_disk_faults(
-        bench, [(1, f'lost@{step}', THREE_OF_FOUR[1 - index % 2]) for index, step in enumerate(INTAKE_STEPS)])
+    faults = [(1, f'lost@{step}', THREE_OF_FOUR[1 - index % 2]) for index, step in enumerate(INTAKE_STEPS)]
+    inject_disk_faults(bench, bench.sample(faults, reduced=2))
 
 
 CHECKS = [

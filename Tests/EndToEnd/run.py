@@ -4,6 +4,7 @@
   run.py                                        the default tier, with the release build
   run.py --tier ci                              also the checks that need root or third-party programs
   run.py --only 'kill|checks_space' --bin DIR   matching checks of any tier, with other binaries
+  run.py --tier ci --only any_two_of_six        the reduced form of a check of the full tier
   run.py --only a_kill --kills 200 --seed 7     more rounds and a fixed seed
 
 Exits with 1 if a check fails or none matches. If CI is set, a skipped check also counts as a failure.
@@ -93,7 +94,7 @@ def main():
     if not checks:
         sys.exit(f'no check up to the {options.tier} tier matches {options.only!r}; see --tier full --list')
     if options.list:
-        print('\n'.join(f'{check.tier:8}{check.name}' for check in checks))
+        print('\n'.join(f'{check.tier:8}{check.name}{" (reduced)" * check.is_reduced}' for check in checks))
         return 0
     for program in options.daemon, options.cli:
         if not os.access(program, os.X_OK):

@@ -68,7 +68,7 @@ class _Job:
         self._directory = tempfile.mkdtemp(prefix='ingestd-end-to-end-', dir=options.directory)
         self.reports, writer = multiprocessing.Pipe(duplex=False)
         self._process = multiprocessing.get_context('fork').Process(
-            target=_work, args=(check, Bench(options, self._directory), writer))
+            target=_work, args=(check, Bench(options, self._directory, check.is_reduced), writer))
         self._start = time.monotonic()
         self._process.start()
         os.setpgid(self._process.pid, self._process.pid)

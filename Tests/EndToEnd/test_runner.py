@@ -4,6 +4,7 @@ import collections
 import multiprocessing
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -21,6 +22,13 @@ from ports import free_port
 def run(*checks):
     options = argparse.Namespace(jobs=2, timeout=None, keep=False, directory=None, seed=1)
     return list(scheduler.run_checks(checks, options))
+
+
+def guarantees():
+    """{heading: names of its checks} of docs/promises.md."""
+    text = (pathlib.Path(__file__).resolve().parents[2] / 'docs' / 'promises.md').read_text()
+    sections = [section.partition('\n') for section in text.split('\n## ')[1:]]
+    return {heading: set(re.findall(r'(?m)^- `(\w+)`', body)) for heading, _, body in sections}
 
 
 class SchedulerTests(unittest.TestCase):
@@ -60,6 +68,12 @@ class SchedulerTests(unittest.TestCase):
         writer.close()
         self.assertTrue(reader.poll(60), 'the child still holds the pipe open')
 
+    def test_only_the_reduced_form_scales_and_samples(self):
+        def measure(bench):
+            bench.note = f'{bench.scaled(30, reduced=1)} {len(bench.sample(range(15), reduced=2))}'
+        results = run(Check(measure, is_reduced=True), Check(measure, exclusive=True))
+        self.assertEqual([result.detail for result in results], ['1 2', '30 15'])
+
     def test_port_is_reserved_across_processes(self):
         port = free_port()
         self.assertIn('no free port', run(Check(lambda _: free_port([port])))[0].detail)
@@ -79,3 +93,29 @@ class CatalogTests(unittest.TestCase):
     def test_tier_lists_name_existing_checks(self):
         known = {name for check in catalog.discover() for name in (check.name, check.function.__module__)}
         self.assertEqual({*tiers.BY_CHECK, *tiers.BY_MODULE, *tiers.EXCLUSIVE} - known, set())
+
+    def test_reduced_checks_are_complete_in_the_full_tier(self):
+        def forms(tier):
+            checks = catalog.select(catalog.discover(), tier, '')
+            return {check.name: (check.tier, check.is_reduced) for check in checks if check.name in tiers.REDUCED}
+        self.assertEqual(forms('default'), {})
+        self.assertEqual(forms('ci'), dict.fromkeys(tiers.REDUCED, ('ci', True)))
+        self.assertEqual(forms('full'), dict.fromkeys(tiers.REDUCED, ('full', False)))
+
+
+class GuaranteeTests(unittest.TestCase):
+    def test_guarantees_name_existing_checks(self):
+        known = {check.name for check in catalog.discover()}
+        self.assertEqual(set().union(*guarantees().values()) - known, set())
+
+    def test_ci_runs_a_check_of_each_guarantee(self):
+        in_ci = {check.name for check in catalog.select(catalog.discover(), 'ci', '')}
+        self.assertEqual([heading for heading, names in guarantees().items() if names and not names & in_ci], [])
+
+    def test_ci_runs_every_check_against_data_loss(self):
+        in_ci = {check.name for check in catalog.select(catalog.discover(), 'ci', '')}
+        for heading in 'Durable', 'Fault tolerant', 'Corruption detected':
+            with self.subTest(heading):
+                names = guarantees()[heading]
+                self.assertTrue(names, 'the guarantee lists no checks')
+                self.assertEqual(names - in_ci, set(), 'add these checks to tiers.REDUCED or to a lower tier')

@@ -111,6 +111,25 @@ _FULL = [
 
 BY_CHECK = dict.fromkeys(_DEFAULT, 'default') | dict.fromkeys(_CI, 'ci') | dict.fromkeys(_FULL, 'full')
 
+# Checks of the full tier that the ci tier also runs, with `bench.is_reduced` set. In that form a check shares the
+# machine with others, uses the test timers, and must not assert an upper bound on time.
+REDUCED = {
+    'a_fault_at_any_change_of_the_disk_loses_nothing_that_was_acknowledged',
+    'a_kill_during_a_conversion_loses_nothing',
+    'a_peer_that_was_given_up_brings_back_what_only_it_had',
+    'a_power_cut_after_a_kill_and_a_start_loses_nothing_that_was_told',
+    'a_power_loss_during_a_stream_loses_nothing',
+    'a_removed_peer_keeps_its_files_while_their_shards_lack_copies',
+    'any_peer_killed_at_a_random_moment_costs_copies_only_for_a_while',
+    'any_two_of_six_peers_may_stop',
+    'each_synchronisation_that_is_left_out_loses_something',
+    'every_kind_of_damage_is_found_and_made_good',
+    'no_acknowledged_command_is_lost_when_the_leaders_machine_dies',
+    'nobody_relies_on_a_peer_that_has_lost_its_files',
+    'of_damaged_copies_a_whole_one_is_made',
+    'who_comes_back_after_a_recovery_keeps_what_it_takes',
+}
+
 # Checks and modules that measure time or use every core, so nothing may run beside them.
 EXCLUSIVE = {
     'a_fault_at_any_change_of_the_disk_loses_nothing_that_was_acknowledged',
