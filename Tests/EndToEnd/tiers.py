@@ -127,6 +127,7 @@ REDUCED = {
     'no_acknowledged_command_is_lost_when_the_leaders_machine_dies',
     'nobody_relies_on_a_peer_that_has_lost_its_files',
     'of_damaged_copies_a_whole_one_is_made',
+    'random_operations_agree_with_a_model_of_the_pins',
     'who_comes_back_after_a_recovery_keeps_what_it_takes',
 }
 
