@@ -1,11 +1,11 @@
-"""A rolling upgrade from release 0.1.0 while clients upload, resume, read and remove."""
+"""A rolling upgrade from an earlier release while clients upload, resume, read and remove."""
 import collections
 import contextlib
 import random
 import threading
 
 from catalog import mark
-from checks_release import record_formats, released_daemon, switch
+from checks_release import expect_activated, released_daemon, switch
 from checks_resume import Resumable
 from checks_soak import Door
 from cluster import MIB, VotingCluster, copies, dataset, entries
@@ -140,7 +140,7 @@ def a_released_cluster_upgrades_peer_by_peer_under_load(bench):
                     cluster.start()
                 for upload in uploads:
                     upload.append()
-            eventually(lambda: record_formats(cluster.peers) == {3}, 'the root records are not upgraded')
+            expect_activated(cluster.peers)
             load.expect_progress()
         for upload in uploads:
             upload.finish(cluster.peers)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Saves data directories written by a release, and checks that another build finds everything in them.
+"""Saves data directories written by release 0.2.0 or later, and checks that another build finds everything in them.
 
     Tests/EndToEnd/release_fixtures.py DIRECTORY_OF_RELEASED_PROGRAMS VERSION
 
@@ -13,19 +13,20 @@ import json
 import pathlib
 import tarfile
 import tempfile
+import types
 
+import release_features
 from bench import Bench
 from checks_resume import Resumable
 from client import Client
 from cluster import Cluster, copies, dataset, entries
 from daemon import expect
 from forms import Entry, Form, add, random_bytes
+from release_features import LIFETIME
 from wire import API, query
 
 FOLDER = pathlib.Path(__file__).with_name('earlier')
 ADMIN_TOKEN = 'admin-token-of-the-release-fixtures'
-# About 170 years, so that nothing in a fixture expires.
-LIFETIME = '1500000h'
 SHARDING = {'shard_size': 5000, 'chunker': 'size-2000'}
 SENT_BYTES = 9000
 LISTINGS = ('/allocations', '/allocations?filter=unpinning', '/tokens')
@@ -37,6 +38,11 @@ def bearer(token):
 
 def with_token(daemon, token):
     return API(daemon.api.host, daemon.api.port, bearer(token))
+
+
+def as_holder_of(daemon, token):
+    """The daemon as `Resumable` uses it, with another token."""
+    return types.SimpleNamespace(api=with_token(daemon, token))
 
 
 def require_tokens(bench, daemons):
@@ -62,7 +68,7 @@ def files_of(name):
 def upload_of(kind):
     """(headers, body, path below the root, file content) of a resumable upload."""
     content = random_bytes(kind, 14_000)
-    if kind == 'file':
+    if kind != 'form':
         return [], content, '', content
     form = Form([Entry('d', kind='directory'), Entry('d/a', b'first'), Entry('d/b', content)])
     form.boundary = 'release-fixture'
@@ -70,7 +76,7 @@ def upload_of(kind):
 
 
 def populate(daemons):
-    """Creates tokens, pins, a removed root and open uploads. Returns the manifest."""
+    """Creates tokens, pins, a removed root and open uploads, as cluster version 1 has them. Returns the manifest."""
     first, last = daemons[0], daemons[-1]
     options = SHARDING | copies(min(2, len(daemons)))
     tokens = {
@@ -100,13 +106,34 @@ def populate(daemons):
         'listings': {path: first.api.get_lines(path) for path in LISTINGS}}
 
 
+def populate_completely(bench, daemons):
+    """Also creates what cluster version 2 adds, and an open upload with a base that belongs to a limited token."""
+    manifest = populate(daemons)
+    manifest['features'] = release_features.populate(bench, daemons)
+    upload = Resumable(
+        as_holder_of(daemons[0], manifest['tokens']['uploader']), name='version', filename='f',
+        base=manifest['roots']['owned'], **SHARDING, **copies(min(2, len(daemons))))
+    answer = upload.patch(0, upload_of('version')[1][:SENT_BYTES])
+    expect(answer.status == 204, 'cannot start the upload with a base: %s', answer)
+    manifest['uploads']['version'] = {'path': upload.path, 'offset': upload.head()[0], 'token': 'uploader'}
+    manifest['listings'] = {path: daemons[0].api.get_lines(path) for path in (*LISTINGS, '/datasets')}
+    return manifest
+
+
+def differs(old, new):
+    """Whether a value differs from the one that the release reported. An object may have new fields."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        return any(differs(value, new.get(key)) for key, value in old.items())
+    return old != new
+
+
 def expect_listings(daemon, manifest):
     """Every field that the release reported must have the same value. New fields are allowed."""
     for path, saved in manifest['listings'].items():
         found = daemon.api.get_lines(path)
         expect(saved and len(found) == len(saved), '%s lists %d items, expected %d', path, len(found), len(saved))
         for old, new in zip(saved, found, strict=True):
-            changed = {key: new.get(key) for key in old if new.get(key) != old[key]}
+            changed = {key: new.get(key) for key in old if differs(old[key], new.get(key))}
             if old.get('type') in ('meta-pin', 'clusterdag-pin'):
                 # Release 0.1.0 reports 0 instead of the shard size of the upload.
                 expect(changed.pop('shard_size', 0) in (0, SHARDING['shard_size']), 'wrong shard size in %s', new)
@@ -125,9 +152,15 @@ def expect_usable(bench, daemons, manifest):
     for name, root in manifest['roots'].items():
         for path, content in files_of(name).items():
             daemon.expect_reads(f'{root}/{path}', content)
+    if features := manifest.get('features'):
+        for root in features['restorable']:
+            call(daemon.api, 'POST', '/pins/' + root)
+        for peer in daemons:
+            release_features.expect_complete(peer, features)
     for kind, saved in manifest['uploads'].items():
         _, body, path, content = upload_of(kind)
-        upload = Resumable(daemon, path=saved['path'])
+        token = manifest['tokens'].get(saved.get('token'), ADMIN_TOKEN)
+        upload = Resumable(as_holder_of(daemon, token), path=saved['path'])
         offset = upload.head()[0]
         expect(offset == saved['offset'] > 0, 'the %s upload is at %d, expected %d', kind, offset, saved['offset'])
         answer = upload.patch(offset, body[offset:], is_last=True)
@@ -164,11 +197,11 @@ def generate(bench, version):
     # The state keeps these addresses until each peer restarts. On 127.0.0.1, another check could own their ports.
     cluster = Cluster(bench, arguments=['--peer-listen', '127.0.10.1:0'])
     require_tokens(bench, [*cluster.peers, daemon])
-    manifest = populate([daemon.start()])
+    manifest = populate_completely(bench, [daemon.start()])
     daemon.stop()
     pack(daemon.directory, manifest, FOLDER / f'{version}-standalone.tar.xz')
     with cluster:
-        manifest = populate(cluster.peers)
+        manifest = populate_completely(bench, cluster.peers)
     pack(cluster.directory, manifest, FOLDER / f'{version}-cluster.tar.xz')
 
 
