@@ -695,8 +695,9 @@ def a_removed_peer_keeps_its_files_while_their_shards_lack_copies(bench):
         Client(bench, kept.api).run('peers', 'rm', removed.id)
         removed.wait()
         removed.is_meant_to_run = False
-        status, output = removed.command('run', *removed.arguments)
-        expect(status == 7 and 'was removed' in output, 'a restart exits with %d: %s', status, output)
+        removed.spawn()
+        expect(removed.wait() == 7 and 'does not start' in removed.log_text, 'a restart rejoins the cluster')
+        removed.is_meant_to_run = False
         (removed.directory / 'removed').unlink()
         cluster.start()
         expect_in_time(lambda: None if all(len(peers) == 2 for peers in cluster.allocations().values()) else 'copies lack')
