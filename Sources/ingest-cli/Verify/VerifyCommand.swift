@@ -32,7 +32,7 @@ struct VerifyCommand: AsyncParsableCommand {
     @Option(help: "Verify only this many randomly chosen blocks per root.")
     var sample: Int?
 
-    @Option(help: "Verify only the replicas on this peer (name or ID).")
+    @Option(help: "Verify only the replicas and fragments on this peer (name or ID).")
     var from: String?
 
     @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
@@ -142,7 +142,7 @@ struct VerifyCommand: AsyncParsableCommand {
             let remedy =
                 from == nil
                 ? "add the content again from its source, with --no-base"
-                : "the cluster repairs this replica if an intact one exists"
+                : "the cluster repairs these files if the other peers have intact data"
             throw CommandOutcome(
                 .verificationFailed,
                 "\(report.root): \(report.cids(.damaged).count) damaged and \(report.cids(.missing).count) missing "
@@ -156,7 +156,7 @@ struct VerifyCommand: AsyncParsableCommand {
         }
     }
 
-    /// Leaves the shards of which a peer has copies.
+    /// Replaces the shards by the files that one peer has of them.
     ///
     /// - Returns: The ID of the peer, which may be given by name.
     private static func restrict(_ table: inout ShardTable, to peer: String) throws -> String {
@@ -164,8 +164,22 @@ struct VerifyCommand: AsyncParsableCommand {
         guard let id = copies.first(where: { $0.id == peer || $0.name == peer })?.id else {
             throw NoCopies(peer: peer, holders: Set(copies.map(\.name)))
         }
-        table.shards.removeAll { !$0.peers.contains { $0.id == id } }
+        table.shards = try table.shards.flatMap { shard in
+            try shard.peers.filter { $0.id == id }.map { try file($0, of: shard) }
+        }
         return id
+    }
+
+    /// A fragment has the format of a shard, with its cells as blocks.
+    private static func file(
+        _ copy: ShardTable.Copy, of shard: ShardTable.Shard
+    ) throws -> ShardTable.Shard {
+        guard let cid = copy.file, let code = shard.erasure else { return shard }
+        let layout = try ErasureScheme(parsing: code)
+            .layout(shardByteCount: Int(clamping: shard.fileBytes))
+        var fragment = shard
+        (fragment.cid, fragment.blocks) = (cid, UInt64(layout.blockCount))
+        return fragment
     }
 
     /// Whether an error may come from the content, not from the way to the service.
@@ -275,8 +289,8 @@ struct VerifyCommand: AsyncParsableCommand {
     ) async throws -> [CID] {
         guard let block = try await read(try CID(shard.cid), source, &report) else { return [] }
         let links = try ListNode.decode(block)
-        // Fewer are leaves of the list.
-        if UInt64(links.count) == shard.blocks { return links }
+        // Fewer are leaves of the list. During a conversion, a fragment's count can be another code's.
+        if UInt64(links.count) == shard.blocks || links.first?.codec != .dagCBOR { return links }
         var all: [CID] = []
         for leaf in links {
             if let inner = try await read(leaf, source, &report) {
