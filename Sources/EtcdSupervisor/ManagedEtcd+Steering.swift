@@ -103,6 +103,8 @@ extension ManagedEtcd {
 
     /// How this peer's member is doing, if it leads.
     private func leadingMember() async throws -> EtcdStatus? {
+        // A peer without a vote runs no etcd.
+        guard running.withLock({ $0 != nil }) else { return nil }
         let status = try await client.status(of: settings.clientURL)
         return status.leader == status.memberID && !status.isLearner ? status : nil
     }
