@@ -1,3 +1,4 @@
+import Pinset
 import PosixIO
 
 /// Why a peer has no identity to work under. Every case names the file.
@@ -12,6 +13,11 @@ package enum IdentityError: Error, Equatable, Sendable, CustomStringConvertible 
 
     package var description: String {
         switch self {
+        case .missing(let path) where path.hasSuffix("/" + StorageID.fileName):
+            """
+            \(path) is missing; mount the data directory, restore the file with `ingestd restore`, \
+            or start once with --replace-storage if this peer's shards are lost
+            """
         case .missing(let path):
             "\(path) is missing; mount the data directory, or run ingestd init to create one"
         case .exists(let path):

@@ -123,7 +123,7 @@ struct MemberRoutes: Sendable {
             : "lose data of \(lost.count.counting("root")): \(NamedRoot.list(named, limit: 100))"
         return """
             peer \(member) holds \(held), and removing it would \(loss); \
-            \(isUp ? "drain it" : "start it again") and run `ingest-cli status --wait 1h`, or \
+            \(isUp ? "drain it" : "start it again or drain it,") and run `ingest-cli status --wait 1h`, or \
             discard its replicas with `ingest-cli peers rm --accept-loss` (accept-loss=true)
             """
     }

@@ -51,6 +51,11 @@ struct CommandOutcome: Error {
         case let error as MirrorSourceError:
             self.init(
                 Self.code(of: error.cause), "cannot read from the source: \(error.cause.cause)")
+        case let error as ClientError where Self.code(of: error) == .noSpace:
+            self.init(
+                .noSpace,
+                "\(error); removed pins (ingest-cli pin ls --removed) hold their space until you "
+                    + "delete them with ingest-cli pin rm --now")
         case let error as ClientError: self.init(Self.code(of: error), "\(error)")
         case let error as IOError: self.init(error.isNoSpace ? .noSpace : .local, "\(error)")
         case is FileChanged, is SourceChanged: self.init(.changed, "\(error)")
