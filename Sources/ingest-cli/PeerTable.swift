@@ -9,21 +9,23 @@ enum PeerTable {
             return
         }
         var table = TextTable([
-            "PEER", "STATE", "CAPACITY", "USED", "RESERVED", "FREE", "ZONE", "ADDRESS", "VOTER",
+            "PEER", "STATE", "CAPACITY", "USED", "RESERVED", "FREE", "ZONE", "HOST", "ADDRESS",
+            "VOTER",
         ])
         table.rightAligned = [2, 3, 4, 5]
-        for peer in peers {
+        for peer in peers.sorted(by: { ($0.peername, $0.id) < ($1.peername, $1.id) }) {
             guard let storage = peer.storage else {
-                table.add([peerText(peer.id, peer.peername), "unknown", "", "", "", "", "", "", ""])
+                let blanks = [String](repeating: "", count: 8)
+                table.add([peerText(peer.id, peer.peername), "unknown"] + blanks)
                 continue
             }
             let voter = peer.isVoter.map { $0 ? "yes" : "no" } ?? "-"
             let sizes = [
                 storage.capacityBytes, storage.usedBytes, storage.reservedBytes, storage.freeBytes,
             ].map { ByteCountText.text(Int(clamping: $0)) }
-            table.add(
-                [peerText(peer.id, peer.peername), state(of: peer, storage)] + sizes
-                    + [storage.zone ?? "", peer.addresses.joined(separator: " "), voter])
+            let addresses = peer.addresses.joined(separator: " ")
+            let place = [storage.zone ?? "", storage.host ?? "", addresses, voter]
+            table.add([peerText(peer.id, peer.peername), state(of: peer, storage)] + sizes + place)
         }
         try table.print()
     }

@@ -109,7 +109,8 @@ struct StatusCommand: AsyncParsableCommand {
         if service.isJSON { return try Console.shared.printLine(JSONBody.encode(pin)) }
         try Console.shared.printLine(pin.cid + (pin.name.isEmpty ? "" : "  \(pin.name)"))
         var table = TextTable(["PEER", "STATE", "SINCE", "ERROR"])
-        for (id, state) in pin.peerMap.sorted(by: { $0.key < $1.key }) {
+        let peers = pin.peerMap.sorted { ($0.value.peername, $0.key) < ($1.value.peername, $1.key) }
+        for (id, state) in peers {
             table.add([
                 peerText(id, state.peername), state.status.rawValue, "\(state.timestamp)",
                 state.error,
