@@ -6,7 +6,7 @@ import ShardPlanner
 ///
 /// A CARv1 whose root is the cluster DAG: the nodes of the cluster DAG, then one dag-cbor block with
 /// the rest. Written and durable before the commit command. From cluster version 2 on, it is
-/// rewritten with the resulting pin after the commit and after every later change.
+/// rewritten with the resulting pin after the commit and after every later change, on every peer.
 package struct RootRecordFile: Equatable, Sendable {
     package static let version: UInt64 = 2
     /// The format of a record that includes `sequenced`.
@@ -22,6 +22,10 @@ package struct RootRecordFile: Equatable, Sendable {
         package init(_ description: ShardDescription, generation: Int) {
             self.description = description
             self.generation = generation
+        }
+
+        package init(_ record: ShardRecord, on peer: PeerID) {
+            self.init(record.description, generation: record.copy(on: peer)?.generation ?? 0)
         }
     }
 
@@ -49,10 +53,14 @@ package struct RootRecordFile: Equatable, Sendable {
     /// The sequenced record of a committed upload; `nil` if no pin uses its shards.
     package init?(_ upload: UploadID, in state: PinsetState, on peer: PeerID) throws {
         guard let pin = state.savedPin(using: upload) else { return nil }
-        let shards = state.shards(ofUpload: upload).map {
-            Shard($0.description, generation: $0.copy(on: peer)?.generation ?? 0)
-        }
-        let root = pin.record
+        try self.init(
+            upload, pin: SequencedPin(pin, in: state),
+            shards: state.shards(ofUpload: upload).map { Shard($0, on: peer) })
+    }
+
+    /// The sequenced record of one layout of a pin. This hashes the list of shards.
+    package init(_ upload: UploadID, pin: SequencedPin, shards: [Shard]) throws {
+        let root = pin.pin.record
         let layout = root.retained.first { $0.upload == upload } ?? root.layout
         self.init(
             upload: upload, options: root.options,
@@ -60,7 +68,7 @@ package struct RootRecordFile: Equatable, Sendable {
                 root: root.root, clusterDAG: layout.clusterDAG, shardCount: shards.count,
                 contentByteCount: root.contentByteCount),
             clusterNodes: try ListNode.blocks(for: shards.map(\.description.cid)), shards: shards)
-        sequenced = SequencedPin(pin, in: state)
+        sequenced = pin
     }
 
     /// The pin that this upload would create by itself.

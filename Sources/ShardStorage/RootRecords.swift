@@ -27,10 +27,12 @@ package final class RootRecords: Sendable {
         for name in names where name.hasSuffix(Self.suffix + FileSystem.unfinishedSuffix) {
             try FileSystem.removeFile(directory + "/" + name)
         }
-        let uploads = names.compactMap { name in
-            name.hasSuffix(Self.suffix) ? UploadID(name.dropLast(Self.suffix.count)) : nil
-        }
-        known = Mutex(Set(uploads))
+        known = Mutex(Set(names.compactMap(Self.upload(named:))))
+    }
+
+    /// `nil` for the name of any other file.
+    private static func upload(named name: String) -> UploadID? {
+        name.hasSuffix(suffix) ? UploadID(name.dropLast(suffix.count)) : nil
     }
 
     /// The uploads that have a record.
@@ -44,17 +46,27 @@ package final class RootRecords: Sendable {
     /// - Parameters:
     ///   - peer: Whose disk it is.
     ///   - present: Shards that are on it.
+    /// - Throws: `RebuildError.unreadableRecord`.
     package func missing(
         from state: PinsetState, on peer: PeerID, with present: Set<CID>
-    ) -> [UploadID] {
+    ) throws -> [UploadID] {
         let unknown = uploads.filter { !state.knows($0) }
         if unknown.isEmpty { return [] }
         let holdings = state.holdings(of: peer)
         let stray = present.subtracting(holdings.copies.map(\.shard) + holdings.drops.map(\.shard))
-        return unknown.filter { upload in
-            // No root can be made of one that cannot be read.
-            (try? load(upload))?.shards.contains { stray.contains($0.description.cid) } ?? false
+        return try unknown.filter { upload in
+            let shards = try Self.loadIfValid(path(of: upload))?.shards ?? []
+            return shards.contains { stray.contains($0.description.cid) }
         }.sorted()
+    }
+
+    /// The uploads whose record was deleted by another program, or is about to be written.
+    package func findDeleted() async throws -> Set<UploadID> {
+        let expected = uploads
+        return try await workers.run { [directory] in
+            let names = try FileSystem.loadNames(ifPresent: directory)
+            return expected.subtracting(names.compactMap(Self.upload(named:)))
+        }
     }
 
     /// Writes a record and makes it durable.
@@ -69,17 +81,17 @@ package final class RootRecords: Sendable {
     ///
     /// - Throws: `IOError`, and why the file is none.
     package func load(_ upload: UploadID) throws -> RootRecordFile {
-        try RootRecordFile(
-            decoding: try FileSystem.loadFile(path(of: upload), byteLimit: RootRecordFile.byteLimit)
-        )
+        try Self.load(path(of: upload))
     }
 
     /// Returns `nil` for a missing or corrupt record, which the caller replaces or deletes.
-    package func loadIfValid(_ upload: UploadID) async -> RootRecordFile? {
-        try? await workers.run { try self.load(upload) }
+    ///
+    /// - Throws: `RebuildError.unreadableRecord` after an I/O error, since the record may be intact.
+    package func loadIfValid(_ upload: UploadID) async throws -> RootRecordFile? {
+        try await workers.run { try Self.loadIfValid(self.path(of: upload)) }
     }
 
-    /// - Throws: `RebuildError.badRecord` for the first unreadable record.
+    /// - Throws: `RebuildError` for the first record that is corrupt or cannot be read.
     package func loadAll() throws -> [StoredRootRecord] {
         try uploads.sorted().map { upload in
             do {
@@ -89,9 +101,44 @@ package final class RootRecords: Sendable {
                 return StoredRootRecord(
                     file: try load(upload),
                     writtenAt: LogTime(millisecondsSinceEpoch: seconds * 1000 + fraction))
+            } catch let error as IOError {
+                throw RebuildError.unreadableRecord(error)
             } catch {
                 throw RebuildError.badRecord(path: path(of: upload), cause: "\(error)")
             }
+        }
+    }
+
+    /// Moves in the records of another peer's folder that are missing, corrupt or older here. The
+    /// others stay in that folder.
+    package func adoptNewer(in folder: String) throws {
+        for name in try FileSystem.loadNames(ifPresent: folder) {
+            guard let upload = Self.upload(named: name) else { continue }
+            let (source, target) = (folder + "/" + name, path(of: upload))
+            if contains(upload) {
+                guard let offered = try Self.loadIfValid(source) else { continue }
+                if let own = try Self.loadIfValid(target), own.sequence >= offered.sequence {
+                    continue
+                }
+            }
+            try FileSystem.rename(source, to: target)
+            known.withLock { _ = $0.insert(upload) }
+        }
+        try FileSystem.synchronizeDirectory(directory)
+    }
+
+    private static func load(_ path: String) throws -> RootRecordFile {
+        try RootRecordFile(
+            decoding: try FileSystem.loadFile(path, byteLimit: RootRecordFile.byteLimit))
+    }
+
+    private static func loadIfValid(_ path: String) throws -> RootRecordFile? {
+        do {
+            return try load(path)
+        } catch let error as IOError where !error.isNotFound {
+            throw RebuildError.unreadableRecord(error)
+        } catch {
+            return nil
         }
     }
 
@@ -115,4 +162,8 @@ package final class RootRecords: Sendable {
     package func path(of upload: UploadID) -> String {
         directory + "/\(upload)" + Self.suffix
     }
+}
+
+extension RootRecordFile {
+    fileprivate var sequence: LogIndex { sequenced?.sequence ?? .beforeFirst }
 }

@@ -221,7 +221,7 @@ package final class ShardStore: Sendable {
             depth: contents.depth)
     }
 
-    private func path(of copy: ShardCopyID) -> String? {
+    package func path(of copy: ShardCopyID) -> String? {
         state.withLock { $0.copies[copy] }.map {
             directory + "/" + ShardFileName(copy: copy, serial: $0).text
         }
@@ -443,11 +443,17 @@ package final class ShardStore: Sendable {
         return true
     }
 
-    /// Moves the files of copies to another folder of the same disk.
+    /// Moves the files of copies to another folder of the same disk, without replacing any there.
     package func setAside(_ copies: [ShardCopyID], in folder: String) throws {
         for copy in copies {
             guard let path = path(of: copy) else { continue }
-            try FileSystem.rename(path, to: folder + path.dropFirst(directory.count))
+            var target = folder + path.dropFirst(directory.count)
+            var name = ShardFileName(copy: copy, serial: 0)
+            while try FileSystem.loadStatus(target) != nil {
+                target = folder + "/" + name.text
+                name.serial += 1
+            }
+            try FileSystem.rename(path, to: target)
             state.withLock { _ = $0.forget(copy) }
         }
         try FileSystem.synchronizeDirectory(folder)

@@ -46,10 +46,11 @@ struct RestoreCommand: AsyncParsableCommand {
         abstract: "Restore the files that a data directory is missing from a backup.",
         discussion: """
             Stop the daemon first. Existing files are never overwritten. A cluster peer gets its \
-            state from the other peers when it starts.
+            state from the other peers when it starts. If no peer has a state, continue with \
+            `ingestd recover --force-new-cluster --from-backup`.
 
             A standalone peer gets the backup's state, updated with any newer root records on \
-            disk. The output lists each pin and token that was recovered, revived or lost. \
+            disk. The output lists each pin and token that was recovered, revived, deleted or lost. \
             Tokens return to their state in the backup, including those revoked since. An \
             elapsed expiry is discarded, so that its data is not deleted at the next start. A corrupt state is moved to \
             former-state-N in the data directory.
@@ -102,10 +103,13 @@ struct RestoreCommand: AsyncParsableCommand {
         let configuration = try await settings.load()
         if configuration.cluster != nil {
             print("pins and tokens were not restored: this peer gets them from the cluster")
-        } else if try hasNoUsableState(settings.data.stateFile) {
+            print(
+                "if every peer has lost its state, run on one of them: ingestd recover --data "
+                    + "\(directory) --force-new-cluster --from-backup \(folder)")
+        } else if try Backup.loadUsableState(settings.data.stateFile) == nil {
             try await RebuildCommand.rebuild(
                 directory, peer: saved.peer, named: configuration.peerName,
-                backup: try loadBackupState())
+                backup: try Backup.loadSavedState(in: folder, through: directory))
             print("restored \(DataOption.stateFileName)")
         } else {
             print("kept the existing \(DataOption.stateFileName); pins and tokens are unchanged")
@@ -113,31 +117,5 @@ struct RestoreCommand: AsyncParsableCommand {
         // Behind the state: a directory with an identity is complete.
         try restore(PeerIdentity.fileName)
         print("start: ingestd --data \(directory)")
-    }
-
-    /// Whether the state is missing, corrupt, or the empty one that a refused start leaves.
-    private func hasNoUsableState(_ path: String) throws -> Bool {
-        guard try FileSystem.loadStatus(path) != nil else { return true }
-        do throws(StateStoreError) {
-            let store = try StateStore(path: path)
-            let isEmpty = try store.loadState().members.isEmpty
-            try store.close()
-            return isEmpty
-        } catch {
-            switch error {
-            case .damaged, .notAStateFile:
-                print("\(path) is corrupt")
-                return true
-            default: throw error
-            }
-        }
-    }
-
-    private func loadBackupState() throws -> PinsetState? {
-        do {
-            return try Backup.loadState(in: folder, through: settings.data.directory)
-        } catch {
-            throw RebuildError.badBackup(path: DataOption.stateFile(in: folder), cause: "\(error)")
-        }
     }
 }

@@ -22,9 +22,9 @@ struct RebuildCommand: AsyncParsableCommand {
             read-only mode are lost. If you have a backup, use `ingestd restore`, which keeps \
             tokens. On a cluster peer, use `ingestd state cleanup`.
 
-            To recover a lost cluster's roots, copy the shards and roots directories of its \
-            peers into a new standalone data directory first. Erasure-coded shards are decoded \
-            from their fragments.
+            To recover a lost cluster's roots, copy the shards and roots directories of each \
+            peer to collected/PEER in a new standalone data directory first. Of several replicas, \
+            an intact one is kept. Erasure-coded shards are decoded from their fragments.
 
             Example:
               ingestd rebuild --data /var/lib/ingestd
@@ -65,12 +65,17 @@ struct RebuildCommand: AsyncParsableCommand {
     ) async throws {
         let workers = try WorkerPool(name: "rebuild", threadCount: 1)
         defer { workers.shutDown() }
-        let records = try RootRecords(dataDirectory: directory, workers: workers).loadAll()
+        let roots = try RootRecords(dataDirectory: directory, workers: workers)
         var files = try ShardDirectory(renumbering: directory)
-        let coded = try FragmentRecovery(
+        for name in try FileSystem.loadNames(ifPresent: directory + "/collected") {
+            try roots.adoptNewer(in: "\(directory)/collected/\(name)/roots")
+            try files.addAll(in: "\(directory)/collected/\(name)/shards")
+        }
+        let records = try roots.loadAll()
+        let selection = try ShardSelection(
             StateRebuild.shards(namedBy: records, backup: backup), in: &files,
             workspace: directory + "/reassembly")
-        let copies = Array(files.paths.keys)
+        let copies = Array(Set(files.files.values.joined().map(\.copy)))
         let time = LogTime.wallClock()
         let rebuild = try StateRebuild(
             PeerJoin(
@@ -80,25 +85,25 @@ struct RebuildCommand: AsyncParsableCommand {
             backup: backup, at: time)
         let report = RecoveryReport(
             state: rebuild.state, previous: backup ?? loadPreviousState(in: directory),
-            previousName: backup == nil ? "the previous state" : "the backup",
+            isFromBackup: backup != nil,
             elapsed: rebuild.elapsed, present: Set(copies.map(\.shard)), time: time)
-        for warning in coded.warnings { print("warning: \(warning)") }
-        if coded.reassembledCount > 0 {
-            print("reassembled \(coded.reassembledCount) erasure-coded shards")
+        for warning in selection.warnings { print("warning: \(warning)") }
+        if selection.reassembledCount > 0 {
+            print("reassembled \(selection.reassembledCount) erasure-coded shards")
         }
-        try setAside(files, unusedBy: rebuild.state, fragments: coded.fragments, in: directory)
+        try setAside(files, unusedBy: rebuild.state, fragments: selection.fragments, in: directory)
         let former = try await save(rebuild.state, in: directory)
         for line in report.lines { print(line) }
         if let former { print("moved the previous state to \(former)") }
     }
 
-    /// Protects files from the next start, which would delete them. Indexes need no protection,
-    /// because the daemon rebuilds them.
+    /// Moves away the files that the state does not use, except for indexes: the daemon deletes
+    /// and rebuilds those.
     private static func setAside(
         _ files: ShardDirectory, unusedBy state: PinsetState, fragments: Set<String>,
         in directory: String
     ) throws {
-        let unlisted = files.paths.filter { state.shard($0.key.shard) == nil }.map(\.value)
+        let unlisted = files.files.filter { state.shard($0.key) == nil }.values.joined().map(\.path)
         let unused = Set(unlisted).subtracting(IndexFiles.find(among: unlisted))
         let moved = unused.union(files.duplicates)
         if moved.isEmpty { return }

@@ -3,6 +3,7 @@ import ClusterCore
 import EtcdSupervisor
 import Foundation
 import Logging
+import Multiformats
 import Pinset
 import PosixIO
 import ReplicatedLog
@@ -10,11 +11,14 @@ import ReplicatedLog
 struct RecoverCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "recover",
-        abstract: "Recover a cluster that has permanently lost quorum.",
+        abstract: "Recover a cluster that has permanently lost quorum or its state.",
         discussion: """
             Stop all peers, then recover on the voter with the highest applied index (see ingestd \
             state check). Commands that only the lost peers had are lost. Shards unknown to the \
             recovered state are moved to the folder 'unknown' in the data directory.
+
+            If no peer has a usable state, add --from-backup with the newest backup of any peer. \
+            An elapsed expiry or restore period is discarded, so that its data is not deleted.
 
             Example, on the peer with the newest state (10.0.0.1):
               ingestd recover --data ./data --force-new-cluster
@@ -37,6 +41,14 @@ struct RecoverCommand: AsyncParsableCommand {
             """)
     var fromState = false
 
+    @Option(
+        help: ArgumentHelp(
+            """
+            With --force-new-cluster: start an empty etcd from the state in a directory created by \
+            `ingestd backup`. Later changes to pins and tokens are lost.
+            """, valueName: "backup"))
+    var fromBackup: String?
+
     @Option(help: "Join the recovered peer at HOST:PORT (its peer port).")
     var join: String?
 
@@ -46,6 +58,11 @@ struct RecoverCommand: AsyncParsableCommand {
         }
         guard forceNewCluster || !fromState else {
             throw ValidationError("--from-state requires --force-new-cluster")
+        }
+        guard fromBackup == nil || forceNewCluster && !fromState else {
+            throw ValidationError(
+                "--from-backup requires --force-new-cluster and cannot be combined with --from-state"
+            )
         }
     }
 
@@ -82,18 +99,101 @@ struct RecoverCommand: AsyncParsableCommand {
             if let former { print("the previous state was moved to \(former)") }
             print("this peer will join \(join); start it with: ingestd --data \(data.directory)")
         } else {
-            let store = try StateStore(path: data.stateFile)
-            let applied = try store.loadState().appliedIndex
-            if fromState {
-                print(
-                    "advancing the new etcd past log index \(applied); this may take a while"
-                )
-            }
-            try store.setHistory(
-                try await etcd.recoverAlone(
-                    after: applied, startsEmpty: fromState, log: cluster.makeLog()))
-            try store.close()
+            let applied =
+                if let fromBackup {
+                    try await recover(from: fromBackup, as: identity.peer, etcd, cluster)
+                } else {
+                    try await recoverOwnState(etcd, cluster)
+                }
             print("recovered at log index \(applied); start with: ingestd --data \(data.directory)")
+        }
+    }
+
+    private func recoverOwnState(
+        _ etcd: ManagedEtcd, _ cluster: ClusterConnection
+    ) async throws -> LogIndex {
+        let store = try StateStore(path: settings.data.stateFile)
+        let state = try store.loadState()
+        // An etcd that still has the entire log can fill an empty state.
+        let keepsLog = try !fromState && FileSystem.loadStatus(etcd.settings.directory) != nil
+        guard !state.members.isEmpty || keepsLog else {
+            try store.close()
+            throw RecoverError.emptyState(path: settings.data.stateFile)
+        }
+        try store.setHistory(
+            try await startEtcd(after: state.appliedIndex, isEmpty: fromState, etcd, cluster))
+        try store.close()
+        return state.appliedIndex
+    }
+
+    private func recover(
+        from folder: String, as peer: PeerID, _ etcd: ManagedEtcd, _ cluster: ClusterConnection
+    ) async throws -> LogIndex {
+        let data = settings.data
+        guard var state = try Backup.loadSavedState(in: folder, through: data.directory) else {
+            throw RecoverError.emptyBackup(path: folder)
+        }
+        guard state.peer(peer) != nil else { throw RecoverError.notAMember(peer, backup: folder) }
+        let applied = state.appliedIndex
+        if let own = try Backup.loadUsableState(data.stateFile)?.appliedIndex, own > applied {
+            throw RecoverError.newerState(path: data.stateFile, index: own, backupIndex: applied)
+        }
+        let revived = state.discardDeadlines(elapsedAt: .wallClock())
+        // This fails while the cluster has quorum, before the state is replaced.
+        let history = try await startEtcd(after: applied, isEmpty: true, etcd, cluster)
+        let former = try await RebuildCommand.save(state, in: data.directory)
+        let store = try StateStore(path: data.stateFile)
+        try store.setHistory(history)
+        try store.close()
+        if let former { print("moved the previous state to \(former)") }
+        for pin in revived.compactMap({ state.root($0) }) {
+            print(
+                "revived pin \(RecoveryReport.label(SavedPin(pin))): its expiry or restore period "
+                    + "has elapsed and was discarded")
+        }
+        print("roots pinned: \(state.rootCount)")
+        print("warning: pins and tokens are as in the backup, including tokens revoked since")
+        return applied
+    }
+
+    private func startEtcd(
+        after index: LogIndex, isEmpty: Bool, _ etcd: ManagedEtcd, _ cluster: ClusterConnection
+    ) async throws -> LogHistory {
+        if isEmpty {
+            print("advancing the new etcd past log index \(index); this may take a while")
+        }
+        return try await etcd.recoverAlone(
+            after: index, startsEmpty: isEmpty, log: cluster.makeLog())
+    }
+}
+
+/// Why a cluster cannot be recovered from a state.
+enum RecoverError: Error, CustomStringConvertible {
+    case emptyState(path: String)
+    case emptyBackup(path: String)
+    case notAMember(PeerID, backup: String)
+    case newerState(path: String, index: LogIndex, backupIndex: LogIndex)
+
+    var description: String {
+        switch self {
+        case .emptyState(let path):
+            """
+            the state in \(path) is missing or empty, so the recovered cluster would have no pins; \
+            recover on a peer that has a state, or use --force-new-cluster --from-backup BACKUP. \
+            Without either, see `ingestd rebuild --help`
+            """
+        case .emptyBackup(let path):
+            "\(path) contains no state; use a directory created by `ingestd backup` on a member"
+        case .notAMember(let peer, let backup):
+            """
+            the state in \(backup) does not list this peer (\(peer)); recover on a peer that was a \
+            member of that cluster when the backup was taken
+            """
+        case .newerState(let path, let index, let backupIndex):
+            """
+            the state in \(path) is newer than the backup (log index \(index), not \(backupIndex)); \
+            use --from-state, or discard it with `ingestd state cleanup`
+            """
         }
     }
 }

@@ -8,13 +8,14 @@ struct RecoveryReport {
     let state: PinsetState
     /// The backup or the replaced state, if one is readable.
     let previous: PinsetState?
-    /// What the lines call `previous`.
-    let previousName: String
+    let isFromBackup: Bool
     /// Roots whose expiry or restore period had elapsed and was discarded.
     let elapsed: Set<CID>
     /// The shards on disk.
     let present: Set<CID>
     let time: LogTime
+
+    private var previousName: String { isFromBackup ? "the backup" : "the previous state" }
 
     var lines: [String] {
         let missing = state.shards(limit: .max).map(\.description.cid).filter {
@@ -33,9 +34,14 @@ struct RecoveryReport {
         let kept = Set(pins.map(\.record.root))
         let lost = (previous?.savedPins ?? []).filter { !kept.contains($0.record.root) }
         return pins.map { line(for: $0, wasRemoved: wasRemoved.contains($0.record.root)) }
-            + lost.map {
-                "lost pin \(Self.label($0)): in \(previousName), but its root record is gone"
-            }
+            + lost.map(line(forAbsent:))
+    }
+
+    private func line(forAbsent pin: SavedPin) -> String {
+        // A restore omits a pin only if the disk has neither its record nor a shard of its own.
+        isFromBackup
+            ? "deleted pin \(Self.label(pin)): its root record and shards were deleted after the backup"
+            : "lost pin \(Self.label(pin)): in \(previousName), but its root record is gone"
     }
 
     private func line(for pin: SavedPin, wasRemoved: Bool) -> String {
@@ -96,7 +102,7 @@ struct RecoveryReport {
         (state?.allTokens ?? []).filter { token in token.end.map { $0 > time } ?? true }
     }
 
-    private static func label(_ pin: SavedPin) -> String {
+    static func label(_ pin: SavedPin) -> String {
         "\(pin.record.root)\(quoted(pin.record.options.name))"
     }
 

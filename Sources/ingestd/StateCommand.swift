@@ -142,7 +142,8 @@ struct StateCommand: AsyncParsableCommand {
             defer { workers.shutDown() }
             let store = try RebuildCommand.openStore(in: directory, by: workers)
             let roots = try RootRecords(dataDirectory: directory, workers: workers)
-            let missing = roots.missing(from: state, on: own, with: Set(store.copies.map(\.shard)))
+            let missing = try roots.missing(
+                from: state, on: own, with: Set(store.copies.map(\.shard)))
             guard missing.isEmpty else {
                 throw StateOutdated(path: file, records: missing.map(roots.path))
             }

@@ -66,10 +66,29 @@ final class ReconcileWorkflowTests {
         let present = Array(files.dropFirst()) + [stray, claimed]
         let peer = cluster.peers[0]
         let expected: [ReconcileWorkflow.Action] = [
-            .removeUnknown(stray), .propose(.setPeerStatus(peer, .down(since: .zero))),
+            .setAside([stray]), .propose(.setPeerStatus(peer, .down(since: .zero))),
             .propose(.markDamaged(peer, shard: files[0].shard, generation: 0)),
         ]
         #expect(step(.started(files: present, claimed: [claimed], time: .zero)) == expected)
+    }
+
+    @Test func startupKeepsASecondGenerationOfAReplicaThatItHasNotRead() {
+        let second = ShardCopyID(shard: files[0].shard, generation: 1)
+        let actions = step(.started(files: files + [second], claimed: [], time: .zero))
+        #expect(actions == [.setAside([second])])
+    }
+
+    @Test(arguments: [false, true])
+    func onlyASettledStateDeletesASurplusReplica(isStateNew: Bool) throws {
+        var cluster = try RepairScenario(peerCount: 3)
+        let shard = try cluster.add("moved", replicas: 2)
+        let peer = try #require(cluster.peers.first { !cluster.holders(of: shard).contains($0) })
+        let file = ShardCopyID(shard: shard, generation: 0)
+        var workflow = ReconcileWorkflow(peer: peer)
+        let actions = workflow.step(
+            .started(files: [file], claimed: [], time: .zero, isStateNew: isStateNew),
+            in: cluster.state)
+        #expect(actions == [isStateNew ? .setAside([file]) : .removeUnknown(file)])
     }
 
     @Test func anUnlistedFileStaysWhileItsShardHasNoIntactReplica() throws {

@@ -57,7 +57,7 @@ def restore_lists_the_differences_from_an_older_backup(bench):
     (daemon.directory / 'state.sqlite').write_bytes(b'corrupt' * 1000)
     token_lines = (f'recovered token {token["id"]} "uploader"', 'even if it was revoked')
     expect_report(
-        run(daemon, 'restore', backup), f'lost pin {roots["unnamed"]}', f'revived pin {roots["removed"]}',
+        run(daemon, 'restore', backup), f'deleted pin {roots["unnamed"]}', f'revived pin {roots["removed"]}',
         f'recovered pin {later}: not in the backup', 'lost upload', *token_lines)
     expect(daemon.start().pins() == pins, 'the pins are %s, expected %s', daemon.pins(), pins)
     daemon.stop()

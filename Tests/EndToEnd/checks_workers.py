@@ -110,7 +110,7 @@ def versions_survive_rebuild_and_restore_before_and_after_compaction(bench):
     expect_versions()
     size = sum(path.stat().st_size for path in daemon.shard_paths)
     expect(size < 2_500_000, 'compaction left %d bytes', size)
-    expect_report(recover('restore', backup), 'lost pin ' + oldest)
+    expect_report(recover('restore', backup), 'deleted pin ' + oldest)
     expect_versions()
 
     Client(bench, daemon.api).run('pin', 'rm', removed)

@@ -13,10 +13,7 @@ SCOPE = re.compile(r'\b(?:func (\w+)|(init|deinit)[(<? ]|var (\w+)[^=]*\{$)')
 NOT_REACHED = {
     'a peer of a cluster alone does it': (
         'SnapshotFiles takeTransient: removeFile', 'PeerClient saveState: FileDescriptor', 'PeerClient saveState: writeAll',
-        'PeerClient saveState: synchronize', 'ClusterFile save: saveFile', 'InitCommand create: saveFile',
-        'UnknownFiles setAside: makeDirectory',
-        'UnknownFiles setAside: makeDirectory 2', 'RootRecords setAside: rename',
-        'RootRecords setAside: synchronizeDirectory', 'RootRecords setAside: synchronizeDirectory 2'),
+        'PeerClient saveState: synchronize', 'ClusterFile save: saveFile', 'InitCommand create: saveFile'),
     'an etcd that the daemon starts has files of its own around it': (
         'Ballast keep: removeFile', 'Ballast keep: FileDescriptor', 'Ballast keep: preallocate', 'EtcdProcess savePlace: saveFile',
         'EtcdProcess beginAnother: removeTree', 'EtcdProcess beginAnother: FileDescriptor', 'EtcdProcess beginAnother: rename',
@@ -30,8 +27,7 @@ NOT_REACHED = {
         'StateCommand run: removeFile', 'StateCommand run: synchronizeDirectory',
         'RebuildCommand run: DirectoryLock', 'RebuildCommand save: removeFile',
         'RebuildCommand save: removeTree', 'RebuildCommand save: rename',
-        'RebuildCommand save: synchronizeDirectory', 'RebuildCommand newFolder: makeDirectory', 'ShardStore setAside: rename',
-        'ShardStore setAside: synchronizeDirectory', 'ShardStore setAside: synchronizeDirectory 2',
+        'RebuildCommand save: synchronizeDirectory', 'RebuildCommand newFolder: makeDirectory',
         'RebuildCommand setStateAside: rename', 'BackupCommand run: makeDirectory', 'BackupCommand run: DirectoryLock'),
     'backups are made by another command, or where they are asked for': (
         'Backup save: removeTree', 'Backup save: makeDirectory', 'Backup save: synchronizeDirectory', 'Backup save: rename',
@@ -50,8 +46,10 @@ NOT_REACHED = {
         'FetchJobFiles remove: synchronizeDirectory', 'FetchJobFiles save: makeDirectory',
         'FetchJobFiles save: saveFile'),
     'only offline recovery does it': (
-        'FragmentRecovery init: makeDirectory', 'FragmentRecovery init: removeTree',
-        'FragmentRecovery init: removeTree 2', 'FragmentRecovery init: synchronize', 'Reassembly decode: writeAll',
+        'FragmentRecovery recover: makeDirectory', 'FragmentRecovery recover: removeTree',
+        'FragmentRecovery recover: removeTree 2', 'FragmentRecovery recover: synchronize', 'Reassembly decode: writeAll',
+        'RootRecords adoptNewer: rename', 'RootRecords adoptNewer: synchronizeDirectory',
+        'ShardDirectory addAll: synchronize',
         'Reassembly save: FileDescriptor', 'Reassembly save: removeFile', 'Reassembly save: rename',
         'Reassembly save: synchronize', 'Reassembly save: synchronizeDirectory', 'ShardDirectory add: rename',
         'ShardDirectory init: makeDirectory', 'ShardDirectory init: removeTree',
@@ -69,7 +67,11 @@ BY_CHANCE = {
     'StagingArea restore: makeDirectory', 'StagingArea restore: removeFile', 'StagingArea restore: rename',
     'StagingArea copy: FileDescriptor', 'StagingArea copy: writeAll',
     'StagingArea copy: synchronize', 'ShardStore renew: link', 'ShardStore renew: rename',
-    'ShardStore renew: synchronizeDirectory'}
+    'ShardStore renew: synchronizeDirectory',
+    'UnknownFiles setAside: makeDirectory', 'UnknownFiles setAside: makeDirectory 2', 'RootRecords setAside: rename',
+    'RootRecords setAside: synchronizeDirectory', 'RootRecords setAside: synchronizeDirectory 2',
+    'ShardStore setAside: rename', 'ShardStore setAside: synchronizeDirectory',
+    'ShardStore setAside: synchronizeDirectory 2'}
 LOGGING = re.compile(r'\blog(?:ger)?\.')
 LABEL = re.compile(r'\s*(\w+)\s*:')
 

@@ -5,7 +5,7 @@ import Pinset
 /// The result of one request to another peer's peer port.
 package enum PeerProbe: Equatable, Sendable {
     /// The offset is the remote clock minus the local clock.
-    case reachable(clockOffsetMilliseconds: Int64)
+    case reachable(clockOffsetMilliseconds: Int64, disk: DiskStatus? = nil)
     case unreachable(cause: String)
 
     package var failure: String? {
@@ -14,6 +14,9 @@ package enum PeerProbe: Equatable, Sendable {
 }
 
 extension LivenessMonitor {
+    /// What a probe of this peer would report about its disk.
+    package var localDisk: DiskStatus { reconciler.diskStatus }
+
     /// Concurrently probes the other members that are recorded as up. Needs no quorum.
     package func probeMembers(timeout: Duration) async throws -> [PeerID: PeerProbe] {
         guard let client else { return [:] }
@@ -39,10 +42,11 @@ extension LivenessMonitor {
         _ member: PeerRecord, through client: any PeerNetwork, timeout: Duration
     ) async -> PeerProbe {
         do {
-            let remote = try await client.clusterInfo(of: member, timeout: timeout).time
+            let info = try await client.clusterInfo(of: member, timeout: timeout)
             let local = LogTime.wallClock().millisecondsSinceEpoch
             return .reachable(
-                clockOffsetMilliseconds: Int64(clamping: remote) - Int64(clamping: local))
+                clockOffsetMilliseconds: Int64(clamping: info.time) - Int64(clamping: local),
+                disk: info.disk)
         } catch PeerError.unreachable(_, let cause) {
             // The HTTP client describes the common causes in its own jargon.
             let plain = [

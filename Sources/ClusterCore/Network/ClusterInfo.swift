@@ -14,6 +14,8 @@ package struct ClusterInfo: Codable, Sendable {
     package var isManaged: Bool
     /// The member's cluster.copies; released peers do not report it.
     package var copies: Int?
+    /// Releases up to 0.2.0 do not report it.
+    package var disk: DiskStatus?
 
     package init(cluster: String, endpoints: [String], isManaged: Bool) {
         self.cluster = cluster
@@ -24,7 +26,7 @@ package struct ClusterInfo: Codable, Sendable {
     }
 
     package enum CodingKeys: String, CodingKey {
-        case cluster, time, endpoints, copies
+        case cluster, time, endpoints, copies, disk
         case stateFormat = "state_format"
         case isManaged = "managed"
     }

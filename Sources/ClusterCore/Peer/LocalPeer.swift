@@ -47,7 +47,8 @@ package final class LocalPeer: Sendable {
         self.log = log
         let live = LiveUploads()
         reconciler = Reconciler(
-            peer: identity.peer, driver: driver, storage: storage, live: live, log: log)
+            peer: identity.peer, driver: driver, storage: storage, live: live,
+            timers: settings.timers, log: log)
         claims = ReplicaClaims(
             id: identity.peer, driver: driver, store: storage.store, received: storage.received,
             live: live, workers: storage.workers, reconciler: reconciler, log: log)
@@ -139,7 +140,7 @@ package final class LocalPeer: Sendable {
 
     private func makeWorkers() -> [any BackgroundWorker] {
         [
-            reconciler, reconciler.recorder,
+            reconciler, reconciler.recorder, reconciler.fileCheck,
             ClosureWorker(name: "capacity", capacity.reportCapacity),
             ClosureWorker(name: "liveness", liveness.reportLostPeers),
             ClosureWorker(name: "log-trim") { [history, settings, log] monitor in

@@ -24,7 +24,7 @@ struct StartupCheck: Sendable {
             guard isAlone else { return }
             let present = Set(store.copies.map(\.shard))
             let missing = try await driver.read { [roots, id] state in
-                roots.missing(from: state, on: id, with: present)
+                try roots.missing(from: state, on: id, with: present)
             }
             if missing.isEmpty { return }
             throw StateOutdated(path: driver.statePath, records: missing.map(roots.path))
@@ -112,7 +112,8 @@ struct StateMismatch: Error, CustomStringConvertible {
             return """
                 \(what), but the cluster state lists neither this peer nor its shards, and starting \
                 would delete them; connect to their original cluster, or, to discard them, move the \
-                directories shards and roots away
+                directories shards and roots away. If every peer has lost its state, see \
+                `ingestd recover --help`
                 """
         }
         guard members.isEmpty else {

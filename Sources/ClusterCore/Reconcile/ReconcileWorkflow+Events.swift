@@ -32,7 +32,10 @@ extension ReconcileWorkflow {
     package enum Event: Sendable {
         /// The files on disk at startup. Send it after a first `check` has aborted the uploads of
         /// the previous process, whose commands could otherwise still reach the log.
-        case started(files: [ShardCopyID], claimed: Set<ShardCopyID>, time: LogTime)
+        /// A new state has never been compared with this disk, and may be older than its files.
+        case started(
+            files: [ShardCopyID], claimed: Set<ShardCopyID>, time: LogTime, isStateNew: Bool = false
+        )
         /// The state changed; `nil` if it is unknown where. A `check` must follow.
         case changed(ChangeSet?)
         /// Requests the pending work, once the actions of the previous `check` are complete.
@@ -63,8 +66,10 @@ extension ReconcileWorkflow {
         case rename(ShardCopyID, generation: Int)
         /// Logs that an unlisted file stays because its shard may need it.
         case reportKept(ShardCopyID)
-        /// Deletes a file of a previous process, unless it is claimed.
+        /// Deletes a surplus file of a previous process, unless it is claimed.
         case removeUnknown(ShardCopyID)
+        /// Moves files that the state does not account for out of the store.
+        case setAside([ShardCopyID])
         /// Deletes a file, unless it has been claimed since `lastClaim`.
         case remove(ShardCopyID, lastClaim: UInt64)
         /// Answered by `released`, unless the file is claimed.

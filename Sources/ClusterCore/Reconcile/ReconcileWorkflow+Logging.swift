@@ -15,7 +15,7 @@ extension ReconcileWorkflow.Action {
                 "keeping an unlisted replica because its shard is under-replicated",
                 metadata: ["shard": "\(copy.shard)"])
         case .removeUnknown(let copy):
-            log.notice("removing an unreferenced shard file", metadata: ["shard": "\(copy.shard)"])
+            log.notice("removing a surplus shard file", metadata: ["shard": "\(copy.shard)"])
         case .propose(.markDamaged(_, let shard, let generation)):
             log.error(
                 "a replica assigned to this peer is missing from disk",

@@ -3,13 +3,16 @@ import Pinset
 import ShardStorage
 
 extension ReconcileWorkflow {
-    /// Compares all files with the state: deletes leftovers and reports missing replicas.
+    /// Compares all files with the state: reports missing replicas, deletes surplus ones and sets
+    /// aside the files that the state does not account for.
     mutating func sweep(
-        _ files: [ShardCopyID], claimed: Set<ShardCopyID>, at time: LogTime, in state: PinsetState
+        _ files: [ShardCopyID], claimed: Set<ShardCopyID>, at time: LogTime, isStateNew: Bool,
+        in state: PinsetState
     ) -> [Action] {
         var unlisted = Set(files)
         var missing: [CID: Int] = [:]
         var actions: [Action] = []
+        var unaccounted: [ShardCopyID] = []
         for held in state.holdings(of: peer).copies {
             let copy = ShardCopyID(shard: held.shard, generation: held.generation)
             let isPresent = unlisted.remove(copy) != nil
@@ -27,10 +30,15 @@ extension ReconcileWorkflow {
             } else if state.lacksCopy(of: copy.shard, on: peer) {
                 kept[copy.shard, default: []].insert(copy.generation)
                 actions.append(.reportKept(copy))
-            } else {
+            } else if !isStateNew, let shard = state.shard(copy.shard), shard.copy(on: peer) == nil
+            {
+                // Other peers have stored the shard since this one lost its replica.
                 actions.append(.removeUnknown(copy))
+            } else {
+                unaccounted.append(copy)
             }
         }
+        if !unaccounted.isEmpty { actions.append(.setAside(unaccounted)) }
         return actions + report(missing, at: max(state.logTime, time))
     }
 

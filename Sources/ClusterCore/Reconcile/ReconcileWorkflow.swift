@@ -57,9 +57,9 @@ package struct ReconcileWorkflow: Sendable {
 
     package mutating func step(_ event: Event, in state: PinsetState) -> [Action] {
         switch event {
-        case .started(let files, let claimed, let time):
+        case .started(let files, let claimed, let time, let isStateNew):
             hasStarted = true
-            return sweep(files, claimed: claimed, at: time, in: state)
+            return sweep(files, claimed: claimed, at: time, isStateNew: isStateNew, in: state)
         case .check(let activity):
             let files = hasStarted ? checkFiles(activity, in: state) : []
             return files + checkUploads(activity, in: state)
@@ -104,7 +104,7 @@ package struct ReconcileWorkflow: Sendable {
         // Every check derives these again.
         case .propose, .releaseUpload: break
         // Their failure stops the startup.
-        case .suspect, .rename, .reportKept, .removeUnknown: break
+        case .suspect, .rename, .reportKept, .removeUnknown, .setAside: break
         }
     }
 

@@ -16,6 +16,8 @@ package final class Reconciler: BackgroundWorker {
     package let monitor = WorkerMonitor(name: "reconcile")
     /// A worker of its own, because its first pass over all records would delay deletions.
     package let recorder: RootRecorder
+    let fileCheck: FileCheck
+    private let unknownFiles: UnknownFiles
     private let peer: PeerID
     private let driver: any ReplicatedState
     private let storage: LocalStorage
@@ -33,7 +35,7 @@ package final class Reconciler: BackgroundWorker {
 
     init(
         peer: PeerID, driver: any ReplicatedState, storage: LocalStorage, live: LiveUploads,
-        log: Logger
+        timers: Timers, log: Logger
     ) {
         self.peer = peer
         self.driver = driver
@@ -41,6 +43,9 @@ package final class Reconciler: BackgroundWorker {
         self.live = live
         self.log = log
         recorder = RootRecorder(peer: peer, driver: driver, roots: storage.roots, log: log)
+        unknownFiles = UnknownFiles(storage: storage, log: log)
+        fileCheck = FileCheck(
+            storage: storage, recorder: recorder, interval: timers.housekeeping * 4, log: log)
         workflow = Mutex(ReconcileWorkflow(peer: peer))
     }
 
@@ -51,6 +56,13 @@ package final class Reconciler: BackgroundWorker {
     var removedFiles: Set<DroppedShard> { unconfirmedDrops.withLock { $0 } }
 
     var keptCopies: Set<ShardCopyID> { workflow.withLock { $0.keptCopies } }
+
+    package var diskStatus: DiskStatus {
+        let (count, error) = recorder.overdue
+        return DiskStatus(
+            missingRecordCount: count, recordError: error,
+            unknownShardCount: fileCheck.unknownShardCount)
+    }
 
     /// Schedules a check.
     package func wake() { wakeups.continuation.yield() }
@@ -63,21 +75,32 @@ package final class Reconciler: BackgroundWorker {
         try await handle(.check(activity))
     }
 
-    /// Deletes what the previous process left behind and reports missing replicas.
+    /// Compares the files with the state, and reports missing replicas.
     ///
-    /// - Parameter isStateOfOthers: The state comes from a cluster. If it is new, the files that
-    ///   it does not know are moved aside.
+    /// - Parameter isStateOfOthers: The state comes from a cluster.
     func sweep(isStateOfOthers: Bool) async throws {
-        if isStateOfOthers, try !driver.isSettled() {
-            try await UnknownFiles(peer: peer, driver: driver, storage: storage, log: log)
-                .setAside()
-            try driver.markSettled()
-        }
+        let isStateNew = try isStateOfOthers && !driver.isSettled()
         let files = storage.store.copies
         let claimed = Set(files.filter { storage.store.isClaimed($0) })
-        for action in try await step(.started(files: files, claimed: claimed, time: .wallClock())) {
-            try await perform(action)
+        let steps = try await step(
+            .started(files: files, claimed: claimed, time: .wallClock(), isStateNew: isStateNew))
+        let hasUnknownShards = steps.contains { if case .setAside = $0 { true } else { false } }
+        // Otherwise such records belong to pins that were deleted while this peer was down.
+        if isStateNew || !isStateOfOthers || hasUnknownShards {
+            let records = storage.roots.uploads
+            let unknown = try await driver.read { state in records.filter { !state.knows($0) } }
+            try await unknownFiles.setAside(records: unknown.sorted())
         }
+        for action in steps {
+            do {
+                try await perform(action)
+            } catch let error as IOError where error.isNoSpace && !isStateNew {
+                // A full disk must not prevent the start. The next one moves the files.
+                guard case .setAside = action else { throw error }
+                log.error("cannot move unknown shard files aside", metadata: ["error": "\(error)"])
+            }
+        }
+        if isStateNew { try driver.markSettled() }
         isSwept.withLock { $0 = true }
         // The catalogue is not open yet, and a full disk must not prevent the start.
         let actions = try await step(.check(ReconcileWorkflow.Activity(liveUploads: self.live.all)))
@@ -222,6 +245,7 @@ package final class Reconciler: BackgroundWorker {
                 _ = store.release(try store.renew(copy, generation: generation))
             }
         case .removeUnknown(let copy): try await workers.run { try store.removeUnknown(copy) }
+        case .setAside(let copies): try await unknownFiles.setAside(copies)
         case .remove(let copy, let lastClaim):
             try await workers.run { try store.removeUnheld(copy, lastClaim: lastClaim) }
         case .reassess(let copy):

@@ -2,17 +2,31 @@ import AsyncSupport
 import Logging
 import Multiformats
 import Pinset
+import PosixIO
 import ShardPlanner
 import ShardStorage
 import Synchronization
 
-/// Keeps this peer's root records equal to the pins in the state.
+/// Keeps a root record of every pinned or restorable layout on this peer.
+///
+/// Each peer derives all records from its own state. Any disk that has a shard therefore has the
+/// records that name it, wherever drains and repairs have moved the shard.
 ///
 /// It writes nothing before cluster version 2: older programs cannot read sequenced records.
 package final class RootRecorder: BackgroundWorker {
+    private struct Backlog {
+        var dirty: Set<UploadID> = []
+        var needsListing = false
+        /// The part of `dirty` whose last write failed.
+        var failed: Set<UploadID> = []
+        var passStart: ContinuousClock.Instant?
+    }
+
     /// Gives the request that changed a pin time to write its record first.
-    private static let refreshDelay = Duration.seconds(2)
-    /// Records examined in one read of the state.
+    private static let refreshDelay = Duration.seconds(1)
+    /// A pass that takes longer is reported.
+    private static let overdueDelay = Duration.seconds(60)
+    /// Records or shards examined in one read of the state.
     private static let sliceCount = 1024
 
     package let monitor = WorkerMonitor(name: "root-records")
@@ -23,7 +37,7 @@ package final class RootRecorder: BackgroundWorker {
     /// The pin in each record that this process has read or written, or `nil` after a failed
     /// write, whose file may be visible without being durable. The lock is never held across I/O.
     private let recorded = Mutex<[UploadID: SavedPin?]>([:])
-    private let dirty = Mutex<Set<UploadID>>([])
+    private let backlog = Mutex(Backlog())
     /// Serializes changes to one file, while most changes to different files run concurrently.
     private let stripes = (0..<32).map { _ in AsyncLock() }
 
@@ -32,6 +46,17 @@ package final class RootRecorder: BackgroundWorker {
         self.driver = driver
         self.roots = roots
         self.log = log
+    }
+
+    /// The number of records that could not be written or that a long pass has yet to create, and
+    /// the last error.
+    var overdue: (count: Int, error: String?) {
+        let (failed, waiting) = backlog.withLock { backlog -> (Set<UploadID>, Set<UploadID>) in
+            let isLate = backlog.passStart.map { .now - $0 > Self.overdueDelay } ?? false
+            return (backlog.failed, isLate ? backlog.dirty : [])
+        }
+        let count = failed.union(waiting.filter { !roots.contains($0) }).count
+        return (count, failed.isEmpty ? nil : monitor.status.lastError?.message)
     }
 
     /// Makes the current pin of a root durable, in one record per shard layout.
@@ -49,8 +74,8 @@ package final class RootRecorder: BackgroundWorker {
         }
     }
 
-    /// Rewrites outdated records: those from version 1, those whose pin was changed through another
-    /// peer, and those whose last write failed.
+    /// Writes missing and outdated records: those from version 1, those of pins that were added or
+    /// changed through another peer, and those whose last write failed.
     package func run() async throws {
         while true {
             try await Task.sleep(for: Self.refreshDelay)
@@ -62,16 +87,7 @@ package final class RootRecorder: BackgroundWorker {
 
     /// Deletes the records of uploads that are neither open nor used by a pin.
     func removeUnused() async throws {
-        let known = Array(roots.uploads)
-        var unused: [UploadID] = []
-        for start in stride(from: 0, to: known.count, by: Self.sliceCount) {
-            unused += try await driver.read { state -> [UploadID] in
-                known[start...].prefix(Self.sliceCount).filter {
-                    ReconcileWorkflow.isRecordUnused($0, in: state)
-                }
-            }
-        }
-        try await remove(unused)
+        try await remove(select(roots.uploads) { ReconcileWorkflow.isRecordUnused($0, in: $1) })
     }
 
     /// Deletes the records of these uploads, where present.
@@ -83,72 +99,160 @@ package final class RootRecorder: BackgroundWorker {
 
     /// - Parameter changes: `nil` if anything may have changed.
     func note(_ changes: ChangeSet?) {
-        if let changes, !changes.settings {
-            updateDirty { $0.formUnion(changes.layouts.filter { roots.contains($0) }) }
-        } else {
+        updateBacklog { backlog in
+            backlog.dirty.formUnion(changes?.layouts ?? [])
             // The activation of version 2 outdates every record.
-            updateDirty { $0.formUnion(roots.uploads) }
+            if changes?.settings ?? true { backlog.needsListing = true }
         }
     }
 
-    private func updateDirty(_ change: (inout Set<UploadID>) -> Void) {
-        dirty.withLock { uploads in
-            change(&uploads)
-            monitor.setBacklog(uploads.count)
+    /// Schedules the records that another program has deleted.
+    func noteDeletedFiles() async throws {
+        let deleted = try await roots.findDeleted()
+        for upload in deleted {
+            // The next pass then reads the file, which may just have been written after all.
+            try await stripe(of: upload).withLock {
+                self.recorded.withLock { if case .some(.some) = $0[upload] { $0[upload] = nil } }
+            }
         }
+        updateBacklog { $0.dirty.formUnion(deleted) }
     }
 
     func refresh() async throws {
-        try await dirty.withLock { Array($0) }.forEachDespiteFailures { upload in
+        backlog.withLock { $0.passStart = .now }
+        defer { backlog.withLock { $0.passStart = nil } }
+        try await listLayoutsIfNeeded()
+        let uploads = backlog.withLock { Array($0.dirty) }
+        try await uploads.forEachDespiteFailures { upload in
             try Task.checkCancellation()
             monitor.setProgress("checking the record of upload \(upload)")
-            updateDirty { _ = $0.remove(upload) }
+            updateBacklog { _ = $0.dirty.remove(upload) }
             try await save(upload)
+            backlog.withLock { _ = $0.failed.remove(upload) }
         }
+    }
+
+    private func updateBacklog(_ change: (inout Backlog) -> Void) {
+        backlog.withLock { backlog in
+            change(&backlog)
+            monitor.setBacklog(backlog.dirty.count)
+        }
+    }
+
+    /// Schedules every layout that this process has not recorded in its current form. Changes during
+    /// the listing arrive through `note`.
+    private func listLayoutsIfNeeded() async throws {
+        let isNeeded = backlog.withLock { backlog in
+            defer { backlog.needsListing = false }
+            return backlog.needsListing
+        }
+        guard isNeeded else { return }
+        var layouts = try await driver.read { $0.allRemovedRoots.flatMap(\.record.uploads) }
+        var cursor: CID?
+        repeat {
+            let page = try await driver.read { [cursor] in
+                $0.roots(after: cursor, limit: Self.sliceCount)
+            }
+            layouts += page.flatMap(\.uploads)
+            cursor = page.count < Self.sliceCount ? nil : page.last?.root
+        } while cursor != nil
+        let changed = try await select(layouts) { self.changedPin(using: $0, in: $1) != nil }
+        updateBacklog { $0.dirty.formUnion(changed) }
+    }
+
+    /// Filters uploads in short reads of the state.
+    private func select(
+        _ uploads: some Sequence<UploadID>,
+        where isIncluded: @escaping @Sendable (UploadID, PinsetState) -> Bool
+    ) async throws -> [UploadID] {
+        let all = Array(uploads)
+        var selected: [UploadID] = []
+        for start in stride(from: 0, to: all.count, by: Self.sliceCount) {
+            selected += try await driver.read { state -> [UploadID] in
+                all[start...].prefix(Self.sliceCount).filter { isIncluded($0, state) }
+            }
+        }
+        return selected
     }
 
     private func removeRecord(of upload: UploadID) async throws {
         // After a merge or a compaction, this may be the only record of the pin.
-        if let root = await roots.loadIfValid(upload)?.commit.root { try await record(root) }
-        try await stripe(of: upload).withLock {
-            self.recorded.withLock { _ = $0.removeValue(forKey: upload) }
-            try await self.roots.remove(upload)
-        }
+        if let root = try await roots.loadIfValid(upload)?.commit.root { try await record(root) }
+        try await stripe(of: upload).withLock { try await self.delete(upload) }
+    }
+
+    private func delete(_ upload: UploadID) async throws {
+        recorded.withLock { _ = $0.removeValue(forKey: upload) }
+        try await roots.remove(upload)
     }
 
     private func uploads(of root: CID) async throws -> [UploadID] {
         try await driver.read { $0.clusterVersion >= 2 ? $0.contentUploads(of: root) : [] }
     }
 
-    /// Writes a record if it is outdated. After a failure, the worker retries.
+    /// The pin that uses a layout, unless this process has already recorded it.
+    private func changedPin(using upload: UploadID, in state: PinsetState) -> SequencedPin? {
+        guard state.clusterVersion >= 2, let pin = state.savedPin(using: upload),
+            pin != recorded.withLock({ $0[upload, default: nil] })
+        else { return nil }
+        return SequencedPin(pin, in: state)
+    }
+
+    /// Writes a record if it is missing or outdated. After a failure, the worker retries.
     private func save(_ upload: UploadID) async throws {
         // A cancelled request has still changed the pin.
         await stripe(of: upload).lockIgnoringCancellation()
         defer { stripe(of: upload).unlock() }
-        let known: SavedPin? = recorded.withLock { $0[upload, default: nil] }
-        let file = try await driver.read { [peer] state -> RootRecordFile? in
-            guard state.clusterVersion >= 2, state.savedPin(using: upload) != known else {
-                return nil
-            }
-            return try RootRecordFile(upload, in: state, on: peer)
-        }
-        guard let file, let current = file.sequenced else { return }
+        guard let current = try await driver.read({ self.changedPin(using: upload, in: $0) })
+        else { return }
         if await isOutdated(upload, by: current) {
-            recorded.withLock { $0[upload] = .some(nil) }
-            do {
-                try await roots.write(file)
-            } catch {
-                updateDirty { _ = $0.insert(upload) }
-                throw error
+            let isNew = !roots.contains(upload)
+            guard let shards = try await shards(of: upload) else { return }
+            try await write(RootRecordFile(upload, pin: current, shards: shards))
+            // The reconciler skips a layout that is released before its first record exists.
+            if isNew, try await !driver.read({ $0.hasContent(of: upload) }) {
+                return try await delete(upload)
             }
-            monitor.recordSuccess()
         }
         recorded.withLock { $0[upload] = current.pin }
     }
 
+    private func write(_ file: RootRecordFile) async throws {
+        recorded.withLock { $0[file.upload] = .some(nil) }
+        do {
+            try await roots.write(file)
+        } catch {
+            updateBacklog {
+                $0.dirty.insert(file.upload)
+                $0.failed.insert(file.upload)
+            }
+            throw error
+        }
+        monitor.recordSuccess()
+    }
+
+    /// Reads a layout in slices; `nil` if it is released meanwhile.
+    private func shards(of upload: UploadID) async throws -> [RootRecordFile.Shard]? {
+        var shards: [RootRecordFile.Shard] = []
+        while true {
+            let slice = try await driver.read {
+                [peer, start = shards.count] state -> [RootRecordFile.Shard]? in
+                guard state.hasContent(of: upload) else { return nil }
+                return state.shards(ofUpload: upload, from: start, limit: Self.sliceCount).map {
+                    RootRecordFile.Shard($0, on: peer)
+                }
+            }
+            guard let slice else { return nil }
+            shards += slice
+            if slice.count < Self.sliceCount { return shards }
+        }
+    }
+
     private func isOutdated(_ upload: UploadID, by current: SequencedPin) async -> Bool {
         if let known = recorded.withLock({ $0[upload] }) { return known != current.pin }
-        guard let stored = await roots.loadIfValid(upload)?.sequenced else { return true }
+        // Replacing an unreadable record is safe: the new one is complete before it takes its place.
+        guard roots.contains(upload), let stored = try? await roots.loadIfValid(upload)?.sequenced
+        else { return true }
         // A sequence from the future belongs to a state that has been replaced.
         return stored.pin != current.pin || stored.sequence > current.sequence
     }

@@ -2,42 +2,51 @@ import Logging
 import Multiformats
 import Pinset
 import PosixIO
+import ShardPlanner
 import ShardStorage
 
-/// Protects files from a state that was just received from other peers. That state may belong to
-/// another cluster or be outdated, so a file that it does not know may be the only replica.
+/// The folder for files that the state does not account for at startup. The state may be outdated
+/// or belong to another cluster, so such a file may be the only replica.
 struct UnknownFiles {
-    let peer: PeerID
-    let driver: any ReplicatedState
     let storage: LocalStorage
     let log: Logger
 
-    func setAside() async throws {
+    /// The name is fixed, so that an interrupted move continues in the same folder.
+    private var folder: String { storage.store.dataDirectory + "/unknown" }
+
+    func countShards() async throws -> Int {
+        try await storage.workers.run { try FileSystem.loadNames(ifPresent: folder + "/shards") }
+            .count
+    }
+
+    /// Moves shard files and root records to the folder. Indexes are derived, so they are deleted.
+    func setAside(_ copies: [ShardCopyID] = [], records: [UploadID] = []) async throws {
         let (store, roots) = (storage.store, storage.roots)
-        let present = store.copies.filter { !store.isClaimed($0) }
-        let records = roots.uploads
-        let (copies, uploads) = try await driver.read { [peer] state in
-            let copies = present.filter {
-                state.shard($0.shard) == nil && state.pendingDrop(of: $0.shard, on: peer) == nil
+        let movedCount = try await storage.workers.run { () -> Int in
+            let indexes = IndexFiles.find(among: copies.compactMap(store.path))
+            var moved: [ShardCopyID] = []
+            for copy in copies {
+                if store.path(of: copy).map(indexes.contains) == true {
+                    try store.removeUnknown(copy)
+                } else {
+                    moved.append(copy)
+                }
             }
-            return (copies, records.filter { !state.knows($0) })
-        }
-        if copies.isEmpty, uploads.isEmpty { return }
-        // The name is fixed, so that an interrupted move continues in the same folder.
-        let folder = store.dataDirectory + "/unknown"
-        try await storage.workers.run {
+            if moved.isEmpty, records.isEmpty { return 0 }
             try FileSystem.makeDirectory(folder)
             for name in ["shards", "roots"] { try FileSystem.makeDirectory("\(folder)/\(name)") }
-            try roots.setAside(Array(uploads), in: folder + "/roots")
-            try store.setAside(copies, in: folder + "/shards")
+            try roots.setAside(records, in: folder + "/roots")
+            try store.setAside(moved, in: folder + "/shards")
+            return moved.count
         }
+        if movedCount == 0, records.isEmpty { return }
         log.warning(
             """
-            moved aside shards and root records that are not in the newly received cluster state. To \
-            inspect them, run: ingestd init --data FOLDER, ingestd rebuild --data FOLDER, ingestd --data FOLDER
+            moved aside files that the state does not list. They may be left from an interrupted \
+            upload, or belong to a dataset that is missing; see "Recover unknown shards" in the manual
             """,
             metadata: [
-                "folder": "\(folder)", "shards": "\(copies.count)", "roots": "\(uploads.count)",
+                "folder": "\(folder)", "shards": "\(movedCount)", "roots": "\(records.count)",
             ])
     }
 }

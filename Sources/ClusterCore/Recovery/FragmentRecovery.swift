@@ -6,39 +6,46 @@ import ShardStorage
 
 /// Decodes erasure-coded shards for a standalone rebuild. Root records list only shards; each
 /// fragment names its shard in its trailer.
-package struct FragmentRecovery {
-    /// The fragment files of wanted shards.
-    package private(set) var fragments: Set<String> = []
-    package private(set) var reassembledCount = 0
+struct FragmentRecovery {
     /// Corrupt fragments, and shards that could not be decoded.
-    package private(set) var warnings: [String] = []
+    private(set) var warnings: [String] = []
+    private let groups: [CID: [String: [String]]]
+    private let workspace: String
 
-    /// Adds the `wanted` shards that are missing from `directory` and have enough fragments there.
+    /// Finds the fragments of the `wanted` shards.
     ///
     /// - Parameter workspace: A folder on the same disk, which is replaced and then removed.
+    init(_ wanted: Set<CID>, in directory: ShardDirectory, workspace: String) {
+        let others = directory.files.filter { !wanted.contains($0.key) }.values.joined()
+        groups = Self.group(others.map(\.path)).filter { wanted.contains($0.key) }
+        self.workspace = workspace
+    }
+
+    var paths: Set<String> { Set(groups.values.flatMap { $0.values.joined() }) }
+
+    func hasFragments(of shard: CID) -> Bool { groups[shard] != nil }
+
+    /// Adds a verified file of the shard to `directory`; `nil` if too few fragments are intact.
+    ///
     /// - Throws: If the codec is not installed or the output cannot be written. Nothing is lost,
     ///   and the next attempt continues.
-    package init(_ wanted: Set<CID>, in directory: inout ShardDirectory, workspace: String) throws {
-        let others = directory.paths.filter { !wanted.contains($0.key.shard) }.map(\.value)
-        let groups = Self.group(others + directory.duplicates).filter { wanted.contains($0.key) }
-        fragments = Set(groups.values.flatMap { $0.values.joined() })
-        let missing = Set(groups.keys).subtracting(directory.paths.keys.map(\.shard))
-        if missing.isEmpty { return }
+    mutating func recover(
+        _ shard: CID, into directory: inout ShardDirectory
+    ) throws -> ShardDirectory.File? {
+        guard let schemes = groups[shard] else { return nil }
         try ErasureCodec.checkAvailable()
         try FileSystem.removeTree(workspace)
         try FileSystem.makeDirectory(workspace)
         let output = workspace + "/shard.car"
-        for shard in missing.sorted() {
-            // A shard has several schemes during a conversion.
-            for (_, paths) in groups[shard, default: [:]].sorted(by: { $0.key < $1.key }) {
-                guard try reassemble(shard, from: paths, to: output) else { continue }
-                try directory.add(output, as: ShardCopyID(shard: shard, generation: 0))
-                reassembledCount += 1
-                break
-            }
+        var file: ShardDirectory.File?
+        // A shard has several schemes during a conversion.
+        for (_, paths) in schemes.sorted(by: { $0.key < $1.key }) where file == nil {
+            guard try reassemble(shard, from: paths, to: output) else { continue }
+            file = try directory.add(output, as: ShardCopyID(shard: shard, generation: 0))
+            try directory.synchronize()
         }
-        try directory.synchronize()
         try FileSystem.removeTree(workspace)
+        return file
     }
 
     /// Fragment files by shard and scheme.

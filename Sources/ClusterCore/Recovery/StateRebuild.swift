@@ -45,11 +45,17 @@ package struct StateRebuild {
     }
 
     /// Every data shard that a rebuild from these sources may need.
-    package static func shards(namedBy records: [StoredRootRecord], backup: PinsetState?) -> Set<
-        CID
-    > {
-        let saved = backup?.shards(limit: .max).map(\.description.cid) ?? []
-        return Set(records.lazy.flatMap(\.file.shards).map(\.description.cid)).union(saved)
+    package static func shards(
+        namedBy records: [StoredRootRecord], backup: PinsetState?
+    ) -> [CID: ShardDescription] {
+        var shards: [CID: ShardDescription] = [:]
+        for shard in backup?.shards(limit: .max) ?? [] {
+            shards[shard.description.cid] = shard.description
+        }
+        for shard in records.lazy.flatMap(\.file.shards) {
+            shards[shard.description.cid] = shard.description
+        }
+        return shards
     }
 
     private func matches(_ backup: PinsetState, _ pins: [SavedPin], _ copies: [ShardCopyID]) -> Bool

@@ -8,7 +8,7 @@ extension HealthModel {
 
     var clockIssues: [HealthIssue] {
         var offsets: [PeerID: Int64] = [observed.observer: 0]
-        for case (let peer, .reachable(let milliseconds)) in observed.probes {
+        for case (let peer, .reachable(let milliseconds, _)) in observed.probes {
             offsets[peer] = milliseconds / 1000
         }
         // The median identifies the wrong clock even if it is the observer's own.

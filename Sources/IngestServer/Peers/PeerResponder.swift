@@ -66,6 +66,7 @@ package struct PeerResponder: HTTPResponder {
         case .clusterInfo:
             var info = self.info()
             info.stateFormat = UInt64(try await peer.driver.read { $0.clusterVersion })
+            info.disk = peer.reconciler.diskStatus
             return try .json(info)
         case .state: return try await state().paced(on: context.channel.eventLoop)
         case .appliedIndex: return Self.ok(ByteBuffer(string: "\(peer.driver.position.applied)"))

@@ -127,6 +127,7 @@ final class SimulatedReconciler: Adapter {
             let renamed = try await store.renew(copy, generation: generation)
             store.unclaim(renamed)
         case .removeUnknown(let copy): try await store.remove(copy)
+        case .setAside(let copies): for copy in copies { try await store.remove(copy) }
         case .remove(let copy, let lastClaim): try await store.remove(copy, lastClaim: lastClaim)
         case .reassess(let copy):
             guard store.claims[copy] == nil else { return }

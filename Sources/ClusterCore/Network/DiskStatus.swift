@@ -1,0 +1,23 @@
+/// The problems of a peer's data directory that the replicated state does not show.
+package struct DiskStatus: Codable, Equatable, Sendable {
+    /// Root records that could not be written, or that have been waiting for a long time.
+    package var missingRecordCount: Int
+    /// The last error in writing one of them.
+    package var recordError: String?
+    /// Shard files that a start has set aside.
+    package var unknownShardCount: Int
+
+    package init(
+        missingRecordCount: Int = 0, recordError: String? = nil, unknownShardCount: Int = 0
+    ) {
+        self.missingRecordCount = missingRecordCount
+        self.recordError = recordError
+        self.unknownShardCount = unknownShardCount
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case missingRecordCount = "missing_records"
+        case recordError = "record_error"
+        case unknownShardCount = "unknown_shards"
+    }
+}

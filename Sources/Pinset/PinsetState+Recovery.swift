@@ -1,0 +1,48 @@
+import Multiformats
+import ShardPlanner
+
+/// Queries and offline changes for recovery.
+extension PinsetState {
+    /// The bytes on all peers that only removed, restorable pins hold. Fragment padding is omitted.
+    package var removedByteCount: Int {
+        let groups = placements.groups {
+            $0.kind == .data && $0.isCommitted && !$0.isPinned && !$0.isInOpenUpload
+        }
+        return groups.reduce(into: 0) { sum, group in
+            guard group.uses.keys.contains(where: hasContent) else { return }
+            let size = group.total.fileByteCount
+            for _ in group.placement.replicas { sum.addClamping(size) }
+            for coding in group.placement.codings {
+                for _ in coding.fragments.joined() {
+                    sum.addClamping(size / coding.scheme.dataCount)
+                }
+            }
+        }
+    }
+
+    /// Pins the roots whose expiry or restore period has elapsed permanently, outside the log.
+    ///
+    /// A state from a backup does not know whether a deadline was extended later, and would delete
+    /// the data as soon as it is used.
+    ///
+    /// - Returns: The affected roots, ascending.
+    package mutating func discardDeadlines(elapsedAt time: LogTime) -> [CID] {
+        var revived: Set<CID> = []
+        // Of several removals of one root, the last is restored.
+        for removal in Array(rootIndex.removalEnds.prefix { $0.time <= time }).reversed() {
+            guard let root = removedRoots[removal.key]?.record.root, roots[root] == nil,
+                let pin = takeRemoved(removal.key)?.record
+            else { continue }
+            setPin(pin)
+            revived.insert(root)
+        }
+        for expiry in Array(rootIndex.expiries.prefix { $0.time <= time }) {
+            guard var pin = roots[expiry.key] else { continue }
+            pin.options.expireAt = nil
+            setPin(pin)
+            revived.insert(pin.root)
+        }
+        _ = effects.drain()
+        return revived.sorted()
+    }
+}
