@@ -79,6 +79,11 @@ struct StatusSnapshot {
                 "\(shards.total.counting("shard")): \(belowMinimum) under-replicated, "
                     + "\(shards.overReplicated) over-replicated")
         }
+        if let distinct = report?.distinctShards, distinct != shards?.total {
+            lines.append(
+                "distinct shards: \(distinct), counting shared shards once and including uploads "
+                    + "and removed pins")
+        }
         return lines
     }
 

@@ -15,6 +15,8 @@ package struct HealthReport: Equatable, Sendable, Codable {
     package var shards: ShardCounts
     /// Whether each voter's etcd member works, by peer ID; `nil` if unknown or not peer-managed.
     package var voters: [String: Bool]?
+    /// Unlike `shards`, counts a shared shard once and includes uploads and restorable roots.
+    package var distinctShards: Int?
     /// Shards that are stored as fragments.
     package var codedShards: Int?
     /// The minimum over all readable shards; `nil` if there are none.
@@ -23,6 +25,7 @@ package struct HealthReport: Equatable, Sendable, Codable {
     private enum CodingKeys: String, CodingKey {
         case health, quorum, issues, notes, roots, shards, voters
         case clusterVersion = "cluster_version"
+        case distinctShards = "distinct_shards"
         case codedShards = "erasure_coded_shards"
         case toleratedFailures = "tolerated_failures"
     }

@@ -11,6 +11,7 @@ struct HealthIssue {
         case shardsOffline = "shards_offline"
         case underReplicated = "under_replicated"
         case corruptReplicas = "corrupt_replicas"
+        case rootRecordsMissing = "root_records_missing"
         case erasureUnavailable = "erasure_unavailable"
         case peerDown = "peer_down"
         case peerUnreachable = "peer_unreachable"

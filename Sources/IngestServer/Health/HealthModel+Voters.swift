@@ -19,7 +19,7 @@ extension HealthModel {
         case .known(let voters):
             let ids = voters.keys.sorted()
             let broken = ids.filter { voters[$0] == false && !offline.contains($0) }
-            return [shortage(of: ids), concentration(of: ids)].compactMap { $0 }
+            return [shortage(among: voters), concentration(of: ids)].compactMap { $0 }
                 + broken.map(unreachableVoter)
         }
     }
@@ -54,17 +54,24 @@ extension HealthModel {
             remedy: remedy, peers: missing)
     }
 
-    private func shortage(of voters: [PeerID]) -> HealthIssue? {
+    private func shortage(among voters: [PeerID: Bool]) -> HealthIssue? {
         let expected = VoterPlan.wantedCount(hosts: observed.members.map(Self.host))
         guard voters.count < expected else { return nil }
-        let others = observed.members.map(\.peer).filter { !voters.contains($0) }
+        let failed = voters.filter { !$0.value || offline.contains($0.key) }.keys.sorted()
+        let tolerated = max(0, (voters.count - 1) / 2 - failed.count)
+        let others = observed.members.map(\.peer).filter { voters[$0] == nil }
+        let remedy =
+            failed.isEmpty
+            ? "wait a minute after a join; if it persists, check that \(labels(others)) can run "
+                + "etcd (see the log), with the same etcd version as the voters and open etcd ports"
+            : "etcd adds no voter while one has failed; restore \(labels(failed)), or run "
+                + "`ingest-cli peers drain` and `ingest-cli peers rm` if the failure is permanent"
+        let failures = failed.isEmpty ? "voter failure" : "more voter failure"
         return HealthIssue(
             code: .tooFewVoters,
             message: "the cluster has \(voters.count.counting("voter")) instead of \(expected) and "
-                + "tolerates \(((voters.count - 1) / 2).counting("voter failure"))",
-            remedy: "wait a minute after a join; if it persists, check that \(labels(others)) "
-                + "can run etcd (see the log), with the same etcd version as the voters and open etcd ports",
-            peers: others)
+                + "tolerates \(tolerated.counting(failures))",
+            remedy: remedy, peers: failed.isEmpty ? others : failed)
     }
 
     private func unreachableVoter(_ peer: PeerID) -> HealthIssue {

@@ -5,8 +5,6 @@ import Pinset
 
 /// Turns observations into a health report. It performs no I/O and reads no clock.
 struct HealthModel {
-    private static let nearlyFullFraction = 0.9
-
     let observed: HealthObservations
     let offline: Set<PeerID>
 
@@ -17,19 +15,21 @@ struct HealthModel {
 
     var report: HealthReport {
         let groups: [[HealthIssue]] = [
-            consensusIssues, dataIssues, codecIssues, peerIssues, clockIssues, drainIssues,
-            capacityIssues,
+            consensusIssues, dataIssues, recordIssues, codecIssues, peerIssues, clockIssues,
+            drainIssues, spaceIssues, modeIssues,
         ]
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
             clusterVersion: observed.clusterVersion, issues: issues.map(\.document),
-            notes: voterNotes + replicaNotes + versionNotes, roots: observed.roots.rootCounts,
+            notes: voterNotes + replicaNotes + unknownFileNotes + versionNotes,
+            roots: observed.roots.rootCounts,
             shards: .init(observed.roots.shards),
             voters: observed.voters.members.map { voters in
                 Dictionary(uniqueKeysWithValues: voters.map { ($0.key.description, $0.value) })
             })
         report.toleratedFailures = observed.roots.toleratedFailures.map { ToleratedFailures($0) }
+        report.distinctShards = observed.distinctShardCount
         report.codedShards = observed.codedShardCount
         return report
     }
@@ -46,7 +46,8 @@ struct HealthModel {
 
     private var dataIssues: [HealthIssue] {
         let repair =
-            "wait for repair, which replaces a down peer's replicas after cluster.grace-period; if it makes "
+            repairSpaceRemedy
+            ?? "wait for repair, which replaces a down peer's replicas after cluster.grace-period; if it makes "
             + "no progress, add peers or capacity, or change the pin with `ingest-cli pin update`"
         let shards = [
             shardIssue(
@@ -117,7 +118,8 @@ struct HealthModel {
                 return HealthIssue(
                     code: .peerDown, message: "peer \(label(member.peer)) is down",
                     remedy: observed.hasQuorum
-                        ? "start it; if it is permanently lost, remove it with `ingest-cli peers rm`"
+                        ? "start it; if it is permanently lost, run `ingest-cli peers drain`, then "
+                            + "`ingest-cli status --wait 1h`, then `ingest-cli peers rm`"
                         : restart,
                     peers: [member.peer])
             }
@@ -150,31 +152,12 @@ struct HealthModel {
         }
     }
 
-    private var capacityIssues: [HealthIssue] {
-        var issues = observed.members.filter(Self.isNearlyFull).map { member in
+    private var modeIssues: [HealthIssue] {
+        guard observed.isReadOnly else { return [] }
+        return [
             HealthIssue(
-                code: .nearlyFull, message: "peer \(label(member.peer)) is nearly full",
-                remedy: "remove pins, add capacity or run `ingest-cli rebalance`",
-                peers: [member.peer])
-        }
-        if let failure = observed.placementFailure, observed.hasQuorum {
-            issues.append(
-                HealthIssue(
-                    code: .noCapacity, message: "uploads with default options are rejected",
-                    remedy: failure))
-        }
-        if observed.isReadOnly {
-            issues.append(
-                HealthIssue(
-                    code: .readOnly, message: "the cluster is read-only",
-                    remedy: "allow writes with `ingest-cli read-only off`"))
-        }
-        return issues
-    }
-
-    private static func isNearlyFull(_ member: PeerRecord) -> Bool {
-        let taken = Double(member.usedByteCount) + Double(member.reservedByteCount)
-        return member.capacityByteCount == 0
-            || taken > nearlyFullFraction * Double(member.capacityByteCount)
+                code: .readOnly, message: "the cluster is read-only",
+                remedy: "allow writes with `ingest-cli read-only off`")
+        ]
     }
 }

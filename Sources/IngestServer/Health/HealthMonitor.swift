@@ -13,6 +13,7 @@ struct HealthMonitor: Sendable {
 
     let localID: PeerID
     private let driver: any ReplicatedState
+    private let liveness: LivenessMonitor
     private let defaultReplicas: Int
     private let defaultErasure: ErasureParameters?
     private let peerProbe: SharedProbe<[PeerID: PeerProbe]>
@@ -27,6 +28,7 @@ struct HealthMonitor: Sendable {
     ) {
         self.localID = localID
         self.driver = driver
+        self.liveness = liveness
         self.defaultReplicas = defaultReplicas
         self.defaultErasure = defaultErasure
         peerProbe = SharedProbe(
@@ -52,6 +54,7 @@ struct HealthMonitor: Sendable {
         let hasQuorum = try await quorum
         var observed = try await observeState()
         observed.probes = probes
+        observed.disk = liveness.localDisk
         observed.hasQuorum = hasQuorum
         observed.voters = try await listed
         observed.roots = try await driver.read { [offline = observed.offline] in
@@ -95,6 +98,8 @@ struct HealthMonitor: Sendable {
         let policy = try AllocationPolicy(defaultRedundancy())
         return try await driver.read { [id = localID] state in
             var observed = HealthObservations(observer: id, members: state.members)
+            observed.distinctShardCount = state.shardCount
+            observed.removedByteCount = state.removedByteCount
             observed.codedShardCount = state.codedShardCount
             observed.drainStalls = state.drainStalls
             observed.clusterVersion = state.clusterVersion

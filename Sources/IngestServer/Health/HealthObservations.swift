@@ -23,7 +23,12 @@ struct HealthObservations: Sendable {
     var hasQuorum = true
     var voters = Voters.unmanaged
     var roots = RootSurvey()
+    /// The observer's own disk. Those of the other peers are in `probes`.
+    var disk = DiskStatus()
+    var distinctShardCount = 0
     var codedShardCount = 0
+    /// The space that removed pins hold until their restore period ends.
+    var removedByteCount = 0
     var drainStalls: [DrainStall] = []
     var clusterVersion = ClusterVersion.newest
     var isReadOnly = false

@@ -1,0 +1,36 @@
+import ClusterCore
+import IngestAPI
+import Multiformats
+
+extension HealthModel {
+    var recordIssues: [HealthIssue] {
+        disks.filter { $0.disk.missingRecordCount > 0 }.map { peer, disk in
+            let records = disk.missingRecordCount.counting("root record")
+            let cause = disk.recordError.map { " (\($0))" } ?? ""
+            return HealthIssue(
+                code: .rootRecordsMissing,
+                message: "peer \(label(peer)) has not saved \(records)\(cause), so its disk "
+                    + "cannot be used to rebuild those pins",
+                remedy: disk.recordError == nil
+                    ? "wait for its root-records worker; `ingest-cli workers` shows the progress"
+                    : "free space on its disk or fix the error; the peer retries automatically",
+                peers: [peer])
+        }
+    }
+
+    var unknownFileNotes: [String] {
+        disks.filter { $0.disk.unknownShardCount > 0 }.map { peer, disk in
+            "peer \(label(peer)) has set aside \(disk.unknownShardCount.counting("shard file")) in "
+                + "the folder 'unknown' of its data directory; delete the folder if no dataset is "
+                + "missing and `ingest-cli verify --all` succeeds"
+        }
+    }
+
+    private var disks: [(peer: PeerID, disk: DiskStatus)] {
+        var found = [(peer: observed.observer, disk: observed.disk)]
+        for case (let peer, .reachable(_, let disk?)) in observed.probes {
+            found.append((peer, disk))
+        }
+        return found.sorted { $0.peer < $1.peer }
+    }
+}
