@@ -378,15 +378,13 @@ def any_peer_killed_at_a_random_moment_costs_copies_only_for_a_while(bench):
     rounds, repairs = bench.scaled(max(3, bench.options.kills // 10), reduced=1), []
     sizes = bench.scaled([30 * MIB, *[1_000_003] * 12, 0, 6 * MIB], reduced=[14 * MIB, 1_000_003, 0, 2 * MIB])
     files = dataset('any peer', *sizes)
-    # A single kill comes late, so that the peer has replicas to lose.
-    earliest = bench.scaled(0, reduced=3 * SHARD_BYTES)
     arguments = ['--grace-period', '%ds' % GRACE_SECONDS, '--repair-rate', str(REPAIR_BYTES_PER_SECOND)]
     with bench.daemon() as alone:
         undisturbed = add(alone.api, entries(files), is_chunked=True, shard_size=SHARD_BYTES).root
     with Cluster(bench, arguments=arguments) as cluster:
         for number in range(rounds):
             through, killed = bench.random.sample(cluster.peers, 2)
-            moment, delay = bench.random.randrange(earliest, sum(sizes)), bench.random.uniform(0, 0.1)
+            moment, delay = bench.random.randrange(sum(sizes)), bench.random.uniform(0, 0.1)
             try:
                 repair = upload_with_a_kill(cluster, files, through, killed, moment, delay)
                 expect(repair.root == undisturbed, 'the root is %s, without a kill %s', repair.root, undisturbed)
@@ -428,6 +426,9 @@ def upload_with_a_kill(cluster, files, through, killed, moment, delay):
             cluster.add, {name: noticed(content) for name, content in files.items()},
             through=cluster.peers.index(through), **copies(2))
         expect(reached.wait(60), 'the upload stands still')
+        if cluster.bench.is_reduced:
+            # The only kill must cost replicas, and socket buffers let the client run several shards ahead.
+            eventually(lambda: len(killed.shard_paths) > 1 or upload.done(), 'the peer receives no shards')
         time.sleep(delay)
         victim = killed.id
         killed.kill()
