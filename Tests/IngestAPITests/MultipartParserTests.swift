@@ -106,6 +106,7 @@ struct MultipartParserTests {
         }
         let usual = "Content-Disposition: form-data; name=\"file\"; filename=\"f\""
         #expect(refusal(usual) == nil)
+        #expect(refusal(usual, "Content-Type: ") == nil)
         #expect(refusal("not a header field", usual) == .headerFieldWithoutColon)
         #expect(refusal(": value", usual) == .headerFieldName)
         #expect(refusal("X : value", usual) == .headerFieldName)

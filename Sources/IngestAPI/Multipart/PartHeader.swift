@@ -184,6 +184,8 @@ private struct PartType {
 }
 
 private func readType(_ value: UnsafeRawBufferPointer) throws(MultipartProblem) -> PartType {
+    // Like Kubo, treat an empty field as an absent one.
+    if value.isEmpty { return PartType() }
     do throws(HeaderValueError) {
         var reader = HeaderValueReader(value)
         let essence = try reader.value()
