@@ -7,6 +7,7 @@ import Multiformats
 import NIOCore
 import Pinset
 import Telemetry
+import UploadService
 
 /// `GET /ipfs/{cid}[/path]`: blocks, archives and the plain bytes of files, every block verified on
 /// its way out.
@@ -65,7 +66,7 @@ struct ContentRoute: Sendable {
             switch query.format {
             case .raw: response = try raw(content.block, range)
             case .archive: response = archive(content, path: resolution.blocksOnTheWay, query)
-            case .tar: response = try tar(content)
+            case .tar: response = try await tar(content)
             case .plain where !query.requiredTypes.isEmpty:
                 response = try encoded(content, as: query.requiredTypes, range)
             case .plain:
@@ -163,10 +164,15 @@ struct ContentRoute: Sendable {
             status: .ok, headers: [.contentType: type, .acceptRanges: "none"], body: body)
     }
 
-    private func tar(_ content: Content) throws -> Response {
+    private func tar(_ content: Content) async throws -> Response {
         _ = try UnixFSNode(requested: content.cid, block: content.block)
+        // The time of the pin keeps repeated downloads identical.
+        let pinned = try await content.dataset.loadPinTime()
+        let time = pinned.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) } ?? .now
         let body = ContentWriter.body(reader: reader, metrics: metrics) { output in
-            try await output.writeTar(content, named: Array(content.cid.description.utf8))
+            try await output.writeTar(
+                content, named: Array(content.cid.description.utf8),
+                mtime: UnixFSTime(seconds: time.seconds))
         }
         return Response(
             status: .ok, headers: [.contentType: "application/x-tar", .acceptRanges: "none"],

@@ -8,17 +8,24 @@ extension ContentWriter {
     /// Writes a file or directory tree as a tar archive with one top-level entry.
     ///
     /// - Parameter mtime: For entries that have none.
-    func writeTar(_ content: Content, named name: [UInt8], mtime: UnixFSTime? = nil) async throws {
-        try await writeTarEntry(
-            content.cid, block: content.block, at: TreePath([name]), mtime: mtime,
-            from: content.blocks(.all))
+    func writeTar(_ content: Content, named name: [UInt8], mtime: UnixFSTime) async throws {
+        var isInsideFile = false
+        do {
+            try await writeTarEntry(
+                content.cid, block: content.block, at: TreePath([name]), mtime: mtime,
+                from: content.blocks(.all), isInsideFile: &isInsideFile)
+        } catch {
+            // A short file is an error for every reader. The first error is the one to report.
+            if !isInsideFile { try? await self.write(TarHeader.truncationMarker) }
+            throw error
+        }
         try await write(TarHeader.endOfArchive)
     }
 
     /// - Parameter given: `nil` to take the entry's block from the stream.
     private func writeTarEntry(
-        _ cid: CID, block given: ByteBuffer?, at path: TreePath, mtime: UnixFSTime?,
-        from blocks: BlockStream
+        _ cid: CID, block given: ByteBuffer?, at path: TreePath, mtime: UnixFSTime,
+        from blocks: BlockStream, isInsideFile: inout Bool
     ) async throws {
         var block: ByteBuffer
         if let given { block = given } else { block = try await blocks.take(cid) }
@@ -31,7 +38,9 @@ extension ContentWriter {
             // The block must not keep its batch in memory while the client is stalled.
             block = ByteBuffer()
             try await write(header(.file(byteCount: node.fileByteCount)))
+            isInsideFile = node.fileByteCount > 0
             try await writeFile(cid, block: given, from: blocks)
+            isInsideFile = false
             return try await write(TarHeader.padding(after: node.fileByteCount))
         }
         if node.type == .symlink {
@@ -52,7 +61,9 @@ extension ContentWriter {
                 )
             }
             let child = try path.appending(entry, directoryByteCount: block.readableBytes)
-            try await writeTarEntry(entry.cid, block: nil, at: child, mtime: mtime, from: blocks)
+            try await writeTarEntry(
+                entry.cid, block: nil, at: child, mtime: mtime, from: blocks,
+                isInsideFile: &isInsideFile)
         }
     }
 }

@@ -9,6 +9,11 @@ struct TarHeader {
     }
 
     static let endOfArchive = [UInt8](repeating: 0, count: 2 * blockByteCount)
+    /// Ends an incomplete archive between two entries, where readers would take the end of the
+    /// input for the end of the archive. It announces pax records that never follow.
+    static let truncationMarker = Fields(name: paxName, type: "x", byteCount: blockByteCount)
+        .encoded
+    private static let paxName = Array("PaxHeader".utf8)
     private static let blockByteCount = 512
     private static let nameByteCount = 100
     /// Eleven octal digits.
@@ -17,15 +22,14 @@ struct TarHeader {
     let path: [UInt8]
     let kind: Kind
     let mode: UInt32?
-    /// `nil` is written as the epoch, so that the archive depends only on the CID.
-    let mtime: UnixFSTime?
+    let mtime: UnixFSTime
 
     static func padding(after byteCount: Int) -> [UInt8] {
         [UInt8](repeating: 0, count: -byteCount & (blockByteCount - 1))
     }
 
     var encoded: [UInt8] {
-        var fields = Fields(name: path, seconds: Int(mtime?.seconds ?? 0))
+        var fields = Fields(name: path, seconds: Int(mtime.seconds))
         switch kind {
         case .file(let byteCount): fields.byteCount = byteCount
         // No trailing slash, which Kubo's extractor rejects.
@@ -36,7 +40,7 @@ struct TarHeader {
         if let mode { fields.mode = Int(mode & 0o777) }
         let records = extendedRecords(for: fields)
         guard !records.isEmpty else { return fields.encoded }
-        let extended = Fields(name: Array("PaxHeader".utf8), type: "x", byteCount: records.count)
+        let extended = Fields(name: Self.paxName, type: "x", byteCount: records.count)
         return extended.encoded + records + Self.padding(after: records.count) + fields.encoded
     }
 
@@ -53,7 +57,7 @@ struct TarHeader {
         if fields.name.count > Self.nameByteCount { add("path", fields.name) }
         if fields.target.count > Self.nameByteCount { add("linkpath", fields.target) }
         if !Self.numbers.contains(fields.byteCount) { add("size", String(fields.byteCount).utf8) }
-        if let mtime, mtime.nanoseconds > 0 || !Self.numbers.contains(fields.seconds) {
+        if mtime.nanoseconds > 0 || !Self.numbers.contains(fields.seconds) {
             add("mtime", Self.decimal(mtime).utf8)
         }
         return records
