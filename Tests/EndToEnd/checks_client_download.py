@@ -36,7 +36,8 @@ def files_in(directory):
 @contextlib.contextmanager
 def stalled_get(client, daemon, folder, *arguments):
     """A download into `folder` that has written 10 MiB and receives no more."""
-    with MeteredProxy(daemon.api, 22 * MIB) as proxy:
+    # The proxy can exceed its limit by one read, which must not complete a file of 22 MiB.
+    with MeteredProxy(daemon.api, 22 * MIB - MIB // 4) as proxy:
         command = client.start('get', *arguments, address=proxy.api.url)
         try:
             eventually(lambda: sum(path.stat().st_size for path in files_in(folder).values()) > 10 * MIB, 'no output')
