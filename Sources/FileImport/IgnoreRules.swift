@@ -14,7 +14,11 @@ package struct IgnoreRules: Sendable {
 
     private var rules: [Rule] = []
 
-    var isEmpty: Bool { rules.isEmpty }
+    package init(lines: [[UInt8]] = []) {
+        for line in lines { add(line: line) }
+    }
+
+    package var isEmpty: Bool { rules.isEmpty }
 
     /// Adds one rule; comments and blank lines are none.
     package mutating func add(line: [UInt8]) {
@@ -45,11 +49,28 @@ package struct IgnoreRules: Sendable {
     /// Whether an entry is left out.
     ///
     /// - Parameter path: Names from the top of the tree down, the entry's last.
-    func ignores(_ path: [[UInt8]], isDirectory: Bool) -> Bool {
+    package func ignores(_ path: [[UInt8]], isDirectory: Bool) -> Bool {
+        verdict(path, isDirectory: isDirectory) ?? false
+    }
+
+    /// `false` if the last rule that matches the entry is negated; `nil` if none matches.
+    package func verdict(_ path: [[UInt8]], isDirectory: Bool) -> Bool? {
         for rule in rules.reversed() where isDirectory || !rule.isForDirectories {
             if Self.matches(rule.components[...], path[...]) { return !rule.isNegated }
         }
-        return false
+        return nil
+    }
+
+    /// Whether a plain or a negated rule can match any entry below a directory.
+    package func mayMatch(below directory: [[UInt8]], isNegated: Bool) -> Bool {
+        rules.contains { rule in
+            guard rule.isNegated == isNegated else { return false }
+            for (component, name) in zip(rule.components, directory) {
+                guard let pattern = component else { return true }
+                guard NamePattern.matches(pattern[...], name[...]) else { return false }
+            }
+            return rule.components.count > directory.count
+        }
     }
 
     /// Without the carriage return of a foreign line end and blanks that no backslash protects.

@@ -6,6 +6,8 @@ package final class ProgressMeter: Sendable {
     private let transferred = Atomic<Int>(0)
     /// Negative without word from the service.
     private let stored = Atomic<Int>(-1)
+    /// Negative while unknown.
+    private let total = Atomic<Int>(-1)
     private let shards = Atomic<Int>(0)
 
     package init() {}
@@ -34,6 +36,27 @@ package final class ProgressMeter: Sendable {
 
     /// Bytes transferred by this process. Unlike `byteCount`, it does not jump on a resume.
     package var transferredByteCount: Int { transferred.load(ordering: .relaxed) }
+
+    /// The expected final `byteCount`, for a transfer that learns it after it has started.
+    package var totalByteCount: Int? {
+        get {
+            let known = total.load(ordering: .relaxed)
+            return known < 0 ? nil : known
+        }
+        set { total.store(newValue ?? -1, ordering: .relaxed) }
+    }
+
+    /// `totalByteCount`, until the transfer exceeds it: the sizes in a DAG's links can be wrong.
+    package var plausibleTotalByteCount: Int? {
+        totalByteCount.flatMap { $0 < byteCount ? nil : $0 }
+    }
+
+    /// Advances past bytes that need no transfer, without affecting the rate.
+    ///
+    /// - Parameter byteCount: May be untrusted; a negative or absurd value cannot overflow the meter.
+    package func skip(_ byteCount: Int) {
+        count.add(max(0, min(byteCount, Int.max / 2 - self.byteCount)), ordering: .relaxed)
+    }
 
     package func add(_ byteCount: Int) {
         count.add(byteCount, ordering: .relaxed)

@@ -32,14 +32,18 @@ extension ServiceClient {
     /// - Parameters:
     ///   - dataset: The root whose index locates the block, which saves a search.
     ///   - peer: The ID of the peer whose copies are read; `nil` when any will do.
-    package func loadBlock(_ cid: CID, in dataset: CID? = nil, from peer: String? = nil)
-        async throws -> [UInt8]
-    {
+    ///   - prefixByteCount: Requests only this many leading bytes. A proxy may return all of them.
+    package func loadBlock(
+        _ cid: CID, in dataset: CID? = nil, from peer: String? = nil, prefixByteCount: Int? = nil
+    ) async throws -> [UInt8] {
         var query = [QueryItem(name: "format", value: "raw")]
         if let dataset { query.append(QueryItem(name: "root", value: "\(dataset)")) }
         if let peer { query.append(QueryItem(name: "from", value: peer)) }
-        let response = try await execute(
-            request(.GET, APIPath.content(of: cid.description), query))
+        var request = request(.GET, APIPath.content(of: cid.description), query)
+        if let prefixByteCount {
+            request.headers.add(name: "Range", value: "bytes=0-\(prefixByteCount - 1)")
+        }
+        let response = try await execute(request)
         do {
             var body = try await response.body.collect(upTo: Self.blockByteCountLimit)
             return body.readBytes(length: body.readableBytes) ?? []

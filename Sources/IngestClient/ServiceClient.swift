@@ -198,7 +198,9 @@ package final class ServiceClient: Sendable {
         do {
             let response = try await http.execute(request, deadline: .distantFuture)
             hasResponded.store(true, ordering: .relaxed)
-            if [.ok, .created, .accepted, .noContent].contains(response.status) { return response }
+            if [.ok, .created, .accepted, .noContent, .partialContent].contains(response.status) {
+                return response
+            }
             throw try await refusal(response)
         } catch {
             if !hasResponded.load(ordering: .relaxed), await isPlainRequestToTLSPort(error) {

@@ -18,26 +18,14 @@ package final class Directory: Sendable {
 
     /// Names of all entries but `.` and `..`, in the order of their bytes.
     package func loadNames() throws(IOError) -> [[UInt8]] {
-        // readdir moves the descriptor's position and closedir closes it, so it gets its own.
-        let number = repeatingInterrupted {
-            openat(file.number, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        }
-        guard number >= 0 else { throw IOError.current("open directory", file.path) }
-        guard let stream = fdopendir(number) else {
-            defer { close(number) }
-            throw IOError.current("list", file.path)
-        }
-        defer { closedir(stream) }
+        let listing = try openNames()
         var names: [[UInt8]] = []
-        while true {
-            errno = 0
-            guard let entry = readdir(stream) else { break }
-            let name = withUnsafeBytes(of: &entry.pointee.d_name) { Array($0.prefix { $0 != 0 }) }
-            if name != Array(".".utf8), name != Array("..".utf8) { names.append(name) }
-        }
-        guard errno == 0 else { throw IOError.current("list", file.path) }
+        while let name = try listing.next() { names.append(name) }
         return names.sorted { $0.lexicographicallyPrecedes($1) }
     }
+
+    /// The same names in no particular order, without holding them in memory.
+    package func openNames() throws(IOError) -> DirectoryNames { try DirectoryNames(file) }
 
     /// Status of an entry; `nil` if there is none.
     ///

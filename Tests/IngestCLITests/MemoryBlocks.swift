@@ -27,6 +27,13 @@ final class MemoryBlocks: BlockSink, BlockSupply {
         return block
     }
 
+    func findFiles(among cids: [CID]) -> Set<CID> {
+        Set(cids).filter { cid in
+            let prefix = blocks[cid]?.prefix(UnixFSNode.typePrefixByteCount) ?? []
+            return UnixFSNode.isFileOrSymlink(prefix: Array(prefix))
+        }
+    }
+
     func add(_ tree: FileTree) async throws -> CID {
         let pipeline = try ImportWorkshop().makePipeline(tree.options(), sink: self)
         let job = LocalImport(

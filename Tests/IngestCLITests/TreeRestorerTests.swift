@@ -72,7 +72,7 @@ struct TreeRestorerTests {
         let outside = try TemporaryDirectory()
         let inner = try blocks.directory([("pwned", blocks.file("evil"))])
         let root = try blocks.directory([("x", blocks.symlink(outside.path)), ("x", inner)])
-        await #expect(throws: IOError.self) { try await restore(root, blocks, in: place) }
+        await #expect(throws: NameCollision.self) { try await restore(root, blocks, in: place) }
         #expect(outside.names.isEmpty)
         #expect(place.names.isEmpty)
     }
@@ -85,7 +85,7 @@ struct TreeRestorerTests {
             atPath: place.path + "/x", withDestinationPath: outside.path)
         let inner = try blocks.directory([("pwned", blocks.file("evil"))])
         let root = try blocks.directory([("x", inner)])
-        await #expect(throws: IOError.self) {
+        await #expect(throws: NameTaken.self) {
             try await TreeRestorer(blocks).restoreEntries(
                 root, try await blocks.block(root), into: try Directory(place.path))
         }
@@ -136,6 +136,60 @@ struct TreeRestorerTests {
         try await TreeRestorer(blocks).restoreEntries(
             root, try await blocks.block(root), into: try Directory(place.path))
         #expect(place.names == ["a", "d", "d/deeper", "d/deeper/b", "d/deeper/old"])
+    }
+
+    /// A repeated name takes the path of two names that a file system folds together.
+    @Test(arguments: [false, true])
+    func aResumedRunDoesNotTakeASiblingForPartialOutput(isDirectory: Bool) async throws {
+        var blocks = Blocks()
+        let place = try TemporaryDirectory()
+        let second = try isDirectory ? blocks.directory([]) : blocks.file("second")
+        let root = try blocks.directory([("x", blocks.file("first")), ("x", second)])
+        let (block, target) = (try await blocks.block(root), try Directory(place.path))
+        for _ in 0..<2 {
+            await #expect(throws: NameCollision.self) {
+                try await TreeRestorer(blocks, resumes: true)
+                    .restoreEntries(root, block, into: target)
+            }
+        }
+        var omitted: [OmittedPath] = []
+        try await TreeRestorer(blocks, resumes: true) { omitted.append($0) }
+            .restoreEntries(root, block, into: target)
+        #expect(omitted.map(\.reason) == [.collision])
+        #expect(place.names == ["x"] && place.text("x") == "first")
+    }
+
+    @Test func keepGoingOmitsOnlyTheEntriesThatCannotBeCreated() async throws {
+        var blocks = Blocks()
+        let place = try TemporaryDirectory()
+        try place.write("kept", "old")
+        let (file, lost) = (try blocks.file("1"), try blocks.file("lost"))
+        let long = String(repeating: "語", count: 90)
+        let root = try blocks.directory([
+            ("..", file), ("a", file), ("a", lost), ("cbor", blocks.add(.dagCBOR, [0xA0])),
+            ("kept", file), ("link", blocks.symlink("a\0b")), (long, file), ("z", file),
+        ])
+        blocks.blocks[lost] = nil
+        var omitted: [String] = []
+        try await TreeRestorer(blocks) { omitted.append("\($0.reason) \($0.path)") }
+            .restoreEntries(root, await blocks.block(root), into: Directory(place.path))
+        #expect(
+            omitted == [
+                "unsupported ..", "damaged a", "unsupported cbor", "exists kept", "unwritable link",
+                "unwritable \(long)",
+            ])
+        #expect(place.names == ["a", "kept", "z"] && place.text("kept") == "old")
+    }
+
+    @Test func aSymlinkIsADestinationOnlyIfTheUserNamesIt() throws {
+        let (place, outside) = (try TemporaryDirectory(), try TemporaryDirectory())
+        let link = place.path + "/link"
+        try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: outside.path)
+        // The default name is relative to the working directory, which tests share.
+        let relative = String(repeating: "../", count: 64) + link
+        #expect(try Destination(nil, defaultName: Array(relative.utf8)).existingDirectory == nil)
+        #expect(try Destination(.init(argument: link), defaultName: [120]).existingDirectory != nil)
+        withExtendedLifetime((place, outside)) {}
     }
 
     @Test func aTreeAppearsWhole() async throws {

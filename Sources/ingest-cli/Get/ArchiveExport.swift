@@ -58,6 +58,7 @@ struct ArchiveExport {
                 if let saved = try Self.savedBlock(cid, in: file, at: offset, verifier) {
                     block = saved
                     source.noteLocal(cid, block)
+                    meter.skip(block.count)
                 } else {
                     block = try await source.block(cid)
                     var head: [UInt8] = []

@@ -1,4 +1,5 @@
 import FileImport
+import Importer
 import IngestAPI
 import IngestClient
 import Multiformats
@@ -7,6 +8,9 @@ import PosixIO
 /// Gives verified blocks to whoever walks a DAG depth first: from an archive that comes in the same
 /// order, and some at once where the archive has them elsewhere or has ended early.
 final class BlockSource: BlockSupply {
+    /// Reading past a smaller entry of an archive costs less than giving up the archive.
+    private static let discardedByteLimit: UInt64 = 8 << 20
+
     /// Nil while blocks are requested individually.
     private var archive: VerifiedArchive?
     private let client: ServiceClient
@@ -14,6 +18,8 @@ final class BlockSource: BlockSupply {
     private var blocks: BlockPrefetch
     /// What the blocks so far link to and nobody has asked for, the next one last.
     private var upcoming: [CID] = []
+    /// The block whose links are at the end of `upcoming`, and their number.
+    private var lastExpanded: (cid: CID, linkCount: Int)?
     /// A service that is upgraded is away for a moment.
     private var retries = Retries(
         patience: .seconds(300), waitsForService: true, notify: Console.notify)
@@ -51,6 +57,34 @@ final class BlockSource: BlockSupply {
         }
     }
 
+    func expectOnly(_ links: [CID], below cid: CID) {
+        if let last = lastExpanded.take(), last.cid == cid { upcoming.removeLast(last.linkCount) }
+        upcoming += links.reversed().filter { $0.identityData == nil }
+    }
+
+    func abandonSubtree(byteCount: UInt64) {
+        if byteCount > Self.discardedByteLimit { archive = nil }
+    }
+
+    func findFiles(among cids: [CID]) async -> Set<CID> {
+        await withTaskGroup(of: CID?.self) { [client, dataset] group in
+            var files: Set<CID> = []
+            for (index, cid) in Set(cids).filter({ $0.identityData == nil }).enumerated() {
+                if index >= BlockPrefetch.windowCount, let file = await group.next() ?? nil {
+                    files.insert(file)
+                }
+                group.addTask {
+                    // After a failure the whole block is requested, which retries or reports it.
+                    let prefix = try? await client.loadBlock(
+                        cid, in: dataset, prefixByteCount: UnixFSNode.typePrefixByteCount)
+                    return prefix.map(UnixFSNode.isFileOrSymlink(prefix:)) == true ? cid : nil
+                }
+            }
+            for await case let file? in group { files.insert(file) }
+            return files
+        }
+    }
+
     func block(_ cid: CID) async throws -> [UInt8] {
         try await block(cid, readAhead: BlockPrefetch.windowCount)
     }
@@ -73,13 +107,16 @@ final class BlockSource: BlockSupply {
     private func expectLinks(of cid: CID, _ block: [UInt8]) {
         // The walk reports a malformed block.
         guard cid.codec == .dagPB, let node = try? DagPBNode(decoding: block) else { return }
-        upcoming += node.links.reversed().map(\.cid).filter { $0.identityData == nil }
+        let links = node.links.reversed().map(\.cid).filter { $0.identityData == nil }
+        upcoming += links
+        lastExpanded = (cid, links.count)
     }
 
     /// - Returns: Whether it was linked to; what was passed over before it is not wanted any more.
     private func expect(_ cid: CID) -> Bool {
         guard let index = upcoming.lastIndex(of: cid) else { return false }
         upcoming.removeSubrange(index...)
+        lastExpanded = nil
         return true
     }
 

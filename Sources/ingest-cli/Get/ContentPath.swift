@@ -54,6 +54,11 @@ struct ContentPath {
         throw CommandOutcome(.local, reason)
     }
 
+    /// Follows the path from the root, with one request for each block.
+    func terminal(_ client: ServiceClient) async throws -> CID {
+        try await terminal { try await client.loadVerifiedBlock($0, in: root) }
+    }
+
     /// Follows the path from the root.
     func terminal(load: (CID) async throws -> [UInt8]) async throws -> CID {
         var resolver = PathResolver(root: root, path: names)

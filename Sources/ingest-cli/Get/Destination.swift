@@ -12,8 +12,10 @@ struct Destination {
         let slash = UInt8(ascii: "/")
         let target = output ?? RawArgument(bytes: Array("./".utf8) + defaultName)
         let current = Directory.current
-        if try current.loadStatus(target.bytes, followingLinks: true)?.kind == .directory {
-            parent = try current.openDirectory(target.bytes, followingLinks: true)
+        // An earlier download may have put a symlink at the default name.
+        let follows = output != nil
+        if try current.loadStatus(target.bytes, followingLinks: follows)?.kind == .directory {
+            parent = try current.openDirectory(target.bytes, followingLinks: follows)
             name = defaultName
             path = RawArgument(bytes: target.bytes + [slash] + defaultName)
             existingDirectory = target

@@ -35,6 +35,19 @@ extension Directory {
         return FileDescriptor(owning: number, path: shown(name))
     }
 
+    /// Opens a file for reading, even if its stored mode denies that to its owner.
+    func openToVerify(_ name: [UInt8], _ status: FileStatus) throws(IOError) -> FileDescriptor {
+        do {
+            return try openFile(name)
+        } catch {
+            guard error.code == EACCES, status.permissions & 0o400 == 0 else { throw error }
+        }
+        try setPermissions(status.permissions | 0o400, of: name)
+        let file = Result { () throws(IOError) in try openFile(name) }
+        try setPermissions(status.permissions, of: name)
+        return try file.get()
+    }
+
     /// Gives the owner access to a file or directory whose stored mode denies it.
     func makeWritable(_ name: [UInt8], _ status: FileStatus) throws(IOError) {
         let needed: UInt32 = status.kind == .directory ? 0o700 : 0o600
@@ -50,22 +63,30 @@ extension Directory {
 
     /// Moves all entries into `target`. Directories are merged, and nothing is replaced.
     func moveEntries(into target: Directory) throws {
-        for name in try loadNames() {
+        try drain { name in
             guard let status = try loadStatus(name), status.kind == .directory else {
-                try rename(name, to: name, in: target)
-                continue
+                return try rename(name, to: name, in: target)
             }
             // A directory needs write permission to change its parent.
             try makeWritable(name, status)
             if try target.loadStatus(name)?.kind == .directory {
                 try openDirectory(name).moveEntries(into: target.openDirectory(name))
-                continue
+                return try removeTree(name)
             }
             try rename(name, to: name, in: target)
             if status.permissions & 0o700 != 0o700 {
                 try target.setPermissions(status.permissions, of: name)
             }
         }
+    }
+
+    var isEmpty: Bool {
+        get throws(IOError) { try openNames().next() == nil }
+    }
+
+    /// Fails now if this directory would refuse a new entry later.
+    func checkCanCreate(_ name: [UInt8]) throws(IOError) {
+        try check(faccessat(file.number, ".", W_OK | X_OK, AT_EACCESS), "create", name)
     }
 
     func checkIsFree(_ name: [UInt8]) throws {
@@ -90,15 +111,33 @@ extension Directory {
     }
 
     /// Removes an entry and, if it is a directory, all that is in it.
-    func removeTree(_ name: [UInt8]) throws(IOError) {
+    func removeTree(_ name: [UInt8]) throws {
         guard let status = try loadStatus(name) else { return }
         guard status.kind == .directory else {
             return try check(withName(name) { unlinkat(file.number, $0, 0) }, "remove", name)
         }
         try makeWritable(name, status)
         let directory = try openDirectory(name)
-        for inner in try directory.loadNames() { try directory.removeTree(inner) }
+        try directory.drain(directory.removeTree)
         try check(withName(name) { unlinkat(file.number, $0, AT_REMOVEDIR) }, "remove", name)
+    }
+
+    /// Calls `remove`, which must take the entry out of this directory, until none is left.
+    ///
+    /// Some file systems skip names in a listing that is read during changes, so it is read in
+    /// batches, each from the start.
+    private func drain(_ remove: ([UInt8]) throws -> Void) throws {
+        var previous: [[UInt8]] = []
+        while true {
+            var batch: [[UInt8]] = []
+            let names = try openNames()
+            while batch.count < 1 << 16, let name = try names.next() { batch.append(name) }
+            if batch.isEmpty { return }
+            // A mount may list names that it cannot look up.
+            guard batch != previous else { throw IOError("empty", file.path, .system(ENOTEMPTY)) }
+            for name in batch { try remove(name) }
+            previous = batch
+        }
     }
 
     private func setPermissions(_ permissions: UInt32, of name: [UInt8]) throws(IOError) {
@@ -138,15 +177,19 @@ struct NameTaken: Error, CustomStringConvertible {
 extension FileDescriptor {
     /// Sets what a UnixFS node says of the file. Bits that would give its user another identity
     /// are not taken over from strangers.
-    func apply(mode: UInt32?, mtime: UnixFSTime?) throws(IOError) {
-        if let mode, fchmod(number, mode & 0o777) != 0 {
-            throw IOError.current("set the mode of", path)
-        }
-        if let mtime {
+    func apply(_ metadata: EntryMetadata) throws(IOError) {
+        if let mode = metadata.mode { try setPermissions(mode & 0o777) }
+        if let mtime = metadata.mtime {
             var times = mtime.timespecs
             guard futimens(number, &times) == 0 else {
                 throw IOError.current("set the time of", path)
             }
+        }
+    }
+
+    func setPermissions(_ permissions: UInt32) throws(IOError) {
+        guard fchmod(number, permissions) == 0 else {
+            throw IOError.current("set the mode of", path)
         }
     }
 }

@@ -6,58 +6,64 @@ import PosixIO
 
 /// A file or directory whose first block has arrived.
 struct Download {
-    let cid: CID
+    let item: UnixFSItem
     let restorer: TreeRestorer
-    private let block: [UInt8]
+    private let files: FileRestorer
 
-    /// See `TreeRestorer.init` for the last two parameters.
+    /// Sets the meter's total. See `TreeRestorer.init` for the last three parameters.
     init(
         _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter, resumes: Bool = false,
-        onUnreadable: ((UnreadablePath) throws -> Void)? = nil
+        selection: EntrySelection = EntrySelection(),
+        onOmitted: ((OmittedPath) throws -> Void)? = nil
     ) async throws {
         let dataset = path.root
         var path = path
         // The HTTP client drops a URL path that is not UTF-8, so such a path is resolved here.
         if path.names.contains(where: { String(validating: $0, as: UTF8.self) == nil }) {
-            let terminal = try await path.terminal {
-                try await client.loadVerifiedBlock($0, in: dataset)
-            }
-            (path.root, path.names) = (terminal, [])
+            (path.root, path.names) = (try await path.terminal(client), [])
         }
-        let source = try BlockSource(client, in: dataset, meter, keepsGoing: onUnreadable != nil)
+        // The restorer measures progress, because it also knows what is on disk already.
+        let source = try BlockSource(
+            client, in: dataset, ProgressMeter(), keepsGoing: onOmitted != nil)
         // Otherwise the restorer opens archives for the subtrees that it needs.
-        if !resumes, onUnreadable == nil {
+        if !resumes, onOmitted == nil, selection.rootScope == .complete {
             try await source.openArchive(path.root, path: path.names)
         }
-        cid = try await path.terminal { try await source.probe($0) }
-        block = try await source.probe(cid)
-        restorer = TreeRestorer(source, resumes: resumes, onUnreadable: onUnreadable)
+        let cid = try await path.terminal { cid in
+            defer { source.expectOnly([], below: cid) }
+            return try await source.probe(cid)
+        }
+        item = try UnixFSItem(cid, await source.probe(cid))
+        meter.totalByteCount =
+            item.node.isDirectory ? item.cumulativeByteCount : item.node.fileByteCount
+        files = FileRestorer(source: source, meter: meter)
+        restorer = TreeRestorer(
+            source, resumes: resumes, selection: selection, meter: meter, onOmitted: onOmitted)
     }
 
     /// Writes a file to standard output. On a terminal, control characters are escaped.
     func print() async throws {
-        if try TreeRestorer.node(cid, block).isDirectory {
+        if item.node.isDirectory {
             throw CommandOutcome(
                 .local,
-                "\(cid) is a directory; list it with ingest-cli ls or save it with ingest-cli get")
+                "\(item.cid) is a directory; list it with ingest-cli ls or save it with "
+                    + "ingest-cli get")
         }
         var filter = Console.shared.outputIsTerminal ? TerminalFilter() : nil
-        try await restorer.stream(cid, block) { bytes in
+        try await files.stream(item) { bytes in
             try Console.shared.print(filter?.escape(Array(bytes)) ?? Array(bytes))
         }
         if let filter { try Console.shared.print(filter.remainder) }
     }
 
     /// - Returns: The path of the saved file or directory.
-    func save(to output: RawArgument?, defaultName: [UInt8]) async throws -> RawArgument {
-        let destination = try Destination(output, defaultName: defaultName)
-        if let existing = destination.existingDirectory,
-            try TreeRestorer.node(cid, block).isDirectory
-        {
-            try await restorer.restoreEntries(cid, block, into: destination.parent)
+    func save(to destination: Destination) async throws -> RawArgument {
+        if let existing = destination.existingDirectory, item.node.isDirectory {
+            try await restorer.restoreEntries(item.cid, item.block, into: destination.parent)
             return existing
         }
-        try await restorer.restore(cid, block, as: destination.name, in: destination.parent)
+        try await restorer.restore(
+            item.cid, item.block, as: destination.name, in: destination.parent)
         return destination.path
     }
 }

@@ -11,12 +11,16 @@ struct GetCommand: AsyncParsableCommand {
         discussion: """
             Files get their final names only when the download is complete; a failed download is \
             removed unless --resume is set. If the destination is an existing directory, entries \
-            are added to it. Existing files are never overwritten.
+            are added to it. Existing files are never overwritten. Runs of zeros become holes.
+
+            --include and --exclude take .gitignore patterns, relative to the downloaded \
+            directory. An entry is saved if it is included and not excluded.
 
             Examples:
               ingest-cli get photos -o restored
               ingest-cli get photos/2025/cover.jpg
               ingest-cli get --resume --keep-going photos -o restored
+              ingest-cli get photos --include '*.jpg' --exclude /drafts/ -o restored
               ingest-cli get --format car photos -o photos.car
             """)
 
@@ -41,8 +45,30 @@ struct GetCommand: AsyncParsableCommand {
                 + "disk is verified instead of downloaded again."))
     var resume = false
 
-    @Flag(help: "Save all readable files, list the others and exit with code 3.")
+    @Flag(
+        help: "Save all entries that can be read and written, list the others and exit with code 3."
+    )
     var keepGoing = false
+
+    @Option(
+        parsing: .singleValue,
+        help: ArgumentHelp(
+            "Save only entries that match this pattern, and what is below them. Repeatable.",
+            valueName: "pattern"))
+    var include: [RawArgument] = []
+
+    @Option(
+        parsing: .singleValue,
+        help: ArgumentHelp(
+            "Skip entries that match this pattern, and what is below them. Repeatable.",
+            valueName: "pattern"))
+    var exclude: [RawArgument] = []
+
+    @Flag(
+        help: ArgumentHelp(
+            "Save the root even if it is a symlink. A later get with that path as -o writes to "
+                + "the symlink's target."))
+    var allowSymlink = false
 
     @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
     var progress: Bool?
@@ -56,6 +82,15 @@ struct GetCommand: AsyncParsableCommand {
         if writesToStandardOutput, resume || keepGoing {
             throw ValidationError("--resume and --keep-going need a destination path, not -o -")
         }
+        if writesToStandardOutput || format == .car, !include.isEmpty || !exclude.isEmpty {
+            throw ValidationError(
+                "--include and --exclude select files to save; they cannot be combined with -o - "
+                    + "or --format car")
+        }
+        for pattern in include where IgnoreRules(lines: [pattern.bytes]).isEmpty {
+            throw ValidationError(
+                "--include '\(pattern)' is empty or a comment; write \\# for a leading #")
+        }
         if format == .car, keepGoing {
             throw ValidationError(
                 "--keep-going saves files; it cannot be combined with --format car")
@@ -68,48 +103,76 @@ struct GetCommand: AsyncParsableCommand {
     func run() async throws {
         try await service.withClient { client in
             let path = try await ContentPath(content, owner: rootOptions.owner, client)
-            let meter = ProgressMeter()
-            try await ProgressBar(isWanted: progress).showing(meter, totalByteCount: nil) {
+            let (bar, meter) = (ProgressBar(isWanted: progress), ProgressMeter())
+            try await bar.showing(meter, totalByteCount: nil) {
                 switch format {
-                case .unixfs: try await getFiles(path, client, meter)
-                case .car: try await getArchive(path, client, meter)
+                case .unixfs: try await getFiles(path, client, meter, showsTotal: bar.isShown)
+                case .car: try await getArchive(path, client, meter, showsTotal: bar.isShown)
                 }
             }
         }
     }
 
     private func getFiles(
-        _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter
+        _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter, showsTotal: Bool
     ) async throws {
-        var (listed, unreadableCount) = ([UnreadablePath](), 0)
-        let list = { (entry: UnreadablePath) throws in
-            unreadableCount += 1
-            if service.isJSON { return listed.append(entry) }
-            try Console.shared.printLine("\(entry.reason) \(entry.path)")
-        }
+        let selection = EntrySelection(
+            included: IgnoreRules(lines: include.map(\.bytes)),
+            excluded: IgnoreRules(lines: exclude.map(\.bytes)))
+        let omissions = keepGoing ? OmissionReport(isJSON: service.isJSON) : nil
         let download = try await Download(
-            path, client, meter, resumes: resume, onUnreadable: keepGoing ? list : nil)
+            path, client, meter, resumes: resume, selection: selection, onOmitted: omissions?.add)
         if writesToStandardOutput { return try await download.print() }
+        let item = download.item
+        try checkSymlink(item)
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            defer { group.cancelAll() }
+            if showsTotal, item.node.isDirectory, selection.rootScope != .complete {
+                group.addTask {
+                    let source = try BlockSource(client, in: path.root, ProgressMeter())
+                    await SelectionSurvey(selection: selection, source: source)
+                        .run(from: item, meter: meter)
+                }
+            }
+            try await save(download, defaultName: path.lastName, omissions)
+        }
+        try omissions?.finish()
+        if !include.isEmpty, download.restorer.fileCount == 0 {
+            Console.shared.warn("--include selects no file; patterns are relative to \(content)")
+        }
+    }
+
+    /// The uploader chooses a symlink's target, and with it where the next download to that path goes.
+    private func checkSymlink(_ item: UnixFSItem) throws {
+        guard item.node.type == .symlink, !allowSymlink else { return }
+        let target = RawPath(bytes: try item.symlinkTarget())
+        throw CommandOutcome(
+            .local, "\(content) is a symlink to \(target); use --allow-symlink to save it")
+    }
+
+    private func save(
+        _ download: Download, defaultName: [UInt8], _ omissions: OmissionReport?
+    ) async throws {
         do {
-            let saved = try await download.save(to: output, defaultName: path.lastName)
+            let saved = try await download.save(to: Destination(output, defaultName: defaultName))
             try report(
-                download.cid, saved, files: download.restorer.fileCount,
-                bytes: download.restorer.byteCount, unreadable: keepGoing ? listed : nil)
+                download.item.cid, saved, files: download.restorer.fileCount,
+                bytes: download.restorer.byteCount, omissions)
         } catch  where keepGoing && BlockFault(error) != nil {
             let cause = CommandOutcome(error).message ?? "\(error)"
             throw CommandOutcome(.partial, "\(content) was not saved: \(cause)")
         }
-        guard unreadableCount > 0 else { return }
-        throw CommandOutcome(
-            .partial,
-            "\(unreadableCount.counting("path")) could not be read; once the data is available, "
-                + "run the command with --resume to add the rest")
     }
 
     private func getArchive(
-        _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter
+        _ path: ContentPath, _ client: ServiceClient, _ meter: ProgressMeter, showsTotal: Bool
     ) async throws {
-        let cid = try await path.terminal { try await client.loadVerifiedBlock($0, in: path.root) }
+        let cid = try await path.terminal(client)
+        if showsTotal {
+            // Only UnixFS states its size, and the export reports an unreadable block.
+            let item = try? UnixFSItem(cid, await client.loadVerifiedBlock(cid, in: path.root))
+            meter.totalByteCount = item?.cumulativeByteCount
+        }
         let export = ArchiveExport(root: cid, dataset: path.root, client: client, meter: meter)
         if writesToStandardOutput {
             return try await export.stream { try Console.shared.print($0) }
@@ -120,16 +183,16 @@ struct GetCommand: AsyncParsableCommand {
     }
 
     private func report(
-        _ cid: CID, _ path: RawArgument, files: Int, bytes: Int, unreadable: [UnreadablePath]? = nil
+        _ cid: CID, _ path: RawArgument, files: Int, bytes: Int, _ omissions: OmissionReport? = nil
     ) throws {
         struct Saved: Encodable {
             var cid, path: String
             var files, bytes: Int
-            var unreadable: [UnreadablePath]?
         }
         guard service.isJSON else { return Console.shared.printError("saved \(path)") }
-        let saved = Saved(
-            cid: "\(cid)", path: "\(path)", files: files, bytes: bytes, unreadable: unreadable)
-        try Console.shared.printLine(JSONBody.encode(saved))
+        let saved = try JSONBody.encode(
+            Saved(cid: "\(cid)", path: "\(path)", files: files, bytes: bytes))
+        guard let omissions else { return try Console.shared.printLine(saved) }
+        try omissions.print(in: saved)
     }
 }

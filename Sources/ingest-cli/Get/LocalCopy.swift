@@ -1,3 +1,4 @@
+import FileImport
 import Importer
 import Multiformats
 import PosixIO
@@ -10,12 +11,16 @@ struct LocalCopy {
     private let file: FileDescriptor
     private let status: FileStatus
     private let source: any BlockSupply
+    private let meter: ProgressMeter
     private let verifier = BlockVerifier()
 
-    init(_ file: FileDescriptor, _ status: FileStatus, source: any BlockSupply) {
+    init(
+        _ file: FileDescriptor, _ status: FileStatus, source: any BlockSupply, meter: ProgressMeter
+    ) {
         self.file = file
         self.status = status
         self.source = source
+        self.meter = meter
     }
 
     /// The block of `cid`, if it is a single-block file that equals this one.
@@ -45,10 +50,13 @@ struct LocalCopy {
     }
 
     private func intactByteCount(_ cid: CID, _ range: Range<Int>, depth: Int) async throws -> Int {
-        if try leaf(cid, range, .none) != nil { return range.count }
+        if try leaf(cid, range, .none) != nil {
+            meter.skip(range.count)
+            return range.count
+        }
         guard cid.codec == .dagPB, range.lowerBound < status.byteCount else { return 0 }
         let block = try await source.probe(cid)
-        let node = try TreeRestorer.node(cid, block)
+        let node = try UnixFSItem(cid, block).node
         guard node.isFile, node.fileByteCount == range.count else { return 0 }
         return try await intactByteCount(node, block, from: range.lowerBound, depth: depth)
     }

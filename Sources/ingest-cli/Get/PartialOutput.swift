@@ -78,7 +78,7 @@ struct PartialOutput {
 
     private func isEmpty(_ status: FileStatus) throws -> Bool {
         guard status.kind == .directory else { return status.byteCount == 0 }
-        return try parent.openDirectory(name).loadNames().isEmpty
+        return try parent.openDirectory(name).isEmpty
     }
 
     // MARK: Locking
@@ -154,7 +154,9 @@ struct PartialOutput {
 
     private static func removeAbandoned(in parent: Directory) {
         do {
-            for name in try parent.loadNames() where try isRemovable(name, in: parent) {
+            let names = try parent.openNames()
+            while let name = try names.next() {
+                guard try isRemovable(name, in: parent) else { continue }
                 try ifAbandoned(name, in: parent) { try parent.removeTree(name) }
             }
         } catch {

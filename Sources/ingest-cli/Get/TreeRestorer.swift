@@ -1,4 +1,4 @@
-import Glibc
+import FileImport
 import Importer
 import IngestClient
 import Multiformats
@@ -10,37 +10,46 @@ import PosixIO
 /// from open directories, and symlinks are made but never followed.
 final class TreeRestorer {
     private struct Frame {
-        let cid: CID
-        let path: [[UInt8]]
+        let entries: SelectedEntries
         /// Part of a `PartialOutput`.
         let directory: Directory
-        /// Whether `directory` may hold entries of an earlier run.
-        let isContinued: Bool
+        /// Set if `directory` may hold entries of an earlier run.
+        let earlier: EarlierEntries?
         /// The existing directory that receives the entries when the download is complete.
         let target: Directory?
-        var walk: DirectoryWalk
-        let metadata: EntryMetadata
+        /// `nil` if `directory` itself is never published.
+        let metadata: EntryMetadata?
     }
 
     private let source: any BlockSupply
+    private let files: FileRestorer
     private let resumes: Bool
-    private let onUnreadable: ((UnreadablePath) throws -> Void)?
+    private let selection: EntrySelection
+    private let meter: ProgressMeter
+    private let onOmitted: ((OmittedPath) throws -> Void)?
     private var frames: [Frame] = []
     /// One for each mount that the destination spans.
     private var outputs: [PartialOutput] = []
+    /// Set while a download resumes into an existing directory.
+    private var resumed: ResumedDirectories?
     private(set) var fileCount = 0
     private(set) var byteCount = 0
 
     /// - Parameters:
     ///   - resumes: Keeps partial output, continues it, and accepts existing files that are equal.
-    ///   - onUnreadable: If set, entries with unreadable blocks are reported and omitted.
+    ///   - meter: Advances by the cumulative size of each selected entry.
+    ///   - onOmitted: If set, entries that cannot be read or written are reported and omitted.
     init(
         _ source: any BlockSupply, resumes: Bool = false,
-        onUnreadable: ((UnreadablePath) throws -> Void)? = nil
+        selection: EntrySelection = EntrySelection(), meter: ProgressMeter = ProgressMeter(),
+        onOmitted: ((OmittedPath) throws -> Void)? = nil
     ) {
         self.source = source
         self.resumes = resumes
-        self.onUnreadable = onUnreadable
+        self.selection = selection
+        self.meter = meter
+        self.onOmitted = onOmitted
+        files = FileRestorer(source: source, meter: meter)
     }
 
     /// Writes what `cid` names into `parent` under `name`, which must be free.
@@ -49,40 +58,51 @@ final class TreeRestorer {
     func restore(
         _ cid: CID, _ block: [UInt8], as name: [UInt8], in parent: Directory
     ) async throws {
-        let node = try Self.node(cid, block)
+        let item = try UnixFSItem(cid, block)
         if let status = try parent.loadStatus(name) {
-            return try await acceptExisting(node, block, name, status, in: parent)
+            return try await acceptExisting(item, name, status, in: parent)
         }
-        guard node.isFile || node.isDirectory else {
-            return try makeSymlink(cid, node, block, name, in: parent)
+        guard item.node.isFile || item.node.isDirectory else {
+            try parent.createSymlink(name, target: item.symlinkTarget())
+            if let mtime = item.node.mtime { try parent.setModified(mtime, of: name) }
+            return count(item)
         }
         try await publishing {
-            let output = try addOutput(cid, as: name, in: parent, isDirectory: node.isDirectory)
-            guard node.isDirectory else {
-                if !output.isContinued, !node.links.isEmpty { try await source.expectSubtree(cid) }
-                return try await fillFile(output.file, cid, node, block, output.isContinued)
+            let output = try addOutput(
+                cid, as: name, in: parent, isDirectory: item.node.isDirectory)
+            if item.node.isDirectory {
+                return try await enter(
+                    item, [], selection.rootScope, parent.openDirectory(output.name),
+                    isContinued: output.isContinued, metadata: item.metadata)
             }
-            try await enter(
-                cid, block, [], parent.openDirectory(output.name), isContinued: output.isContinued,
-                metadata: EntryMetadata(mode: node.mode, mtime: node.mtime))
+            if !output.isContinued, !item.node.links.isEmpty { try await source.expectSubtree(cid) }
+            try await files.fill(output.file, with: item, isContinued: output.isContinued)
+            try setAttributes([]) { try output.file.apply(item.metadata) }
+            count(item)
         }
     }
 
     /// Writes the entries of a directory into one that exists.
     func restoreEntries(_ cid: CID, _ block: [UInt8], into directory: Directory) async throws {
-        try await publishing { try await enterMount(cid, block, [], target: directory) }
+        let item = try UnixFSItem(cid, block)
+        if resumes { resumed = try ResumedDirectories(root: directory, stored: item.metadata) }
+        try await publishing {
+            try await enterMount(item, [], selection.rootScope, target: directory)
+        }
     }
 
     private func publishing(_ start: () async throws -> Void) async throws {
-        defer { (frames, outputs) = ([], []) }
+        defer { (frames, outputs, resumed) = ([], [], nil) }
         do {
             try await start()
-            while !frames.isEmpty { try await step() }
+            while let frame = frames.last { try await step(in: frame) }
             for output in outputs { try output.publish() }
         } catch {
             for output in outputs { output.abandon() }
+            resumed?.abandon()
             throw error
         }
+        try resumed?.finish()
     }
 
     private func addOutput(
@@ -97,211 +117,180 @@ final class TreeRestorer {
     // MARK: Directories
 
     private func enterMount(
-        _ cid: CID, _ block: [UInt8], _ path: [[UInt8]], target: Directory
+        _ item: UnixFSItem, _ path: [[UInt8]], _ scope: EntrySelection.Scope, target: Directory
     ) async throws {
-        let output = try addOutput(cid, as: nil, in: target, isDirectory: true)
+        let output = try addOutput(item.cid, as: nil, in: target, isDirectory: true)
         try await enter(
-            cid, block, path, target.openDirectory(output.name), isContinued: output.isContinued,
-            target: target)
+            item, path, scope, target.openDirectory(output.name), isContinued: output.isContinued,
+            target: target, metadata: nil)
     }
 
     private func enter(
-        _ cid: CID, _ block: [UInt8], _ path: [[UInt8]], _ directory: Directory, isContinued: Bool,
-        target: Directory? = nil, metadata: EntryMetadata = .none
+        _ item: UnixFSItem, _ path: [[UInt8]], _ scope: EntrySelection.Scope,
+        _ directory: Directory, isContinued: Bool, target: Directory? = nil,
+        metadata: EntryMetadata?
     ) async throws {
-        if !isContinued, target == nil { try await source.expectSubtree(cid) }
+        let isFresh = !isContinued && target == nil
+        if isFresh, scope == .complete { try await source.expectSubtree(item.cid) }
+        let entries = SelectedEntries(
+            of: item, at: path, scope, selection, source, for: isFresh ? .download : .comparison)
         frames.append(
             Frame(
-                cid: cid, path: path, directory: directory, isContinued: isContinued,
-                target: target, walk: try Self.walk(cid, block), metadata: metadata))
+                entries: entries, directory: directory,
+                earlier: isContinued ? EarlierEntries(in: directory) : nil, target: target,
+                metadata: metadata))
     }
 
-    private func step() async throws {
+    private func step(in frame: Frame) async throws {
         try Task.checkCancellation()
-        let last = frames.count - 1
-        let next = try frames[last].walk.next()
-        let frame = frames[last]
+        let next: SelectedEntries.Step
+        do {
+            next = try await frame.entries.next()
+        } catch {
+            return try omit(frame.entries.path, after: error)
+        }
         switch next {
-        case .needBlock(let cid):
-            do {
-                let isFresh = !frame.isContinued && frame.target == nil
-                let block = try await isFresh ? source.block(cid) : source.probe(cid)
-                try block.withUnsafeBytes { try frames[last].walk.supply($0, for: cid) }
-            } catch {
-                try omit(frame.path, after: error)
-                frames[last].walk.skipBlock()
-            }
-        case .entry(let entry):
-            guard PathSafety.isComponent(entry.name) else {
-                throw VerificationError.badEntryName(directory: frame.cid, name: entry.name)
-            }
-            do {
-                try await add(entry, to: frame)
-            } catch {
-                try omit(frame.path + [entry.name], after: error)
-                try frame.directory.removeTree(entry.name)
-            }
-        case .done:
-            frames.removeLast()
-            try frame.directory.file.apply(mode: frame.metadata.mode, mtime: frame.metadata.mtime)
+        case .node(let byteCount): meter.add(byteCount)
+        case .entry(let entry, let choice): try await visit(entry, choice, in: frame)
+        case .done: try leave(frame)
         }
     }
 
-    /// - Throws: `error`, unless it concerns one block and the download continues without it.
-    private func omit(_ path: [[UInt8]], after error: any Error) throws {
-        guard let onUnreadable, let fault = BlockFault(error) else { throw error }
-        try onUnreadable(UnreadablePath(path, fault))
+    private func leave(_ frame: Frame) throws {
+        frames.removeLast()
+        try frame.earlier?.removeUnclaimed()
+        guard let metadata = frame.metadata else { return }
+        let path = frame.entries.path
+        if frame.entries.scope == .searched, let name = path.last, try frame.directory.isEmpty {
+            return try frames[frames.count - 1].directory.removeTree(name)
+        }
+        try setAttributes(path) { try frame.directory.file.apply(metadata) }
     }
 
-    private func add(_ entry: DirectoryEntry, to frame: Frame) async throws {
-        let (cid, name, parent) = (entry.cid, entry.name, frame.directory)
-        let existing = try frame.target?.loadStatus(name)
-        var staged = try frame.isContinued ? parent.loadStatus(name) : nil
-        if let staged { try parent.makeWritable(name, staged) }
-        let block =
-            if resumes, let existing, let target = frame.target {
-                try await firstBlock(of: entry, existing, in: target)
-            } else if let staged {
-                try await firstBlock(of: entry, staged, in: parent)
-            } else {
-                try await source.block(cid)
-            }
-        let node = try Self.node(cid, block)
-        if let kind = staged?.kind,
-            node.isDirectory ? kind != .directory : kind != .file || !node.isFile || existing != nil
-        {
-            try parent.removeTree(name)
-            staged = nil
-        }
-        if node.isDirectory {
-            let target = try existing == nil ? nil : frame.target?.openDirectory(name)
-            if let target, !parent.isOnSameMount(as: target) {
-                return try await enterMount(cid, block, frame.path + [name], target: target)
-            }
-            if staged == nil { try parent.createDirectory(name) }
-            try await enter(
-                cid, block, frame.path + [name], parent.openDirectory(name),
-                isContinued: staged != nil, target: target,
-                metadata: EntryMetadata(mode: node.mode, mtime: node.mtime))
-        } else if let existing, let target = frame.target {
-            try await acceptExisting(node, block, name, existing, in: target)
-        } else if node.isFile {
-            let file = try staged == nil ? parent.createFile(name) : parent.openForUpdate(name)
-            try await fillFile(file, cid, node, block, staged != nil)
-        } else {
-            try makeSymlink(cid, node, block, name, in: parent)
-        }
-    }
+    // MARK: Entries
 
-    // MARK: Files
-
-    /// Writes the bytes of a file as they come.
-    func stream(
-        _ cid: CID, _ block: [UInt8], from offset: Int = 0,
-        _ write: (UnsafeRawBufferPointer) throws -> Void
+    private func visit(
+        _ entry: DirectoryEntry, _ choice: EntrySelection.Choice, in frame: Frame
     ) async throws {
-        var walk = try FileWalk(root: cid, range: offset..<Int.max)
-        // A dag-pb leaf is asked for before it is announced, so its block is here already.
-        var held = (cid: cid, block: block)
-        while true {
-            switch try walk.next() {
-            case .needBlock(let wanted):
-                if wanted != held.cid { held = (wanted, try await source.block(wanted)) }
-                try held.block.withUnsafeBytes { try walk.supply($0, for: wanted) }
-            case .leaf(let leaf):
-                if leaf.cid != held.cid { held = (leaf.cid, try await source.block(leaf.cid)) }
-                try held.block.withUnsafeBytes { bytes in
-                    let wanted = try leaf.wantedRange(in: bytes)
-                    try write(UnsafeRawBufferPointer(rebasing: bytes[wanted]))
-                }
-            case .inlineData(let bytes):
-                try bytes.withUnsafeBytes { try write($0) }
-            case .done:
+        let (path, start, depth) = (
+            frame.entries.path + [entry.name], meter.byteCount, frames.count
+        )
+        var isStaged = try frame.earlier?.claim(entry.name) ?? false
+        do {
+            guard try await add(entry, choice, to: frame, isStaged: &isStaged) else {
+                if isStaged { try frame.directory.removeTree(entry.name) }
                 return
             }
+        } catch {
+            let isCollision = (error as? IOError)?.isAlreadyThere == true
+            try omit(path, after: isCollision ? NameCollision(path: RawPath(names: path)) : error)
+            if isStaged { try frame.directory.removeTree(entry.name) }
+            source.abandonSubtree(byteCount: entry.tsize)
         }
+        // A directory that was entered advances the meter with each of its entries.
+        guard frames.count == depth else { return }
+        meter.skip(Int(clamping: entry.tsize) - (meter.byteCount - start))
     }
 
-    /// - Parameter isContinued: The file's verified prefix is kept.
-    private func fillFile(
-        _ file: FileDescriptor, _ cid: CID, _ node: UnixFSNode, _ block: [UInt8],
-        _ isContinued: Bool
-    ) async throws {
-        var offset = 0
-        if isContinued {
-            let copy = LocalCopy(file, try file.loadStatus(), source: source)
-            offset = try await copy.intactByteCount(node, block)
-            try file.truncate(to: offset)
+    /// - Parameter isStaged: Whether the partial output has something that belongs to this entry.
+    ///   Anything else that the file system finds under its name belongs to a sibling.
+    /// - Returns: `false` if the entry is not selected.
+    private func add(
+        _ entry: DirectoryEntry, _ choice: EntrySelection.Choice, to frame: Frame,
+        isStaged: inout Bool
+    ) async throws -> Bool {
+        if choice.isSkipped { return false }
+        let (name, parent, path) = (entry.name, frame.directory, frame.entries.path + [entry.name])
+        guard PathSafety.isComponent(name) else {
+            throw VerificationError.badEntryName(directory: frame.entries.cid, name: name)
         }
-        try await stream(cid, block, from: offset) { bytes in
-            try file.writeAll(bytes, at: offset)
-            offset += bytes.count
+        let existing = try frame.target?.loadStatus(name)
+        let staged = try isStaged ? parent.loadStatus(name) : nil
+        if let staged { try parent.makeWritable(name, staged) }
+        let item =
+            if resumes, let existing, let target = frame.target {
+                try await files.load(entry, from: existing, in: target)
+            } else if let staged {
+                try await files.load(entry, from: staged, in: parent)
+            } else {
+                try UnixFSItem(entry.cid, await source.block(entry.cid))
+            }
+        guard choice.takes(isDirectory: item.node.isDirectory) else { return false }
+        if existing == nil { try frame.target?.checkCanCreate(name) }
+        let target = try item.node.isDirectory ? openTarget(item, path, existing, in: frame) : nil
+        let mount = target.flatMap { parent.isOnSameMount(as: $0) ? nil : $0 }
+        let isContinued =
+            item.node.isDirectory
+            ? staged?.kind == .directory && mount == nil
+            : staged?.kind == .file && item.node.isFile && existing == nil
+        if isStaged, !isContinued { try parent.removeTree(name) }
+        isStaged = isContinued
+
+        if let mount {
+            try await enterMount(item, path, choice.directoryScope, target: mount)
+        } else if item.node.isDirectory {
+            if !isContinued { try parent.createDirectory(name) }
+            isStaged = true
+            try await enter(
+                item, path, choice.directoryScope, parent.openDirectory(name),
+                isContinued: isContinued, target: target, metadata: item.metadata)
+        } else if let existing, let target = frame.target {
+            try await acceptExisting(item, name, existing, in: target)
+        } else if item.node.isFile {
+            let file = try isContinued ? parent.openForUpdate(name) : parent.createFile(name)
+            isStaged = true
+            try await files.fill(file, with: item, isContinued: isContinued)
+            try setAttributes(path) { try file.apply(item.metadata) }
+            count(item)
+        } else {
+            try parent.createSymlink(name, target: item.symlinkTarget())
+            if let mtime = item.node.mtime {
+                try setAttributes(path) { try parent.setModified(mtime, of: name) }
+            }
+            count(item)
         }
-        try file.apply(mode: node.mode, mtime: node.mtime)
-        count(node)
+        return true
     }
 
-    private func makeSymlink(
-        _ cid: CID, _ node: UnixFSNode, _ block: [UInt8], _ name: [UInt8], in parent: Directory
-    ) throws {
-        guard node.type == .symlink else {
-            throw CommandOutcome(
-                .local, "\(cid) is a UnixFS metadata node and cannot be saved as a file")
-        }
-        try parent.createSymlink(name, target: Array(block[node.payload]))
-        if let mtime = node.mtime { try parent.setModified(mtime, of: name) }
-        count(node)
-    }
-
-    /// The first block of an entry that is on disk, rebuilt from that copy if possible.
-    private func firstBlock(
-        of entry: DirectoryEntry, _ status: FileStatus, in parent: Directory
-    ) async throws -> [UInt8] {
-        if status.kind == .file {
-            let copy = LocalCopy(try parent.openFile(entry.name), status, source: source)
-            if let block = try copy.soleBlock(entry.cid) { return block }
-        }
-        return try await source.probe(entry.cid)
+    /// The existing directory that a directory of the dataset is merged into.
+    private func openTarget(
+        _ item: UnixFSItem, _ path: [[UInt8]], _ existing: FileStatus?, in frame: Frame
+    ) throws -> Directory? {
+        guard let existing, let parent = frame.target, let name = path.last else { return nil }
+        guard existing.kind == .directory else { throw NameTaken(path: parent.shown(name)) }
+        return try resumed?.open(
+            name, existing, in: parent, depth: path.count, stored: item.metadata)
+            ?? parent.openDirectory(name)
     }
 
     /// - Throws: `NameTaken`, unless the download resumes and the entry has the right content.
     private func acceptExisting(
-        _ node: UnixFSNode, _ block: [UInt8], _ name: [UInt8], _ status: FileStatus,
-        in parent: Directory
+        _ item: UnixFSItem, _ name: [UInt8], _ status: FileStatus, in parent: Directory
     ) async throws {
-        var isEqual = false
-        if resumes, node.type == .symlink, status.kind == .symbolicLink {
-            isEqual = try parent.loadLinkTarget(name) == Array(block[node.payload])
-        } else if resumes, node.isFile, status.kind == .file, status.byteCount == node.fileByteCount
-        {
-            let copy = LocalCopy(try parent.openFile(name), status, source: source)
-            isEqual = try await copy.intactByteCount(node, block) == node.fileByteCount
+        guard resumes, try await files.isEqual(item, to: name, status, in: parent) else {
+            throw NameTaken(path: parent.shown(name))
         }
-        guard isEqual else { throw NameTaken(path: parent.shown(name)) }
-        count(node)
+        count(item)
     }
 
-    private func count(_ node: UnixFSNode) {
-        fileCount += 1
-        if node.isFile { byteCount += node.fileByteCount }
+    /// - Throws: `error`, unless it concerns one entry and the download continues without it.
+    private func omit(_ path: [[UInt8]], after error: any Error) throws {
+        guard let onOmitted, let omitted = OmittedPath(path, after: error) else { throw error }
+        try onOmitted(omitted)
     }
 
-    static func node(_ cid: CID, _ block: [UInt8]) throws -> UnixFSNode {
+    /// An entry whose content is complete is kept even if the disk refuses its mode or time.
+    private func setAttributes(_ path: [[UInt8]], _ body: () throws -> Void) throws {
         do {
-            return try block.withUnsafeBytes { try UnixFSNode(cid: cid, block: $0) }
+            try body()
         } catch {
-            throw CommandOutcome(
-                .local, "\(cid) is not a file or directory: \(error); download it with --format car"
-            )
+            guard let onOmitted else { throw error }
+            try onOmitted(OmittedPath(path, .attributes, detail: "\(error)"))
         }
     }
 
-    private static func walk(_ cid: CID, _ block: [UInt8]) throws -> DirectoryWalk {
-        var walk = DirectoryWalk(root: cid)
-        // A CID that holds its block asks for none: the first step is the first entry already.
-        if cid.identityData == nil, case .needBlock = try walk.next() {
-            try block.withUnsafeBytes { try walk.supply($0, for: cid) }
-        }
-        return walk
+    private func count(_ item: UnixFSItem) {
+        fileCount += 1
+        if item.node.isFile { byteCount += item.node.fileByteCount }
     }
 }

@@ -172,7 +172,7 @@ final class ProgressBar: ProgressDisplay {
             text.shardCount += transfer.meter.shardCount
             // One of unknown length makes the sum unknown.
             text.totalByteCount = text.totalByteCount.flatMap { sum in
-                transfer.totalByteCount.map { sum + $0 }
+                (transfer.totalByteCount ?? transfer.meter.plausibleTotalByteCount).map { sum + $0 }
             }
         }
         return text

@@ -79,7 +79,7 @@ struct TreeDiff {
     /// `nil` for anything but a directory block.
     private func directory(_ cid: CID?, soon: [CID]) async throws -> UnixFSNode? {
         guard let cid, cid.codec == .dagPB else { return nil }
-        let node = try TreeRestorer.node(cid, await load(cid, soon))
+        let node = try UnixFSItem(cid, await load(cid, soon)).node
         return node.isDirectory ? node : nil
     }
 

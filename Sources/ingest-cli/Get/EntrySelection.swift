@@ -1,0 +1,68 @@
+import FileImport
+import Multiformats
+
+/// The entries that `--include` and `--exclude` select. Paths are relative to the download's root.
+struct EntrySelection: Sendable {
+    /// How much of a directory is selected.
+    enum Scope: Sendable {
+        case skipped
+        /// Only the entries below it that `--include` matches.
+        case searched
+        /// The directory, and the entries below it that no pattern removes.
+        case selected
+        /// Everything: no pattern can remove an entry below it.
+        case complete
+    }
+
+    /// The decision for a link, which does not state the type of its target.
+    struct Choice: Sendable {
+        /// Also applies to a symlink.
+        let takesFile: Bool
+        let directoryScope: Scope
+        var mayBeDirectory: Bool
+
+        var isSkipped: Bool { !takesFile && !(mayBeDirectory && takes(isDirectory: true)) }
+
+        /// Whether the entry is selected with all its blocks, whatever its type.
+        var isComplete: Bool { takesFile && (!mayBeDirectory || directoryScope == .complete) }
+
+        func takes(isDirectory: Bool) -> Bool {
+            isDirectory ? directoryScope != .skipped : takesFile
+        }
+    }
+
+    /// Without rules, every entry is included.
+    var included = IgnoreRules()
+    var excluded = IgnoreRules()
+
+    var rootScope: Scope { scope(of: [], isIncluded: included.isEmpty) }
+
+    /// - Parameter parent: The scope of the directory at `path`, which holds the link.
+    func choice(for name: [UInt8], _ cid: CID, in path: [[UInt8]], _ parent: Scope) -> Choice {
+        let mayBeDirectory = cid.codec == .dagPB
+        guard parent != .complete else {
+            return Choice(
+                takesFile: true, directoryScope: .complete, mayBeDirectory: mayBeDirectory)
+        }
+        let path = path + [name]
+        func isIncluded(isDirectory: Bool) -> Bool {
+            included.verdict(path, isDirectory: isDirectory) ?? (parent == .selected)
+        }
+        return Choice(
+            takesFile: !excluded.ignores(path, isDirectory: false)
+                && isIncluded(isDirectory: false),
+            directoryScope: !mayBeDirectory || excluded.ignores(path, isDirectory: true)
+                ? .skipped : scope(of: path, isIncluded: isIncluded(isDirectory: true)),
+            mayBeDirectory: mayBeDirectory)
+    }
+
+    private func scope(of directory: [[UInt8]], isIncluded: Bool) -> Scope {
+        guard isIncluded else {
+            return included.mayMatch(below: directory, isNegated: false) ? .searched : .skipped
+        }
+        let mayLoseEntries =
+            excluded.mayMatch(below: directory, isNegated: false)
+            || included.mayMatch(below: directory, isNegated: true)
+        return mayLoseEntries ? .selected : .complete
+    }
+}

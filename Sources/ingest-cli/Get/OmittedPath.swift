@@ -1,0 +1,64 @@
+import FileImport
+import Glibc
+import Importer
+import IngestClient
+import PosixIO
+
+/// An entry that `--keep-going` did not save as it is stored.
+struct OmittedPath: Encodable, Equatable {
+    enum Reason: String, Encodable {
+        case damaged, missing, unavailable
+        case collision, exists, unwritable, unsupported
+        /// The content was saved, without its mode or time.
+        case attributes
+    }
+
+    /// Errors that every following entry would get too.
+    private static let fatalCodes: Set<Int32> = [
+        ENOSPC, EDQUOT, EROFS, EMFILE, ENFILE, ENOMEM, ESTALE, ENOTCONN,
+    ]
+
+    /// Relative to the root; `.` for the root itself.
+    let path: String
+    let reason: Reason
+    /// The error's message; `nil` if a block cannot be read.
+    let detail: String?
+
+    init(_ names: [[UInt8]], _ reason: Reason, detail: String? = nil) {
+        path = RawPath(names: names).description
+        self.reason = reason
+        self.detail = detail
+    }
+
+    /// - Returns: `nil` if the error concerns the whole download.
+    init?(_ names: [[UInt8]], after error: any Error) {
+        switch BlockFault(error) {
+        case .damaged?: self.init(names, .damaged)
+        case .missing?: self.init(names, .missing)
+        case .unavailable?: self.init(names, .unavailable)
+        case nil:
+            guard let reason = Self.reason(for: error) else { return nil }
+            self.init(names, reason, detail: "\(error)")
+        }
+    }
+
+    private static func reason(for error: any Error) -> Reason? {
+        switch error {
+        case is NameCollision: .collision
+        case is NameTaken: .exists
+        case is UnsupportedContent, is DAGReadError, VerificationError.badEntryName: .unsupported
+        case let error as IOError where !fatalCodes.contains(error.code ?? 0): .unwritable
+        default: nil
+        }
+    }
+}
+
+/// Two entries of one directory have names that the destination cannot keep apart.
+struct NameCollision: Error, CustomStringConvertible {
+    let path: RawPath
+
+    var description: String {
+        "cannot save \(path): the destination treats its name and that of another entry as the "
+            + "same; use a case-sensitive file system, or omit it with --exclude or --keep-going"
+    }
+}

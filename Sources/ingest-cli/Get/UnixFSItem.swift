@@ -1,0 +1,44 @@
+import Importer
+import Multiformats
+
+/// A file, directory or symlink with its first block.
+struct UnixFSItem: Sendable {
+    let cid: CID
+    let block: [UInt8]
+    let node: UnixFSNode
+
+    /// - Throws: `UnsupportedContent` if the block is not UnixFS.
+    init(_ cid: CID, _ block: [UInt8]) throws {
+        self.cid = cid
+        self.block = block
+        do {
+            node = try block.withUnsafeBytes { try UnixFSNode(cid: cid, block: $0) }
+        } catch {
+            throw UnsupportedContent(
+                "\(cid) is not a file or directory: \(error); download it with --format car")
+        }
+    }
+
+    var metadata: EntryMetadata { EntryMetadata(mode: node.mode, mtime: node.mtime) }
+
+    /// The length of all its blocks, as far as its links can be believed.
+    var cumulativeByteCount: Int {
+        node.links.reduce(block.count) { $0 + Int(min($1.tsize, UInt64(Int.max - $0))) }
+    }
+
+    /// - Throws: `UnsupportedContent` for the one other kind that is no file or directory.
+    func symlinkTarget() throws -> [UInt8] {
+        guard node.type == .symlink else {
+            throw UnsupportedContent(
+                "\(cid) is a UnixFS metadata node and cannot be saved as a file")
+        }
+        return Array(block[node.payload])
+    }
+}
+
+/// A block that no file system entry can represent.
+struct UnsupportedContent: Error, CustomStringConvertible {
+    let description: String
+
+    init(_ description: String) { self.description = description }
+}
