@@ -20,8 +20,9 @@ extension PinCommand {
 
         private static let reportInterval = Duration.seconds(5)
 
-        @Argument(help: "Root CID, optionally with the prefix /ipfs/.")
-        var cid: String
+        @Argument(
+            help: "Root CID, optionally with the prefix /ipfs/ and a path through stored content.")
+        var cid: RawArgument
 
         @Option(help: "Root CID or name of a pin whose blocks are not fetched or stored again.")
         var base: String?
@@ -33,12 +34,14 @@ extension PinCommand {
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            let root = try CID(cid.hasPrefix("/ipfs/") ? String(cid.dropFirst(6)) : cid)
+            let path = try await ContentPath(cid) { try CID($0) }
             let baseItems = base.map { [QueryItem(name: "base", value: $0)] } ?? []
             let options = try pinFlags.queryItems() + baseItems
-            let job = try await service.withClient { client in
+            let (root, job) = try await service.withClient { client in
+                let root = try await resolve(path, client)
                 let queued = try await client.startFetch(root, options: options)
-                return noWait ? queued : try await follow(queued, client)
+                let job = noWait ? queued : try await follow(queued, client)
+                return (root, job)
             }
             if service.isJSON { try Console.shared.printLine(JSONBody.encode(job)) }
             guard job.state == .pinned || !job.state.isFinal else {
@@ -49,6 +52,18 @@ extension PinCommand {
             if service.isJSON { return }
             try Console.shared.printLine(
                 job.state == .pinned ? "pinned \(root)" : "queued \(root) as job \(job.id)")
+        }
+
+        private func resolve(_ path: ContentPath, _ client: ServiceClient) async throws -> CID {
+            if path.names.isEmpty { return path.root }
+            do {
+                return try await path.terminal(client)
+            } catch  where BlockFault(error) == .missing {
+                throw CommandOutcome(
+                    .refused,
+                    "cannot resolve \(cid), because a directory on that path is not stored; pin "
+                        + "\(path.root), or pass the CID of the entry")
+            }
         }
 
         private func follow(
@@ -117,8 +132,9 @@ extension PinCommand {
 
         func run() async throws {
             // Text that is not a CID is a job ID.
-            let root = (try? CID(job))?.description
+            let path = try? await ContentPath(RawArgument(argument: job)) { try CID($0) }
             try await service.withClient { client in
+                let root = try await path?.terminal(client).description
                 let matching = try await client.fetchJobs().filter {
                     !$0.state.isFinal && ($0.id == job || $0.cid == root)
                 }
