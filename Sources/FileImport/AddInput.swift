@@ -22,6 +22,7 @@ package struct AddInput: Sendable {
     package var includesHidden = false
     package var preservesMode = false
     package var preservesMtime = false
+    var clientDirectories = ClientDirectory.all
 
     package init(source: Source) { self.source = source }
 

@@ -3,7 +3,7 @@ import PosixIO
 
 /// The attributes that change whenever a file's content does.
 package struct FileStamp: Equatable, Sendable {
-    let bytes: [UInt8]
+    package let bytes: [UInt8]
 
     /// Stamps a file whose content has not been read yet.
     ///

@@ -60,11 +60,14 @@ public struct ImportedTree: Sendable {
     public let skippedHiddenCount: Int
     /// Sockets, FIFOs and devices, which UnixFS cannot represent.
     public let skippedSpecialPaths: [String]
+    /// Skipped hidden files that a data format needs, such as Zarr's `.zarray`: one for each name.
+    public let skippedFormatPaths: [String]
 
     package init(_ root: ImportedEntry, _ omissions: [WalkOmissions]) {
         cid = root.cid
         cumulativeByteCount = root.cumulativeByteCount
         skippedHiddenCount = omissions.reduce(0) { $0 + $1.hiddenCount }
         skippedSpecialPaths = omissions.flatMap(\.specialPaths)
+        skippedFormatPaths = omissions.flatMap { $0.formatPaths.values.sorted() }
     }
 }

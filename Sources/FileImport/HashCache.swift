@@ -22,10 +22,7 @@ package struct HashCache: Sendable {
     private let treeNumbers: [[UInt8]: Int]
 
     /// `$XDG_CACHE_HOME/ingest-cli/hashes`, or `nil` without a home directory.
-    package static var defaultHome: String? {
-        let base = environment("XDG_CACHE_HOME") ?? environment("HOME").map { $0 + "/.cache" }
-        return base.map { $0 + "/ingest-cli/hashes" }
-    }
+    package static var defaultHome: String? { ClientDirectory.cache.map { $0 + "/hashes" } }
 
     package init(_ input: AddInput, _ options: ImportOptions, home: String) throws {
         var bytes = Array("\(Self.formatVersion) \(options)".utf8)

@@ -28,6 +28,13 @@ package struct WalkOmissions: Sendable {
     package var hiddenCount = 0
     /// Sockets, FIFOs and devices.
     package var specialPaths: [String] = []
+    /// The client's own cache and state directories.
+    package var clientPaths: [String] = []
+    /// For each name in `formatFileNames`, the first hidden entry that has it.
+    package var formatPaths: [String: String] = [:]
+
+    /// The metadata files of Zarr version 2, without which its chunks cannot be read.
+    static let formatFileNames: Set = [".zarray", ".zattrs", ".zgroup", ".zmetadata"]
 }
 
 /// Walks one argument of an add depth first, entries in the order of their names' bytes.
@@ -44,6 +51,7 @@ package final class TreeWalk {
 
     private let tree: AddInput.Tree
     private let input: AddInput
+    private let clientDirectories: [FileStatus]
     private var isStarted = false
     private var frames: [Frame] = []
     /// Names from the argument's own down to the innermost open directory.
@@ -53,6 +61,8 @@ package final class TreeWalk {
     init(_ tree: AddInput.Tree, of input: AddInput) {
         self.tree = tree
         self.input = input
+        // A directory that cannot be examined is not written either.
+        clientDirectories = input.clientDirectories.compactMap { try? FileSystem.loadStatus($0) }
     }
 
     /// After an error, the next call continues with the following entry.
@@ -103,16 +113,22 @@ package final class TreeWalk {
                 status = target
             }
         } catch {
-            if excludes(name, isDirectory: false) { return nil }
+            if excludes(name, isDirectory: false, at: location) { return nil }
             throw error
         }
-        if excludes(name, isDirectory: status.kind == .directory) { return nil }
+        if excludes(name, isDirectory: status.kind == .directory, at: location) { return nil }
+        if status.kind == .directory, clientDirectories.contains(where: status.isSameFile) {
+            omissions.clientPaths.append(location)
+            return nil
+        }
         let entry = try enter(name, in: directory, as: name, status, follows: input.followsSymlinks)
         if entry == nil { omissions.specialPaths.append(location) }
         return entry
     }
 
-    private func excludes(_ name: [UInt8], isDirectory: Bool) -> Bool {
+    private func excludes(
+        _ name: [UInt8], isDirectory: Bool, at location: @autoclosure () -> String
+    ) -> Bool {
         if !input.rules.isEmpty,
             input.rules.ignores(Array(path.dropFirst()) + [name], isDirectory: isDirectory)
         {
@@ -120,6 +136,10 @@ package final class TreeWalk {
         }
         guard !input.includesHidden, name.first == UInt8(ascii: ".") else { return false }
         omissions.hiddenCount += 1
+        let text = String(decoding: name, as: UTF8.self)
+        if WalkOmissions.formatFileNames.contains(text), omissions.formatPaths[text] == nil {
+            omissions.formatPaths[text] = location()
+        }
         return true
     }
 
@@ -148,8 +168,7 @@ package final class TreeWalk {
     }
 
     private func rejectCycle(_ directory: Directory, _ status: FileStatus) throws {
-        for frame in frames
-        where frame.status.device == status.device && frame.status.inode == status.inode {
+        for frame in frames where frame.status.isSameFile(as: status) {
             throw SourceError(
                 "\(directory.file.path): symlink cycle back to \(frame.directory.file.path)"
             )
@@ -195,11 +214,19 @@ package struct FileChanged: Error, CustomStringConvertible {
 }
 
 extension FileStatus {
-    /// - Throws: `FileChanged` when size or time of the open file differ from these.
+    fileprivate func isSameFile(as other: FileStatus) -> Bool {
+        device == other.device && inode == other.inode
+    }
+
+    /// - Throws: `FileChanged` if the open file may have been written since this status was read.
     package func checkUnchanged(_ file: FileDescriptor) throws {
         let now = try file.loadStatus()
+        // A writer can restore the mtime, but not the ctime. A chmod or a new hard link moves it too.
+        let isChangeTimeExplained =
+            (now.changedSeconds, now.changedNanoseconds) == (changedSeconds, changedNanoseconds)
+            || now.permissions != permissions || now.linkCount != linkCount
         guard now.byteCount == byteCount, now.modifiedSeconds == modifiedSeconds,
-            now.modifiedNanoseconds == modifiedNanoseconds
+            now.modifiedNanoseconds == modifiedNanoseconds, isChangeTimeExplained
         else { throw FileChanged(path: file.path) }
     }
 }

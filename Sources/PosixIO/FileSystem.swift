@@ -21,6 +21,8 @@ package struct FileStatus: Equatable, Sendable {
     /// Device and inode: equal for two names of one file.
     package let device: UInt64
     package let inode: UInt64
+    /// The number of hard links.
+    package let linkCount: Int
 
     init(_ status: stat) {
         kind =
@@ -39,6 +41,7 @@ package struct FileStatus: Equatable, Sendable {
         changedNanoseconds = UInt32(status.st_ctim.tv_nsec)
         device = UInt64(status.st_dev)
         inode = UInt64(status.st_ino)
+        linkCount = Int(status.st_nlink)
     }
 }
 

@@ -1,5 +1,6 @@
 import Foundation
 import Glibc
+import Importer
 import PosixIO
 import Testing
 
@@ -100,6 +101,55 @@ struct TreeWalkTests {
 
     @Test func aFileThatHidesItsSizeIsNamed() throws {
         #expect(throws: FileOfUnknownSize.self) { try walk("/proc/cpuinfo") }
+    }
+
+    @Test func skippedZarrFilesAreNamedOnceEach() throws {
+        let place = try TemporaryDirectory()
+        for name in [".zgroup", ".other", "a/.zarray", "b/.zarray"] { try place.write(name, "") }
+        #expect(
+            try walk(place.path).omissions.formatPaths == [
+                ".zgroup": place.path + "/.zgroup", ".zarray": place.path + "/a/.zarray",
+            ])
+        #expect(try walk(place.path, ignoring: [".z*"]).omissions.formatPaths.isEmpty)
+        #expect(try walk(place.path, hidden: true).omissions.formatPaths.isEmpty)
+    }
+
+    @Test func theClientsOwnFilesDoNotChangeAWalk() throws {
+        let place = try TemporaryDirectory()
+        var input = try FileTree(place.path).makeInput()
+        input.includesHidden = true
+        input.clientDirectories = [place.path + "/.cache/ingest-cli"]
+        func names() throws -> [String] {
+            let walk = input.walks()[0]
+            var names: [String] = []
+            while let entry = try walk.next() {
+                names.append(String(decoding: entry.path.components.last ?? [], as: UTF8.self))
+            }
+            #expect(walk.omissions.clientPaths == input.clientDirectories)
+            return Array(names.dropFirst())
+        }
+        input.createClientDirectories()
+        #expect(try names() == [".cache"])
+        try place.write(".cache/ingest-cli/hashes/files", "")
+        #expect(try names() == [".cache"])
+    }
+
+    @Test func aWriteWithARestoredTimeIsAChangeButAChmodIsNot() throws {
+        let place = try TemporaryDirectory()
+        try place.write("f", "one")
+        let file = try FileDescriptor(place.path + "/f", for: .update)
+        let old = EntryMetadata(mtime: UnixFSTime(seconds: 1))
+        try file.apply(old)
+        let status = try file.loadStatus()
+        // The ctime advances in ticks.
+        while try file.loadStatus() == status {
+            try file.writeAll(Array("two".utf8), at: 0)
+            try file.apply(old)
+        }
+        #expect(throws: FileChanged.self) { try status.checkUnchanged(file) }
+        let written = try file.loadStatus()
+        try file.setPermissions(0o400)
+        try written.checkUnchanged(file)
     }
 
     @Test func aFileThatGrowsIsNamed() throws {

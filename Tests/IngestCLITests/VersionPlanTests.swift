@@ -1,8 +1,11 @@
+import Importer
 import Multiformats
+import PosixIO
 import Testing
 
 @testable import FileImport
 @testable import IngestClient
+@testable import ingest_cli
 
 struct VersionPlanTests {
     private func read(_ body: RecipeBody, from offset: Int) async throws -> [UInt8] {
@@ -54,6 +57,29 @@ struct VersionPlanTests {
             #expect(try await read(body, from: offset) == Array(archive[offset...]))
         }
         withExtendedLifetime(place) {}
+    }
+
+    @Test(arguments: ["", "raw-leaves=false"])
+    func anEditWithARestoredTimeIsNamedWhenTheFileIsSent(query: String) async throws {
+        let (place, workshop) = (try TemporaryDirectory(), try ImportWorkshop())
+        let tree = try FileTree(place, query)
+        let base = BaseBlocks(
+            root: try await MemoryBlocks().add(tree), isComplete: true, scratch: workshop.scratch)
+        try place.write("f", "one")
+        let file = try FileDescriptor(place.path + "/f", for: .update)
+        let old = EntryMetadata(mtime: UnixFSTime(seconds: 1))
+        try file.apply(old)
+        let planner = try VersionPlanner(
+            tree.options(), base: base, log: EntryLog { _ in }, workshop: workshop)
+        let plan = try await planner.plan(tree.makeInput(), meter: ProgressMeter())
+        let body = try RecipeBody(tree.makeInput(), plan, form: nil)
+
+        try file.setPermissions(0o600)
+        #expect(try await read(body, from: 0).count == plan.summary.sentByteCount)
+        try file.writeAll(Array("two".utf8), at: 0)
+        try file.apply(old)
+        let error = await #expect(throws: FileChanged.self) { try await read(body, from: 0) }
+        #expect(error?.path == place.path + "/f")
     }
 
     @Test func theLibraryComputesTheRootOfKubo() async throws {

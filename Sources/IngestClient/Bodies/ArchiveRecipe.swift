@@ -1,3 +1,4 @@
+import FileImport
 import Importer
 import Multiformats
 import PosixIO
@@ -8,10 +9,12 @@ import Spill
 /// File content is recorded by its position in the source, so a large change needs no large spool.
 final class ArchiveRecipe {
     /// A source file as it was when it was hashed.
-    struct File: Equatable {
+    struct File {
         let path: ImportPath
         let byteCount: Int
         let mtime: UnixFSTime
+        /// The bytes of its `FileStamp`; empty if it had none.
+        let stamp: [UInt8]
     }
 
     /// A CAR section: `head`, a range of the current file, and `tail`.
@@ -43,6 +46,7 @@ final class ArchiveRecipe {
             bytes.appendNumber(UInt64(file.byteCount))
             bytes.appendNumber(UInt64(bitPattern: file.mtime.seconds))
             bytes.appendNumber(UInt64(file.mtime.nanoseconds))
+            bytes.appendRun(file.stamp)
         case .section(let section):
             bytes.append(1)
             bytes.appendRun(section.head)
@@ -72,7 +76,8 @@ final class ArchiveRecipe {
             let (path, byteCount) = (try ImportPath.cleaning(cursor.run()), try cursor.count())
             let mtime = try UnixFSTime(
                 seconds: Int64(bitPattern: cursor.number()), nanoseconds: UInt32(cursor.number()))
-            return .file(File(path: path, byteCount: byteCount, mtime: mtime))
+            return .file(
+                File(path: path, byteCount: byteCount, mtime: mtime, stamp: try cursor.run()))
         }
         let (head, start, count) = (try cursor.run(), try cursor.count(), try cursor.count())
         return .section(Section(head: head, content: start..<start + count, tail: try cursor.run()))
@@ -84,6 +89,7 @@ extension ArchiveRecipe.File {
         self.init(
             path: path, byteCount: status.byteCount,
             mtime: UnixFSTime(
-                seconds: status.modifiedSeconds, nanoseconds: status.modifiedNanoseconds))
+                seconds: status.modifiedSeconds, nanoseconds: status.modifiedNanoseconds),
+            stamp: FileStamp(status)?.bytes ?? [])
     }
 }

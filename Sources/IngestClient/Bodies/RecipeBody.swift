@@ -72,7 +72,7 @@ final class RecipeBody: SourceBody, @unchecked Sendable {
             defer { position = end }
             guard end > start else { continue }
             piece.append(section.head)
-            if !section.content.isEmpty { try read(section.content, into: &piece) }
+            if !section.content.isEmpty { try read(section, into: &piece) }
             piece.append(section.tail)
             if position < start { piece.dropFirst(Int(start - position)) }
         }
@@ -90,7 +90,8 @@ final class RecipeBody: SourceBody, @unchecked Sendable {
         return ArchiveRecipe.Section(head: closing)
     }
 
-    private func read(_ range: Range<Int>, into piece: inout TransferBuffer) throws {
+    private func read(_ section: ArchiveRecipe.Section, into piece: inout TransferBuffer) throws {
+        let range = section.content
         guard let source else { preconditionFailure("a file step precedes its sections") }
         do {
             let file = try self.file ?? openSource(source.path)
@@ -98,11 +99,33 @@ final class RecipeBody: SourceBody, @unchecked Sendable {
             let count = try piece.append(atMost: range.count) {
                 try file.fill($0, at: range.lowerBound)
             }
-            guard count == range.count,
-                try ArchiveRecipe.File(source.path, file.loadStatus()) == source
+            let now = try ArchiveRecipe.File(source.path, file.loadStatus())
+            guard count == range.count, now.byteCount == source.byteCount, now.mtime == source.mtime
             else { throw FileChanged(path: file.path) }
+            if !source.stamp.isEmpty, now.stamp == source.stamp { return }
+            // A write with a restored mtime looks like a chmod, so only the content can tell.
+            let isIntact = try piece.withBytes { try Self.matchesCID(section, $0.suffix(count)) }
+            guard isIntact ?? source.stamp.isEmpty else { throw FileChanged(path: file.path) }
         } catch let error as IOError where error.isAboutKind {
             throw SourceChanged(by: error)
+        }
+    }
+
+    /// - Returns: `nil` for a range of a CAR file, which has no CID of its own.
+    private static func matchesCID(
+        _ section: ArchiveRecipe.Section, _ content: Slice<UnsafeRawBufferPointer>
+    ) throws -> Bool? {
+        if section.head.isEmpty { return nil }
+        let (length, cid) = try section.head.withUnsafeBytes { head in
+            var cursor = ByteCursor(head)
+            return (try cursor.count(), try cursor.cid())
+        }
+        var bytes = section.head
+        bytes.append(contentsOf: UnsafeRawBufferPointer(rebasing: content))
+        bytes.append(contentsOf: section.tail)
+        return try bytes.withUnsafeBytes { bytes in
+            let block = UnsafeRawBufferPointer(rebasing: bytes.suffix(length - cid.byteCount))
+            return try BlockVerifier().verify(cid, block)
         }
     }
 

@@ -54,15 +54,14 @@ final class SavedUploads: Sendable {
     }
 
     private static func directory(for words: [String]) throws -> String {
-        guard
-            let home = environment("XDG_STATE_HOME")
-                ?? environment("HOME").map({ $0 + "/.local/state" })
-        else { throw IOError("find", "a home directory", .system(ENOENT)) }
+        guard let home = ClientDirectory.state else {
+            throw IOError("find", "a home directory", .system(ENOENT))
+        }
         var bytes: [UInt8] = []
         for word in words { bytes.appendRun(Array(word.utf8)) }
         let digest = try bytes.withUnsafeBytes { try BlockHasher(.sha2_256).digest($0) }
         let name = digest[..<16].map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-        return "\(home)/ingest-cli/uploads/\(name)"
+        return "\(home)/uploads/\(name)"
     }
 
     /// - Returns: `nil` if the list is lost, so that the upload cannot be resumed.

@@ -9,6 +9,7 @@ import PosixIO
 extension SourceUpload {
     /// Uploads the source and reports all entries except the root.
     package func run() async throws -> Outcome {
+        input.createClientDirectories()
         var upload = self
         if context.isResumable, input.stream == nil, SavedUploads.exists(identity) {
             upload.lockedState = try remember()
@@ -105,7 +106,13 @@ extension SourceUpload {
     // MARK: Planning
 
     func makeCache() throws -> HashCache? {
-        guard isPlannable, let home = HashCache.defaultHome else { return nil }
+        guard isPlannable else { return nil }
+        guard let home = HashCache.defaultHome else {
+            context.notify(
+                "there is no hash cache, so every version reads every file; set HOME or "
+                    + "XDG_CACHE_HOME")
+            return nil
+        }
         return try HashCache(input, parameters.importOptions(), home: home)
     }
 

@@ -316,6 +316,15 @@ struct AddCommand: AsyncParsableCommand {
                 "ingest-cli: \(hiddenCount) hidden \(hiddenCount == 1 ? "entry was" : "entries were")"
                     + " skipped; use --hidden to include hidden entries")
         }
+        let formatPaths = omissions.flatMap { $0.formatPaths.values.sorted() }
+        if !formatPaths.isEmpty {
+            Console.shared.warn(
+                "the Zarr data is unreadable without its hidden files, such as "
+                    + "\(formatPaths.joined(separator: ", ")); add it with --hidden")
+        }
+        for path in omissions.flatMap(\.clientPaths) {
+            Console.notify("skipped \(path): it holds the cache or resume state of ingest-cli")
+        }
         let special = omissions.flatMap(\.specialPaths)
         for path in special {
             Console.shared.printError(
