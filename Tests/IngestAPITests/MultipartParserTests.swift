@@ -132,7 +132,7 @@ struct MultipartParserTests {
 
     @Test func aHeaderHasItsBounds() {
         let long = Array("X-Long: \(String(repeating: "a", count: 1 << 20))\r\n".utf8)
-        #expect(problem(Form.body(long + Form.part("f"))) == .headTooLong(limit: 32 << 10))
+        #expect(problem(Form.body(long + Form.part("f"))) == .headTooLong(limit: 128 << 10))
         let many = (0..<20000).map { "X-\($0): y\r\n" }.joined()
         #expect(problem(Form.body(Array(many.utf8) + Form.part("f"))) != nil)
         let fields = (0..<63).map { "X-\($0): y\r\n" }.joined()

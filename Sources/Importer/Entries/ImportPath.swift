@@ -43,7 +43,7 @@ package struct ImportPath: Sendable, Equatable {
             }
             guard !name.contains(0) else { throw .nameContainsNUL(name: name) }
         }
-        guard byteCount <= Self.maximumByteCount else {
+        guard byteCount - 1 <= Self.maximumByteCount else {
             throw .pathTooLong(byteCount: byteCount - 1)
         }
     }

@@ -1,7 +1,8 @@
 /// Bounds on a multipart body; everything the parser keeps or skips has one.
 package struct MultipartLimits: Equatable, Sendable {
-    /// Bytes of one part's header fields, without the empty line that ends them.
-    package var headByteCount = 32 << 10
+    /// Bytes of one part's header fields, without the empty line that ends them. The longest path
+    /// takes 96 KiB if it is percent-encoded.
+    package var headByteCount = 128 << 10
     /// Header fields of one part.
     package var headFieldCount = 64
     /// Parts in one body.
