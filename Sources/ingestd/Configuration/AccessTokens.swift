@@ -12,7 +12,24 @@ struct AccessTokens: Sendable {
 
     /// - Throws: `ConfigurationError` for a file that says something else.
     init(path: String) throws {
-        file = try WatchedFiles("tokens", in: [path]) { try Self.parse($0[0], path: path) }
+        file = try WatchedFiles("tokens", in: [path]) {
+            try Self.parse($0[0], path: path)
+        } salvage: {
+            Self.tokens($0, stillListedIn: $1[0])
+        }
+    }
+
+    /// An invalid file adds and changes no token, but deleting a line must always revoke its token.
+    private static func tokens(_ previous: [TokenRecord], stillListedIn contents: [UInt8])
+        -> [TokenRecord]
+    {
+        // `parse` has reported why the file is not text.
+        let text = (try? TextFile.decode(contents)) ?? String(decoding: contents, as: UTF8.self)
+        let words = text.split(whereSeparator: \.isNewline).compactMap {
+            TextFile.trimmed(String($0)).split(whereSeparator: \.isWhitespace).first
+        }
+        let digests = Set(words.map { TokenRecord.digest(of: String($0)) })
+        return previous.filter { digests.contains($0.digest) }
     }
 
     static func parse(_ contents: [UInt8], path: String) throws -> [TokenRecord] {

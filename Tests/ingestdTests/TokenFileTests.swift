@@ -1,0 +1,75 @@
+import Foundation
+import Logging
+import Pinset
+import Testing
+
+@testable import ingestd
+
+struct TokenFileTests {
+    private static let (kept, leaked) = ("the-token-that-is-kept", "the-token-that-has-leaked")
+
+    private final class File {
+        let path = NSTemporaryDirectory() + "tokens-" + UUID().uuidString
+        let tokens: AccessTokens
+
+        init() throws {
+            try "\(kept) admin\n\(leaked) read\n".write(
+                toFile: path, atomically: true, encoding: .utf8)
+            tokens = try AccessTokens(path: path)
+        }
+
+        deinit {
+            // A leftover file does not affect other tests.
+            try? FileManager.default.removeItem(atPath: path)
+        }
+
+        /// Which of the two tokens are valid.
+        var valid: [String] {
+            [kept, leaked].filter { text in
+                tokens.file.content.contains { $0.digest == TokenRecord.digest(of: text) }
+            }
+        }
+
+        func write(_ text: String) throws {
+            try text.write(toFile: path, atomically: true, encoding: .utf8)
+        }
+
+        func reload(settle: () throws -> Void = {}) async throws {
+            let log = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+            try await tokens.file.reload(log) { try settle() }
+        }
+    }
+
+    @Test(arguments: [
+        "\(kept) admin\nanother-token-of-the-lab read  # lab\n", "\(kept) admin # me\n",
+        "\(kept)\n\0\n",
+    ])
+    func aDeletedLineRevokesItsTokenAlthoughTheFileIsMalformed(text: String) async throws {
+        let file = try File()
+        try file.write(text)
+        try await file.reload()
+        #expect(file.valid == [Self.kept] && file.tokens.file.failure?.contains("line") == true)
+        try file.write("\(Self.kept) admin\n")
+        try await file.reload()
+        #expect(file.valid == [Self.kept] && file.tokens.file.failure == nil)
+    }
+
+    @Test(arguments: ["", "# \(leaked) read\n", nil])
+    func aFileWithoutTokensRevokesAll(text: String?) async throws {
+        let file = try File()
+        if let text {
+            try file.write(text)
+        } else {
+            try FileManager.default.removeItem(atPath: file.path)
+        }
+        try await file.reload()
+        #expect(file.valid.isEmpty && file.tokens.file.failure != nil)
+    }
+
+    @Test func aHalfWrittenFileRevokesNothing() async throws {
+        let file = try File()
+        try file.write("\(Self.kept) admin\n")
+        try await file.reload { try file.write("\(Self.kept) admin\n\(Self.leaked) ingest\n") }
+        #expect(file.valid == [Self.kept, Self.leaked])
+    }
+}
