@@ -44,9 +44,21 @@ extension ServiceClient {
             var lines = partial.split(
                 separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
             partial = Array(lines.removeLast())
-            for line in lines where !line.isEmpty { try body(try decoded(Array(line))) }
+            for line in lines where !line.isEmpty { try body(try unavailableFile(in: Array(line))) }
         }
-        if !partial.isEmpty { try body(try decoded(partial)) }
+        if !partial.isEmpty { try body(try unavailableFile(in: partial)) }
+    }
+
+    /// An error after the start of the response arrives as its last line.
+    private func unavailableFile(in line: [UInt8]) throws -> UnavailableFile {
+        do {
+            return try decoded(line)
+        } catch {
+            guard let failure = try? JSONBody.decode(ErrorDocument.self, from: line) else {
+                throw error
+            }
+            throw ClientError.refused(failure)
+        }
     }
 
     /// An older daemon takes these paths for a pin request with the wrong method.

@@ -49,14 +49,22 @@ struct FilePlacementRoutes: Sendable {
         let without = try await peers(in: call.query().filter { $0.name == "without" })
         let body = ResponseBody { writer in
             var output = writer
-            try await subject.survey.forEachUnavailable(
-                below: subject.cid, at: subject.path, without: without
-            ) {
-                let file = UnavailableFile(
-                    path: String(decoding: $0.path, as: UTF8.self), cid: $0.cid.description,
-                    type: $0.kind.rawValue, shards: $0.shards.map(\.description))
-                try await output.write(
-                    ByteBuffer(bytes: JSONBody.encode(file) + [UInt8(ascii: "\n")]))
+            do {
+                try await subject.survey.forEachUnavailable(
+                    below: subject.cid, at: subject.path, without: without
+                ) {
+                    let file = UnavailableFile(
+                        path: String(decoding: $0.path, as: UTF8.self), cid: $0.cid.description,
+                        type: $0.kind.rawValue, shards: $0.shards.map(\.description))
+                    try await output.write(
+                        ByteBuffer(bytes: JSONBody.encode(file) + [UInt8(ascii: "\n")]))
+                }
+            } catch {
+                // The status has been sent. The last line gives the cause, and the response is truncated.
+                let line = Problem(error).body(
+                    dialect: .cluster, instance: nil, requestID: call.request.headers[.requestID])
+                try await output.write(ByteBuffer(bytes: line + [UInt8(ascii: "\n")]))
+                throw error
             }
             try await writer.finish(nil)
         }
