@@ -8,8 +8,6 @@ import ServiceLifecycle
 
 /// An address at which the daemon serves HTTP, and the setting that it comes from.
 struct Listener: Sendable {
-    /// Each connection takes memory before its client is authenticated.
-    private static let connectionLimit = 8192
     /// Hummingbird would log every connection.
     private static let silent = Logger(label: "http", factory: { _ in SwiftLogNoOpLogHandler() })
 
@@ -26,7 +24,8 @@ struct Listener: Sendable {
             configuration: ApplicationConfiguration(
                 address: .hostname(host, port: port), serverName: "ingestd/" + Version.text,
                 reuseAddress: true,
-                availableConnectionsDelegate: .maximum(Self.connectionLimit, logger: Self.silent)),
+                availableConnectionsDelegate: .maximum(
+                    ConnectionTable.acceptLimit, logger: Self.silent)),
             onServerRunning: { whenBound($0.localAddress) }, logger: Self.silent)
         return ListeningService(server: application, address: "\(host):\(port)", setting: setting)
     }

@@ -23,14 +23,16 @@ extension HTTPServerBuilder {
             return handlers
         }
         let http = HTTPServerBuilder { responder in
-            ClosingChannel(
-                http: HTTP1Channel(
-                    responder: responder,
-                    configuration: .init(
-                        additionalChannelHandlers: handlers(),
-                        httpDecoderConfiguration: .init(
-                            maxHeaderFieldSize: 64 << 10, maxHeaderListSize: 128 << 10,
-                            maxHeaderFieldCount: 256))))
+            SupervisedChannel(responder: responder) { responder in
+                ClosingChannel(
+                    http: HTTP1Channel(
+                        responder: responder,
+                        configuration: .init(
+                            additionalChannelHandlers: handlers(),
+                            httpDecoderConfiguration: .init(
+                                maxHeaderFieldSize: 64 << 10, maxHeaderListSize: 128 << 10,
+                                maxHeaderFieldCount: 256))))
+            }
         }
         guard let tls else { return http }
         return try .tls(http, tlsConfiguration: tls)

@@ -358,9 +358,12 @@ final class MalformedRequestHandler: ChannelDuplexHandler, RemovableChannelHandl
         guard error is HTTPParserError, !isRequestOpen else {
             return context.fireErrorCaught(error)
         }
-        let problem = Problem(
-            .badRequest,
-            "the request is not valid HTTP/1.1 (\(error)); check the client and the URL scheme")
+        let message =
+            error as? HTTPParserError == .headerOverflow
+            ? "the request's URL or headers are too long; the limits are 64 KiB for the URL and for "
+                + "each header, 128 KiB in total, and 256 headers"
+            : "the request is not valid HTTP/1.1 (\(error)); check the client and the URL scheme"
+        let problem = Problem(.badRequest, message)
         let body = ByteBuffer(bytes: problem.body(dialect: .cluster, instance: nil, requestID: nil))
         let head = HTTPResponse(
             status: problem.status,

@@ -26,11 +26,13 @@ extension HTTPServerBuilder {
                 StalledReaderHandler(patience: timeout), UnreadBodyHandler(),
             ]))
         let negotiating = HTTPServerBuilder { responder in
-            NegotiatingChannel(
-                http1: ClosingChannel(
-                    http: HTTP1Channel(responder: responder, configuration: http1)),
-                http2: HTTP2Channel(responder: responder, configuration: http2),
-                handshakeTimeout: min(timeout, .seconds(30)))
+            SupervisedChannel(responder: responder) { responder in
+                NegotiatingChannel(
+                    http1: ClosingChannel(
+                        http: HTTP1Channel(responder: responder, configuration: http1)),
+                    http2: HTTP2Channel(responder: responder, configuration: http2),
+                    handshakeTimeout: min(timeout, .seconds(30)))
+            }
         }
         return try .tls(negotiating, tlsConfiguration: tls)
     }

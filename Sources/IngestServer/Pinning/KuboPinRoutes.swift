@@ -47,6 +47,7 @@ struct KuboPinRoutes: Sendable {
         pin.name = parameters.value(["name", "n"]) ?? ""
         var jobs: [FetchJob] = []
         for cid in cids { jobs.append(try await fetcher.submit(cid, pin: pin, token: call.token)) }
+        ClientConnection.current?.allowCancellation()
         for job in jobs { _ = try await fetcher.wait(for: job.id) }
         return response
     }
@@ -85,6 +86,7 @@ struct KuboPinRoutes: Sendable {
         let job = try await fetcher.submit(
             cids[1], pin: pin.storedLike(old), base: old.root.description,
             replaces: unpins ? [old.root] : [], token: call.token)
+        ClientConnection.current?.allowCancellation()
         _ = try await fetcher.wait(for: job.id)
         return response
     }

@@ -1,0 +1,36 @@
+import Synchronization
+
+/// Bounds the connections of one listener, so that idle ones cannot lock other clients out.
+package final class ConnectionTable: Sendable {
+    /// Each connection takes memory before its client is authenticated.
+    static let defaultLimit = 8192
+    /// A listener stops accepting at this count, which includes connections that are closing.
+    package static let acceptLimit = defaultLimit + 1024
+
+    private let limit: Int
+    /// Connections are served concurrently.
+    private let connections = Mutex<[ObjectIdentifier: ClientConnection]>([:])
+
+    init(limit: Int = ConnectionTable.defaultLimit) {
+        self.limit = limit
+    }
+
+    /// At the limit, this closes the connection that has been idle longest, which is the new one if
+    /// all others have a request in progress.
+    func insert(_ connection: ClientConnection) {
+        let evicted = connections.withLock { connections -> ClientConnection? in
+            connections[ObjectIdentifier(connection)] = connection
+            guard connections.count > limit else { return nil }
+            var oldest = (connection: connection, since: ContinuousClock.now)
+            for other in connections.values {
+                if let since = other.idleSince, since < oldest.since { oldest = (other, since) }
+            }
+            return connections.removeValue(forKey: ObjectIdentifier(oldest.connection))
+        }
+        evicted?.close()
+    }
+
+    func remove(_ connection: ClientConnection) {
+        connections.withLock { $0[ObjectIdentifier(connection)] = nil }
+    }
+}
