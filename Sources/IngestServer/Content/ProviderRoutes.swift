@@ -31,6 +31,7 @@ struct ProviderRoutes: Sendable {
     let reader: BlockReader
     /// `nil` advertises the address that the request was sent to.
     var address: ProviderAddress?
+    var hidesRemovedBlocks = false
 
     var routes: [Route] {
         [
@@ -68,6 +69,7 @@ struct ProviderRoutes: Sendable {
         guard transports.isEmpty || transports.contains(Self.transport),
             address.matches(filter: try Self.list("filter-addrs", of: call))
         else { return [] }
+        if hidesRemovedBlocks, try await reader.isRemoved(cid) { return [] }
         do {
             _ = try await reader.block(cid)
         } catch BlockReadError.notFound {

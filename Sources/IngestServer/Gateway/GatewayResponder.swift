@@ -8,7 +8,8 @@ import Telemetry
 
 /// The read-only listener: content and providers by CID, without tokens.
 ///
-/// It has its own route table and resolves no pin names, so a caller must already know a CID.
+/// It has its own route table and resolves no pin names, so a caller must already know a CID. It
+/// does not serve what is kept only so that a removal can be undone.
 package struct GatewayResponder: HTTPResponder {
     package typealias Context = APIContext
 
@@ -16,6 +17,7 @@ package struct GatewayResponder: HTTPResponder {
     private static let delayLimit = Duration.seconds(30)
 
     private let table: RouteTable
+    private let reader: BlockReader
     private let rates: RequestRates?
     private let phase: @Sendable () -> PeerPhase
     private let freshness: FreshnessGate?
@@ -25,10 +27,13 @@ package struct GatewayResponder: HTTPResponder {
     /// - Parameter requestRate: Requests per second and client address; `nil` for no limit.
     package init(peer: LocalPeer, reader: BlockReader, address: ProviderAddress?, requestRate: Int?)
     {
+        self.reader = reader
         metrics = DaemonMetrics()
         table = RouteTable(
             ContentRoute(reader: reader, metrics: metrics).routes
-                + ProviderRoutes(localID: peer.id, reader: reader, address: address).routes)
+                + ProviderRoutes(
+                    localID: peer.id, reader: reader, address: address, hidesRemovedBlocks: true
+                ).routes)
         rates = requestRate.map(RequestRates.init)
         phase = { peer.phase }
         let gate = FreshnessGate(driver: peer.driver) { try await peer.reconciler.makeReadable() }
@@ -49,6 +54,8 @@ package struct GatewayResponder: HTTPResponder {
                 request: request, target: target, context: context, argument: match.argument,
                 subpath: match.subpath)
             response = isPreflight ? Self.preflight : try await run(match.route, call)
+        } catch  where ClientConnection.current?.isCancelled == true {
+            response = Response(status: .clientClosedRequest)
         } catch {
             response = failure(Problem(error))
         }
@@ -77,6 +84,9 @@ package struct GatewayResponder: HTTPResponder {
             try await Task.sleep(for: delay)
         }
         try route.checkAvailability(in: phase())
+        if route.pattern.hasRoot, try await reader.isRemoved(call.cid()) {
+            throw BlockReadError.notFound(try call.cid())
+        }
         guard let freshness else { return try await route.handler(call) }
         return try await freshness.run(route, call)
     }
