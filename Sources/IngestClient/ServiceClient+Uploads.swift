@@ -68,6 +68,11 @@ extension ServiceClient {
         }
         // An answer to HEAD has no words.
         let found = try await upload(id)
+        // A token with the read scope sees uploads that it cannot continue.
+        if response.status == .notFound, found.owner != nil, found.state != .aborted {
+            throw ClientError.refused(
+                ErrorDocument(.uploadNotFound, "upload \(id) belongs to another token"))
+        }
         if found.state == .committed, let root = found.root { return .complete(root: root) }
         if found.state == .aborted, let reason = found.error { throw ClientError.refused(reason) }
         throw ClientError.connectionLost(

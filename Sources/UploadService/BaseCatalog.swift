@@ -87,15 +87,15 @@ package struct BaseCatalog: Sendable {
     private static func resolve(
         _ reference: String, owner: String?, token: TokenRecord?, in state: PinsetState
     ) throws(BaseError) -> RootRecord {
-        let canRead = token.map { !$0.scopes.isDisjoint(with: [.read, .admin]) } ?? true
+        let canRead = token?.mayListAllPins ?? true
         // Text that is not a CID is a name.
         if let cid = try? CID(reference) {
             guard let pin = state.root(cid) else { throw .notFound(reference) }
-            guard canRead || pin.owner == token?.id else { throw .forbidden(reference) }
+            guard token?.maySee(ownedBy: pin.owner) != false else { throw .forbidden(reference) }
             return pin
         }
         let named = state.versions(named: reference, owner: owner)
-        let own = named.filter { $0.owner == token?.id }
+        let own = named.filter { $0.owner == token?.owner }
         let versions = own.isEmpty && canRead ? named : own
         guard let newest = versions.first else { throw .notFound(reference) }
         let owners = Set(versions.map { $0.owner ?? PinsetState.noOwner })

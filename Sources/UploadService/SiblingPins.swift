@@ -43,7 +43,7 @@ struct SiblingPins {
         }
     }
 
-    /// The plan has no quota, because the upload's shards have been checked against it.
+    /// The plan has no quota, because the first root's upload checks it after each further root.
     private func siblingPlan() -> CommitMachine.Plan {
         var options = plan.options
         options.base = plan.upload

@@ -23,6 +23,7 @@ final class UploadEngine: @unchecked Sendable {
     private let content: any ResumableContent
     private let session: UploadSession
     private let journal: UploadJournal
+    private let quota: JournalQuota
     private let workers: WorkerPool
     private let log: Logger
     private let acknowledged = Atomic<Int>(0)
@@ -35,12 +36,14 @@ final class UploadEngine: @unchecked Sendable {
     /// - Parameter journal: New, or read to its end by `replay`.
     init(
         _ opening: UploadOpening, content: any ResumableContent, session: UploadSession,
-        journal: UploadJournal, workers: WorkerPool, log: Logger
+        journal: UploadJournal, quota: JournalQuota, workers: WorkerPool, log: Logger
     ) {
         self.opening = opening
         self.content = content
         self.session = session
         self.journal = journal
+        self.quota = quota
+        if session.ownerWithQuota != nil { journal.wasteByteLimit = JournalQuota.wasteByteLimit }
         length = opening.length
         savedLength = opening.length
         self.workers = workers
@@ -166,6 +169,7 @@ final class UploadEngine: @unchecked Sendable {
             offset: takenByteCount, contentByteCount: Int(content.contentByteCount),
             records: imported.records, reader: Array(try JSONEncoder().encode(reading)),
             tail: imported.tail, rest: rest)
+        try await quota.admit(journal.liveByteCount(after: checkpoint), for: session)
         try await workers.run { [journal] in try journal.append(checkpoint) }
         savedLength = reading.length
         acknowledged.store(takenByteCount, ordering: .relaxed)

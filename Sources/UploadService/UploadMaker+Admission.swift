@@ -1,5 +1,6 @@
 import ClusterCore
 import IngestAPI
+import Pinset
 import ShardPlanner
 
 /// What must hold before an upload begins.
@@ -22,6 +23,21 @@ extension UploadMaker {
         guard !modes.contains(.readOnly) else { throw UploadServiceError.readOnly }
         guard count < Self.openLimit else {
             throw UploadServiceError.tooManyOpen(count: count)
+        }
+    }
+
+    /// - Throws: When an owner has its share of the open uploads.
+    func checkOpenShare(of owner: String?) async throws {
+        guard let owner = try await owners.shareHolder(owner) else { return }
+        try await peer.driver.read { state in
+            let count = state.openUploadCount
+            let free = Self.openLimit - count
+            // Saves counting the owner's uploads.
+            if Share.allowsAnother(heldCount: count, freeCount: free) { return }
+            let held = state.clientUploads { $0.owner == owner }.count
+            guard Share.allowsAnother(heldCount: held, freeCount: free) else {
+                throw UploadServiceError.openShareExceeded(count: held)
+            }
         }
     }
 }

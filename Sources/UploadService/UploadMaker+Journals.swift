@@ -29,8 +29,15 @@ extension UploadMaker {
                 try await forget(id)
                 throw error
             }
+            do {
+                try await journalQuota.admit(bytes.count, for: session)
+            } catch {
+                await session.abort(reason: "\(error)")
+                try await forget(id)
+                throw error
+            }
             return UploadEngine(
-                opening, content: content, session: session, journal: journal,
+                opening, content: content, session: session, journal: journal, quota: journalQuota,
                 workers: peer.storage.workers, log: log)
         }
     }
@@ -216,7 +223,7 @@ extension UploadMaker {
             isResumable: true, log: log)
         return UploadEngine(
             opening, content: try makeContent(parameters, opening, session), session: session,
-            journal: journal, workers: peer.storage.workers, log: log)
+            journal: journal, quota: journalQuota, workers: peer.storage.workers, log: log)
     }
 
     private func makeContent(

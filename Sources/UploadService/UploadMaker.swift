@@ -9,11 +9,6 @@ import Pinset
 import ShardPlanner
 import ShardStorage
 
-/// The tokens that are configured on this peer, as opposed to those in the replicated state.
-package protocol TokenSource: Sendable {
-    func localToken(id: String) -> TokenRecord?
-}
-
 /// Turns the parameters of a request into an open upload.
 package struct UploadMaker: Sendable {
     private static let baseAttemptLimit = 3
@@ -23,21 +18,22 @@ package struct UploadMaker: Sendable {
     package let client: (any PeerNetwork)?
     package let bases: BaseCatalog
     package let log: Logger
-    /// `nil` without access control.
-    private let access: (any TokenSource)?
+    package let owners: Owners
+    let journalQuota: JournalQuota
     private let slabs: SlabPool
     private let defaults: DefaultRedundancy
 
     package init(
         peer: CommitEnvironment, client: (any PeerNetwork)?, reader: BlockReader,
-        access: (any TokenSource)?, slabs: SlabPool, defaults: DefaultRedundancy, log: Logger
+        owners: Owners, slabs: SlabPool, defaults: DefaultRedundancy, log: Logger
     ) {
         self.peer = peer
         self.client = client
-        self.access = access
+        self.owners = owners
         self.slabs = slabs
         self.defaults = defaults
         self.log = log
+        journalQuota = JournalQuota(peer)
         bases = BaseCatalog(peer: peer, reader: reader)
     }
 
@@ -65,11 +61,12 @@ package struct UploadMaker: Sendable {
         log: Logger, open: (UploadSession) async throws -> Upload
     ) async throws -> Upload {
         var options = try await options(parameters)
+        try await checkOpenShare(of: options.owner)
         // With a base only new blocks need capacity, and their amount is not known yet.
         options.expectedByteCount = parameters.base == nil ? expectedByteCount : nil
         var attempt = 1
         while true {
-            let base = try await base(parameters)
+            let base = try await base(parameters, for: options.owner)
             options.base = base?.layout
             let isIndexed = try await peer.driver.read { $0.clusterVersion >= 2 }
             let session = try await makeSession(
@@ -89,11 +86,10 @@ package struct UploadMaker: Sendable {
         isIndexed: Bool, isResumable: Bool, log: Logger
     ) async throws -> UploadSession {
         let pin = parameters.pin
-        let token = try await token(of: parameters)
-        let isAdmin = token.map { $0.scopes.contains(.admin) && $0.removedAt == nil }
+        let token = try await owners.token(of: options.owner)
         var plan = CommitMachine.Plan(upload: id, options: options)
         plan.intent = AddIntent(
-            isAdmin: isAdmin ?? (access == nil),
+            isAdmin: token?.isAdmin ?? !owners.hasAccessControl,
             setsReplicationMin: pin.replication.minimum != 0 || pin.erasure != nil,
             setsReplicationMax: pin.replication.maximum != 0 || pin.erasure != nil)
         plan.quotaByteCount = token?.quotaByteCount
@@ -101,10 +97,7 @@ package struct UploadMaker: Sendable {
         let session = UploadSession(
             plan, in: peer, reader: bases.reader, base: base, isIndexed: isIndexed,
             totals: parameters.totals, log: log)
-        let mayRead = token.map {
-            !$0.scopes.isDisjoint(with: [.read, .admin]) && $0.removedAt == nil
-        }
-        session.mayReadStoredBlocks = mayRead ?? (access == nil)
+        session.mayReadStoredBlocks = token?.mayListAllPins ?? !owners.hasAccessControl
         return session
     }
 
@@ -132,17 +125,10 @@ package struct UploadMaker: Sendable {
             origins: pin.origins)
     }
 
-    private func base(_ parameters: AddParameters) async throws -> UploadBase? {
+    private func base(_ parameters: AddParameters, for owner: String?) async throws -> UploadBase? {
         guard let reference = parameters.base else { return nil }
-        let token = try await token(of: parameters)
-        guard access == nil || token != nil else { throw BaseError.forbidden(reference) }
+        let token = try await owners.token(of: owner)
+        guard !owners.hasAccessControl || token != nil else { throw BaseError.forbidden(reference) }
         return try await bases.open(reference, owner: parameters.baseOwner, token: token)
-    }
-
-    /// The token that opened the upload, even if it has expired or been revoked since.
-    private func token(of parameters: AddParameters) async throws -> TokenRecord? {
-        guard let access, let id = parameters.pin.metadata[PinMetadata.ownerKey] else { return nil }
-        if let token = access.localToken(id: id) { return token }
-        return try await peer.driver.read { $0.token(id: id) }
     }
 }

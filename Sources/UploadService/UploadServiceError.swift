@@ -9,6 +9,9 @@ package enum UploadServiceError: CodedError, Equatable {
     case erasureUnavailable(reason: String)
     case tooManyOpen(count: Int)
     case tooManyInProgress(limit: Int)
+    case openShareExceeded(count: Int)
+    case slotShareExceeded(count: Int)
+    case tokenRevoked(owner: String)
 
     case notFound(UploadID)
     case stillOpening(UploadID)
@@ -33,10 +36,11 @@ package enum UploadServiceError: CodedError, Equatable {
         case .readOnly: .readOnly
         case .erasureUnavailable: .erasureUnavailable
         case .pinnedLonger: .pinnedLonger
-        case .tooManyOpen, .tooManyInProgress: .tooManyUploads
+        case .tooManyOpen, .tooManyInProgress, .openShareExceeded, .slotShareExceeded:
+            .tooManyUploads
         case .notFound: .uploadNotFound
         case .complete: .uploadComplete
-        case .aborted, .resumeDataLost: .uploadGone
+        case .aborted, .resumeDataLost, .tokenRevoked: .uploadGone
         case .notResumable, .keyInUse: .conflict
         case .offsetMismatch: .offsetMismatch
         case .lengthBelowOffset, .lengthChanged, .lengthExceeded, .requestTooLong: .lengthMismatch
@@ -47,8 +51,8 @@ package enum UploadServiceError: CodedError, Equatable {
     package var retryAfterSeconds: Int? {
         switch self {
         case .stillOpening: 1
-        case .logUnreachable, .tooManyInProgress: 5
-        case .readOnly, .tooManyOpen: 60
+        case .logUnreachable, .tooManyInProgress, .slotShareExceeded: 5
+        case .readOnly, .tooManyOpen, .openShareExceeded: 60
         default: nil
         }
     }
@@ -76,6 +80,13 @@ package enum UploadServiceError: CodedError, Equatable {
         case .tooManyInProgress(let limit):
             "\(limit) uploads are in progress, which is the limit; retry later or raise "
                 + "api.max-uploads"
+        case .openShareExceeded(let count):
+            "this token has \(count) open uploads, which is its share of the limit; abort unused "
+                + "uploads or wait until they expire"
+        case .slotShareExceeded(let count):
+            "this token has \(count) uploads in progress, which is its share of api.max-uploads; "
+                + "retry later"
+        case .tokenRevoked(let owner): "token \(owner) was revoked"
         case .notFound(let id): "upload \(id) was not found; its record may have expired"
         case .stillOpening(let id): "upload \(id) is still being opened; retry shortly"
         case .complete(let id, let root): "upload \(id) is complete; its root is \(root)"

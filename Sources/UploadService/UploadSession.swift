@@ -58,8 +58,15 @@ final class UploadSession: BlockSink {
     var hasBase: Bool { base != nil }
     var baseSelection: BaseSelection? { base?.selection }
     var reuseChecksum: UInt64? { base?.checksum }
+    var ownerWithQuota: String? {
+        writer.plan.quotaByteCount == nil ? nil : writer.plan.options.owner
+    }
 
     func open() async throws { try await writer.open() }
+
+    func checkQuota(adding pending: Charge) async throws {
+        try await writer.checkQuota(adding: pending)
+    }
 
     // MARK: Blocks
 
@@ -244,7 +251,11 @@ final class UploadSession: BlockSink {
         let joint = JointCommit(in: peer)
         var prepared: [(entry: ImportedEntry, writer: ShardedWriter)] = []
         do {
-            for other in others { prepared.append(try await pins.prepare(other, in: joint)) }
+            for other in others {
+                prepared.append(try await pins.prepare(other, in: joint))
+                // Each root has a record and an index of its own.
+                try await writer.checkQuota()
+            }
             await publishIndex(of: first.root, newShards: newShards)
             try await joint.add(first, of: writer)
             try await joint.commit()

@@ -8,6 +8,7 @@ package final class UploadSlots: Sendable {
 
     private struct Taken {
         var count = 0
+        var countsByOwner: [String: Int] = [:]
         /// Bytes that have come of uploads that are one request.
         var received: [UploadID: Int] = [:]
     }
@@ -23,28 +24,38 @@ package final class UploadSlots: Sendable {
         taken.withLock { $0.received[upload] }
     }
 
-    /// - Parameter upload: One that is a single request.
-    /// - Throws: `tooManyInProgress` when all are taken.
-    package func take(for upload: UploadID? = nil) throws -> UploadSlot {
-        let isGranted = taken.withLock { taken in
-            guard taken.count < limit else { return false }
+    /// - Parameters:
+    ///   - upload: One that is a single request.
+    ///   - owner: From `Owners.shareHolder`.
+    /// - Throws: When all slots are taken, or the owner has its share of them.
+    package func take(for upload: UploadID? = nil, owner: String?) throws -> UploadSlot {
+        try taken.withLock { taken in
+            guard taken.count < limit else {
+                throw UploadServiceError.tooManyInProgress(limit: limit)
+            }
+            if let owner {
+                let held = taken.countsByOwner[owner] ?? 0
+                guard Share.allowsAnother(heldCount: held, freeCount: limit - taken.count) else {
+                    throw UploadServiceError.slotShareExceeded(count: held)
+                }
+                taken.countsByOwner[owner] = held + 1
+            }
             taken.count += 1
             if let upload { taken.received[upload] = 0 }
-            return true
         }
-        guard isGranted else {
-            throw UploadServiceError.tooManyInProgress(limit: limit)
-        }
-        return UploadSlot(slots: self, upload: upload)
+        return UploadSlot(slots: self, upload: upload, owner: owner)
     }
 
     fileprivate func receive(_ byteCount: Int, of upload: UploadID) {
         taken.withLock { $0.received[upload, default: 0] += byteCount }
     }
 
-    fileprivate func giveBack(_ upload: UploadID?) {
+    fileprivate func giveBack(_ upload: UploadID?, owner: String?) {
         taken.withLock { taken in
             taken.count -= 1
+            if let owner, let held = taken.countsByOwner[owner] {
+                taken.countsByOwner[owner] = held > 1 ? held - 1 : nil
+            }
             if let upload { taken.received[upload] = nil }
         }
     }
@@ -54,10 +65,12 @@ package final class UploadSlots: Sendable {
 package final class UploadSlot: Sendable {
     private let slots: UploadSlots
     private let upload: UploadID?
+    private let owner: String?
 
-    fileprivate init(slots: UploadSlots, upload: UploadID?) {
+    fileprivate init(slots: UploadSlots, upload: UploadID?, owner: String?) {
         self.slots = slots
         self.upload = upload
+        self.owner = owner
     }
 
     /// More has come of an upload that is one request.
@@ -66,6 +79,6 @@ package final class UploadSlot: Sendable {
     }
 
     deinit {
-        slots.giveBack(upload)
+        slots.giveBack(upload, owner: owner)
     }
 }

@@ -30,7 +30,7 @@ struct UploadsCommand: AsyncParsableCommand {
                 }
                 var table = TextTable([
                     "UPLOAD", "NAME", "OPENED", "ACKNOWLEDGED", "LENGTH", "SEALED", "RESERVED",
-                    "COORDINATOR",
+                    "COORDINATOR", "OWNER",
                 ])
                 table.rightAligned = [3, 4, 5, 6]
                 for upload in uploads {
@@ -39,7 +39,7 @@ struct UploadsCommand: AsyncParsableCommand {
                         // Only its coordinator knows how far it is, and nobody how long a stream is.
                         upload.offset.map(String.init) ?? "-",
                         upload.length.map(String.init) ?? "-", "\(upload.shardsSealed)",
-                        "\(upload.reservedBytes)", upload.coordinator,
+                        "\(upload.reservedBytes)", upload.coordinator, upload.owner ?? "-",
                     ])
                 }
                 try table.print()

@@ -113,7 +113,9 @@ struct Daemon: Sendable {
             workers: peer.workers,
             slabs: SlabPool(spareCount: Self.spareBufferCount),
             etcd: cluster?.probes ?? EtcdProbes())
-        workers = jobs.all + [FetchWorker(fetcher: api.fetcher, settings: configuration.fetch)]
+        workers =
+            jobs.all + [FetchWorker(fetcher: api.fetcher, settings: configuration.fetch)]
+            + [api.revocations].compactMap { $0 }
         let reads = PeerReadService(
             reader: reader, makeReadable: { [peer] in try await peer.reconciler.makeReadable() })
         responder = cluster.map { [peer, api, reader] cluster in

@@ -38,14 +38,15 @@ struct InProcessAPI {
 
     private static let log = Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
 
+    let daemon: Daemon
     private(set) var responder: APIResponder
-    let compatibilityResponder: APIResponder
-    let fetcher: PinFetcher
+
+    var fetcher: PinFetcher { daemon.api.fetcher }
 
     /// The same daemon through the listener for ipfs-cluster-ctl.
     var compatible: InProcessAPI {
         var api = self
-        api.responder = compatibilityResponder
+        api.responder = daemon.api.compatibilityResponder
         return api
     }
 
@@ -70,11 +71,7 @@ struct InProcessAPI {
             }
             for await _ in ready {}
             if !daemon.peer.isReady { try await group.next() }
-            try await body(
-                InProcessAPI(
-                    responder: daemon.api.responder,
-                    compatibilityResponder: daemon.api.compatibilityResponder,
-                    fetcher: daemon.api.fetcher))
+            try await body(InProcessAPI(daemon: daemon, responder: daemon.api.responder))
             group.cancelAll()
         }
     }
@@ -104,10 +101,15 @@ struct InProcessAPI {
         var head = HTTPRequest(
             method: method, scheme: "http", authority: "localhost", path: target,
             headerFields: headers)
-        head.headerFields[.authorization] = scope.map { "Bearer \(Self.token($0))" }
+        if let scope { head.headerFields[.authorization] = "Bearer \(Self.token(scope))" }
+        let channel = NIOAsyncTestingChannel()
+        // It tells resumable uploads that their body is complete.
+        try await channel.testingEventLoop.executeInContext {
+            try channel.pipeline.syncOperations.addHandler(UnreadBodyHandler())
+        }
         return try await responder.respond(
             to: Request(head: head, body: RequestBody(buffer: ByteBuffer(bytes: bytes))),
-            context: APIContext(source: .init(channel: NIOAsyncTestingChannel(), logger: Self.log)))
+            context: APIContext(source: .init(channel: channel, logger: Self.log)))
     }
 
     /// Uploads a directory and returns its root. File names are percent-encoded.

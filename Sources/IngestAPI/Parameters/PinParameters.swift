@@ -140,7 +140,9 @@ package struct PinParameters: Equatable, Sendable {
         var metadata: [String: String] = [:]
         var byteCount = 0
         for (key, value) in reader.prefixed(metadataPrefix) {
-            byteCount += key.utf8.count + value.utf8.count
+            // The daemon adds the owner's entry, which has the eight digits of a token ID.
+            let isOwner = key == "token" && value.utf8.count == 8
+            if !isOwner { byteCount += key.utf8.count + value.utf8.count }
             guard metadata.updateValue(value, forKey: key) == nil else {
                 throw .repeated(name: metadataPrefix + key)
             }

@@ -7,6 +7,8 @@ package struct UploadStatus: Equatable, Sendable, Codable {
     package var id: String
     package var state: State
     package var name: String
+    /// The ID of the token that opened it; `nil` without access control.
+    package var owner: String?
     /// The peer that takes the upload in.
     package var coordinator: String
     package var opened: WallTime
@@ -25,7 +27,7 @@ package struct UploadStatus: Equatable, Sendable, Codable {
     package var error: ErrorDocument?
 
     private enum CodingKeys: String, CodingKey {
-        case id, state, name, coordinator, opened, offset, received, length, root, error
+        case id, state, name, owner, coordinator, opened, offset, received, length, root, error
         case shardsSealed = "shards_sealed"
         case reservedBytes = "reserved_bytes"
     }

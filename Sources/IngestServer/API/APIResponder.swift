@@ -49,6 +49,8 @@ package struct APIResponder: HTTPResponder {
                 subpath: match.subpath)
             try await authorize(&call, for: match.route, caller: &caller)
             response = try await run(match.route, call)
+        } catch  where ClientConnection.current?.isCancelled == true {
+            response = Response(status: .clientClosedRequest)
         } catch {
             response = failure(
                 error, traits: route?.traits ?? [],
@@ -85,7 +87,10 @@ package struct APIResponder: HTTPResponder {
             call.token = token
             caller = "token \(token.id)"
             if route.traits.contains(.beginsUpload) {
-                call.target = call.target.adding("meta-" + PinMetadata.ownerKey, token.id)
+                call.target = call.target.adding("meta-" + PinMetadata.ownerKey, token.owner)
+            }
+            if let connection = ClientConnection.current {
+                try access.requests.admit(token, on: connection)
             }
         }
         try rates?.take(from: caller)
@@ -93,6 +98,8 @@ package struct APIResponder: HTTPResponder {
 
     private func run(_ route: Route, _ call: APICall) async throws -> Response {
         try route.checkAvailability(in: phase())
+        // Kubo's read commands and plans use POST.
+        if route.scopes.contains(.read) { ClientConnection.current?.allowCancellation() }
         var call = call
         // Text that is not a CID is a name.
         let isName = route.pattern.hasRoot && (try? call.cid()) == nil

@@ -13,6 +13,8 @@ package struct APIService: Sendable {
     package let compatibilityResponder: APIResponder
     package let uploads: OpenUploads
     package let fetcher: PinFetcher
+    /// `nil` without access control.
+    package let revocations: (any BackgroundWorker)?
 
     package init(
         peer: LocalPeer, settings: APISettings, reader: BlockReader, scrubber: Scrubber,
@@ -25,7 +27,8 @@ package struct APIService: Sendable {
         }
         let slots = UploadSlots(limit: settings.maxUploads)
         let maker = UploadMaker(
-            peer: peer.commits, client: peer.client, reader: reader, access: access, slabs: slabs,
+            peer: peer.commits, client: peer.client, reader: reader,
+            owners: Owners(driver: driver, fileTokens: settings.fileTokens), slabs: slabs,
             defaults: DefaultRedundancy(
                 replicaCount: settings.defaultReplicas, erasure: settings.defaultErasure), log: log)
         uploads = OpenUploads(
@@ -33,6 +36,9 @@ package struct APIService: Sendable {
             sweepInterval: peer.settings.timers.housekeeping,
             onAbandoned: { metrics.uploadAbandoned() })
         fetcher = PinFetcher(uploads: uploads, maker: maker, timeout: settings.fetch.timeout)
+        revocations = access.map { [uploads, fetcher] in
+            RevocationWorker(access: $0, uploads: uploads, fetcher: fetcher, maker: maker)
+        }
         let fetches = FetchRoutes(fetcher: fetcher)
         let startRepair: @Sendable () -> Void = { repairer?.expedite() }
         let monitor = HealthMonitor(
@@ -46,7 +52,8 @@ package struct APIService: Sendable {
         let content = Self.reportingDamage(reader, to: metrics, log: log)
         let pins = PinRoutes(
             driver: driver, clock: peer.clock, versions: peer.versions,
-            recorder: peer.reconciler.recorder, log: log, fetch: { try await fetches.submit($0) })
+            recorder: peer.reconciler.recorder, owners: maker.owners, log: log,
+            fetch: { try await fetches.submit($0) })
         let groups: [[Route]] = [
             UploadRoutes(uploads: uploads, maker: maker, slots: slots, metrics: metrics).routes,
             fetches.routes,

@@ -8,6 +8,7 @@ import UploadService
 struct AccessControl: Sendable {
     let file: FileTokens
     let driver: any ReplicatedState
+    let requests = TokenRequests()
     private let search = TokenSearch()
 
     init(file: FileTokens, driver: any ReplicatedState) {
@@ -26,8 +27,7 @@ struct AccessControl: Sendable {
         }
         // Digests are compared, so that the time tells nothing of a token.
         let digest = TokenRecord.digest(of: Self.token(in: authorization))
-        var found = file.token(digest: digest)
-        if found == nil { found = try await driver.read { $0.token(digest: digest) } }
+        var found = try await find(digest)
         if found == nil {
             // It may have been made a moment ago, through another peer.
             await search.catchUp(driver)
@@ -50,6 +50,18 @@ struct AccessControl: Sendable {
             )
         }
         return found
+    }
+
+    func closeConnectionsOfRevokedTokens() async throws {
+        for digest in requests.digests {
+            if let token = try await find(digest), token.removedAt == nil { continue }
+            requests.closeConnections(of: digest)
+        }
+    }
+
+    private func find(_ digest: [UInt8]) async throws -> TokenRecord? {
+        if let token = file.token(digest: digest) { return token }
+        return try await driver.read { $0.token(digest: digest) }
     }
 
     private static func token(in authorization: String) -> String {

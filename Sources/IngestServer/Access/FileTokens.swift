@@ -5,6 +5,4 @@ struct FileTokens: Sendable {
     let current: @Sendable () -> [TokenRecord]
 
     func token(digest: [UInt8]) -> TokenRecord? { current().first { $0.digest == digest } }
-
-    func token(id: String) -> TokenRecord? { current().first { $0.id == id } }
 }

@@ -40,7 +40,7 @@ struct RootResolver: Sendable {
         let isCurrent = await driver.catchUp(within: .seconds(2))
         var found = try await versions(text, owner: owner, in: scope)
         // A token that cannot list pins must not learn other owners' CIDs from their names.
-        if let token, !token.mayListAllPins { found.removeAll { $0.owner != token.id } }
+        if let token { found.removeAll { !token.maySee(ownedBy: $0.owner) } }
         let name = "'\(text.prefix(255))'"
         guard isCurrent || (!found.isEmpty && !forWrite) else {
             throw Problem(

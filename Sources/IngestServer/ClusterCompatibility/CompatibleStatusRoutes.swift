@@ -29,7 +29,7 @@ struct CompatibleStatusRoutes: Sendable {
             },
             Route(.post, "/pins/{root}/recover", scopes: [.ingest], freshness: .current) { call in
                 try await recover(call.cid(), token: call.token)
-                return try .json(await status(of: call.cid(), call))
+                return try .json(await status(of: call.cid(), call).redacted(for: call.token))
             },
             Route(.post, "/pins/recover", scopes: [.admin], freshness: .current, label: "/pins") {
                 call in
@@ -172,7 +172,7 @@ struct CompatibleStatusRoutes: Sendable {
     private func recover(_ cid: CID?, token: TokenRecord?) async throws {
         startRepair()
         for job in try await pendingJobs(for: cid)
-        where job.state == .failed && job.owner == token?.id {
+        where job.state == .failed && job.owner == token?.owner {
             var pin = job.pin
             pin.metadata[PinMetadata.ownerKey] = nil
             _ = try await fetcher.submit(job.root, pin: pin, token: token)

@@ -30,7 +30,7 @@ struct CompatibleWriteRoutes: Sendable {
                 Route(
                     .post, path, scopes: [.ingest], freshness: .current, traits: .audited,
                     label: "/pins/{cid}"
-                ) { try .json(await pin($0)) },
+                ) { try .json(await pin($0).redacted(for: $0.token)) },
                 Route(.delete, path, scopes: [.admin], freshness: .current, label: "/pins/{cid}") {
                     try .json(await unpin($0))
                 },
@@ -68,7 +68,7 @@ struct CompatibleWriteRoutes: Sendable {
         async throws -> PinParameters
     {
         guard let root = try await pins.driver.read({ $0.root(cid) }),
-            token?.mayListAllPins != false || root.owner == token?.id
+            token?.maySee(ownedBy: root.owner) != false
         else {
             throw Problem(.pinNotFound, "\(cid) is not pinned, so its options cannot be copied")
         }

@@ -59,7 +59,7 @@ struct FetchRoutes: Sendable {
 
     private func cancel(_ call: APICall) async throws -> Response {
         let found = try await job(call)
-        guard call.caller.isAdmin || found.owner == call.token?.id else {
+        guard call.token?.mayControl(ownedBy: found.owner) != false else {
             throw Problem(.forbidden, "only the requester or an admin can cancel a fetch")
         }
         let result = try await fetcher.cancel(found.id) ?? found

@@ -78,7 +78,7 @@ struct PinningCatalog: Sendable {
 
     /// A token that cannot list pins sees another owner's pin only through its own request.
     private static func isVisible(_ root: RootRecord, to token: TokenRecord?) -> Bool {
-        token?.mayListAllPins != false || root.owner == token?.id
+        token?.maySee(ownedBy: root.owner) != false
     }
 
     private func status(of root: RootRecord, in state: PinsetState) -> PinningStatus {
@@ -105,7 +105,7 @@ struct PinningCatalog: Sendable {
     private func addPinsByTime(
         to results: inout PinningResults, matching filter: PinningFilter, for token: TokenRecord?
     ) async throws {
-        let owner = token?.mayListAllPins == false ? token?.id : nil
+        let owner = token?.mayListAllPins == false ? token?.owner : nil
         let limit = filter.inspectsPins ? Self.scanPageLimit : filter.limit
         var before = filter.before
         while true {

@@ -19,7 +19,7 @@ struct APICall: Sendable {
     var isForwarded = false
 
     var caller: PinCaller {
-        PinCaller(token: token?.id, isAdmin: token?.scopes.contains(.admin) ?? true)
+        PinCaller(token: token?.owner, isAdmin: token?.isAdmin ?? true)
     }
 
     func cid() throws -> CID { try CID(argument) }

@@ -30,11 +30,11 @@ struct DatasetRoutes: Sendable {
         var query = ListQuery(types: [.meta], limit: Self.pageLimit)
         try query.read(items)
         if let token = call.token, !token.mayListAllPins {
-            guard [token.id, token.name].contains(query.owner ?? token.id) else {
+            guard [token.owner, token.name].contains(query.owner ?? token.owner) else {
                 throw Problem(
                     .forbidden, "listing the datasets of another owner requires the read scope")
             }
-            query.owner = token.id
+            query.owner = token.owner
         }
         let view = try await views.open()
         let page = try await view.read { [query] in query.page(in: $0) }
@@ -47,7 +47,7 @@ struct DatasetRoutes: Sendable {
         let cid = try call.cid()
         let view = try await views.open(ViewQuery(call.query(), accepting: ["owner", "without"]))
         guard let found = try await documents(of: [cid], in: view).first,
-            call.token?.mayListAllPins != false || found.owner == call.token?.id
+            call.token?.maySee(ownedBy: found.owner) != false
         else {
             throw Problem(
                 .pinNotFound, "\(cid) is not a pinned root; GET /datasets lists the roots")

@@ -7,6 +7,7 @@ import Logging
 import Multiformats
 import Pinset
 import ShardPlanner
+import UploadService
 
 extension HTTPField.Name {
     /// Whether `POST /pins/{root}` undid a removal.
@@ -19,6 +20,7 @@ struct PinRoutes: Sendable {
     let clock: ClusterClock
     let versions: VersionGate
     let recorder: RootRecorder
+    let owners: Owners
     let log: Logger
     /// Queues a fetch if the request has `fetch=true`; otherwise returns `nil`.
     let fetch: @Sendable (APICall) async throws -> Response?
@@ -98,12 +100,12 @@ struct PinRoutes: Sendable {
         let cid = try await RootResolver(driver: driver).resolve(
             call, in: parameters.isUpdate ? .pinned : .removedFirst, forWrite: true)
         guard parameters.isUpdate else {
-            return try await restorePin(cid, expecting: parameters.pin)
+            return try await restorePin(cid, expecting: parameters.pin, for: call)
         }
-        return try await updatePin(cid, parameters, by: call.caller)
+        return try await updatePin(cid, parameters, for: call)
     }
 
-    private func updatePin(_ cid: CID, _ parameters: PinUpdateParameters, by caller: PinCaller)
+    private func updatePin(_ cid: CID, _ parameters: PinUpdateParameters, for call: APICall)
         async throws -> Response
     {
         try await checkIsWritable()
@@ -111,18 +113,22 @@ struct PinRoutes: Sendable {
         let change = try PinChange(parameters, now: try await clock.synchronizeClusterTime())
         if change.erasure != nil { try ErasureCodec.checkAvailable() }
         let root = try await driver.read(.linearizable) { $0.root(cid)?.root ?? cid }
-        try await driver.perform(.updatePin(root, change, by: caller))
+        try await owners.withinQuotas(
+            requestedBy: call.caller, adding: { $0.charges(ofUpdating: root, with: change) }
+        ) { try await driver.perform(.updatePin(root, change, by: call.caller)) }
         try await recorder.record(root)
-        return try .json(try await pinDocument(root))
+        return try .json(try await pinDocument(root).redacted(for: call.token))
     }
 
-    private func restorePin(_ cid: CID, expecting wanted: PinParameters) async throws -> Response {
+    private func restorePin(_ cid: CID, expecting wanted: PinParameters, for call: APICall)
+        async throws -> Response
+    {
         // Another peer may have just removed it.
         _ = await driver.catchUp(within: .seconds(1))
         let before = try await firstPin(of: cid)
         var found = before
         // One that was added again for a while may have been pinned for longer.
-        if found == nil || found?.expireAt != nil, try await bringBack(cid) {
+        if found == nil || found?.expireAt != nil, try await bringBack(cid, for: call.caller) {
             found = try await firstPin(of: cid)
         }
         guard let pin = found else {
@@ -130,19 +136,20 @@ struct PinRoutes: Sendable {
                 .pinNotFound,
                 "\(cid) is not pinned; upload it with POST /add, or add fetch=true to fetch it")
         }
-        guard wanted.isMet(by: PinDocument(pin)) else {
+        let document = PinDocument(pin).redacted(for: call.token)
+        guard wanted.isMet(by: document) else {
             throw Problem(
                 .conflict,
                 "\(cid) is pinned with different options; add update=true to change them"
             )
         }
-        var response = try Response.json(PinDocument(pin))
+        var response = try Response.json(document)
         response.headers[.pinRestored] = "\(pin != before)"
         return response
     }
 
     /// - Returns: `false` for what was not removed, or is gone.
-    private func bringBack(_ cid: CID) async throws -> Bool {
+    private func bringBack(_ cid: CID, for caller: PinCaller) async throws -> Bool {
         let isThere = try await driver.read { state in
             state.contentUploads(of: cid).contains {
                 state.savedPin(using: $0)?.removedUntil != nil
@@ -150,7 +157,10 @@ struct PinRoutes: Sendable {
         }
         guard isThere else { return false }
         try await checkIsWritable()
-        try await driver.perform(.restoreRoot(cid))
+        try await owners.withinQuotas(requestedBy: caller, adding: { $0.charges(ofRestoring: cid) })
+        {
+            try await driver.perform(.restoreRoot(cid))
+        }
         try await recorder.record(cid)
         return true
     }

@@ -23,7 +23,7 @@ struct PinStatusRoutes: Sendable {
             Route(.post, "/pins/{root}/recover", scopes: [.ingest]) { call in
                 let info = try await pinInfo(call.cid())
                 startRepair()
-                return try .json(info)
+                return try .json(info.redacted(for: call.token))
             },
         ]
     }

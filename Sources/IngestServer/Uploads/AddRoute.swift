@@ -24,16 +24,14 @@ struct AddRoute: Sendable {
     let slots: UploadSlots
     let metrics: DaemonMetrics
 
-    func respond(
-        to request: Request, target: RequestTarget, context: APIContext, dialect: AnswerDialect
-    ) async throws -> Response {
-        let items = try QueryString.parse(target.query)
+    func respond(to call: APICall, dialect: AnswerDialect) async throws -> Response {
+        let (request, context, items) = (call.request, call.context, try call.query())
         let parameters =
             try dialect == .kubo
             ? AddParameters(parsingKubo: items, now: .now)
             : AddParameters(parsing: items, now: .now)
         var form = try form(of: request, parameters, followsKubo: dialect == .kubo)
-        let (id, slot) = try await admit()
+        let (id, slot) = try await admit(call)
         let spool = ResponseSpool(scratch: maker.peer.storage.scratch)
         let lines = AnswerLines(
             dialect: dialect, streams: parameters.streamsOutput,
@@ -58,7 +56,7 @@ struct AddRoute: Sendable {
     func importDAG(_ call: APICall) async throws -> Response {
         let parameters = try DAGImportParameters(parsing: call.query(), now: .now)
         let form = try form(of: call.request, parameters.add, followsKubo: true)
-        let (id, slot) = try await admit()
+        let (id, slot) = try await admit(call)
         defer { withExtendedLifetime(slot) {} }
         let body = try body(of: call.request, slot) { _ in }
         let upload = try await SingleRequestUpload(id, form, maker: maker)
@@ -85,11 +83,12 @@ struct AddRoute: Sendable {
         )
     }
 
-    private func admit() async throws -> (UploadID, UploadSlot) {
+    private func admit(_ call: APICall) async throws -> (UploadID, UploadSlot) {
         try await maker.checkLog()
         try await maker.checkRoom()
         let id = UploadID.random()
-        return (id, try slots.take(for: id))
+        let owner = try await maker.owners.shareHolder(call.token?.owner)
+        return (id, try slots.take(for: id, owner: owner))
     }
 
     private func form(

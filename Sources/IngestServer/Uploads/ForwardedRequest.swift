@@ -7,6 +7,7 @@ import NIOCore
 import NIOHTTP1
 import PeerTransport
 import Pinset
+import ShardPlanner
 
 /// A request that another peer has to answer: clients do not know which one takes their upload in.
 struct ForwardedRequest {
@@ -19,6 +20,7 @@ struct ForwardedRequest {
         "authorization",
     ]
 
+    let upload: UploadID
     let request: Request
     let context: APIContext
 
@@ -29,6 +31,8 @@ struct ForwardedRequest {
         for field in request.headers where !Self.ownFields.contains(field.name.canonicalName) {
             outgoing.headers.add(name: field.name.rawName, value: field.value)
         }
+        // The other peer does not see the token, so it cannot derive the ID from an Idempotency-Key.
+        outgoing.headers.replaceOrAdd(name: HTTPField.Name.uploadID.rawName, value: "\(upload)")
         let answer = try await forward(outgoing, to: peer, by: client)
         var response = Response(
             status: .init(code: answer.status), body: ResponseBody(byteBuffer: answer.body))

@@ -1,3 +1,4 @@
+import AsyncSupport
 import ClusterCore
 import HTTPTypes
 import Hummingbird
@@ -26,15 +27,13 @@ struct UploadRoutes: Sendable {
                 .post, "/add", scopes: [.ingest], freshness: .local,
                 traits: [.audited, .beginsUpload]
             ) {
-                try await add.respond(
-                    to: $0.request, target: $0.target, context: $0.context, dialect: .cluster)
+                try await add.respond(to: $0, dialect: .cluster)
             },
             Route(
                 .post, "/api/v0/add", scopes: [.ingest], freshness: .local,
                 traits: [.audited, .beginsUpload, .kuboErrors]
             ) {
-                try await add.respond(
-                    to: $0.request, target: $0.target, context: $0.context, dialect: .kubo)
+                try await add.respond(to: $0, dialect: .kubo)
             },
             Route(
                 .post, "/api/v0/dag/import", scopes: [.ingest], freshness: .local,
@@ -53,22 +52,24 @@ struct UploadRoutes: Sendable {
     private var resumableRoutes: [Route] {
         let resumable = UploadsRoute(uploads: uploads, maker: maker, slots: slots, metrics: metrics)
         return [
-            Route(.get, "/uploads", scopes: [.read]) { _ in try .lines(await openUploads()) },
+            Route(.get, "/uploads", scopes: [.read, .ingest]) {
+                try .lines(await openUploads(for: $0.token))
+            },
             Route(
                 .post, "/uploads", scopes: [.ingest], freshness: .local,
                 traits: [.audited, .beginsUpload, .forwardable]
             ) {
-                try await resumable.open($0.request, $0.target, $0.context)
+                try await resumable.open($0)
             },
             Route(.options, "/uploads", scopes: [.read, .ingest]) { _ in resumable.limits() },
             Route(.get, "/uploads/{id}", scopes: [.read, .ingest], traits: .forwardable) { call in
+                let status = try await upload(call.argument, for: call.token)
                 if !call.isForwarded,
                     let response = try await resumable.toldElsewhere(
                         call.request, call.argument, call.context)
                 {
                     return response
                 }
-                let status = try await upload(call.argument)
                 var response = try Response.json(status)
                 if let offset = status.offset, status.state != .aborted {
                     response.headers[.uploadOffset] = "\(offset)"
@@ -82,16 +83,16 @@ struct UploadRoutes: Sendable {
                 .head, "/uploads/{id}", scopes: [.ingest], availability: .whenReady,
                 traits: .forwardable
             ) {
-                try await resumable.describe($0.request, $0.argument, $0.context)
+                try await resumable.describe($0)
             },
-            Route(.patch, "/uploads/{id}", scopes: [.ingest], traits: .forwardable) {
-                try await resumable.append($0.request, $0.argument, $0.context)
+            Route(.patch, "/uploads/{id}", scopes: [.ingest], traits: [.audited, .forwardable]) {
+                try await resumable.append($0)
             },
             Route(
                 .delete, "/uploads/{id}", scopes: [.ingest], freshness: .current,
                 traits: [.audited, .forwardable]
             ) {
-                try await resumable.abort($0.request, $0.argument, $0.context)
+                try await resumable.abort($0)
             },
             Route(.options, "/uploads/{id}", scopes: [.read, .ingest], label: "/uploads") { _ in
                 resumable.limits()
@@ -99,13 +100,14 @@ struct UploadRoutes: Sendable {
         ]
     }
 
-    private func upload(_ text: String) async throws -> UploadStatus {
+    private func upload(_ text: String, for token: TokenRecord?) async throws -> UploadStatus {
         let found: (UploadRecord, UploadProgress?)? =
             try await driver.read { state in
                 guard let id = UploadID(text), let record = state.upload(id) else { return nil }
                 return (record, state.progress(of: id))
             }
-        guard let (record, progress) = found else {
+        guard let (record, progress) = found, token?.maySee(ownedBy: record.options.owner) != false
+        else {
             throw Problem(
                 .uploadNotFound,
                 "upload '\(text.prefix(64))' does not exist, or its record has expired")
@@ -113,10 +115,12 @@ struct UploadRoutes: Sendable {
         return await status(record, progress)
     }
 
-    private func openUploads() async throws -> [UploadStatus] {
+    private func openUploads(for token: TokenRecord?) async throws -> [UploadStatus] {
         let found = try await driver.read { state in
-            state.allOpenUploads.filter { ![.index, .compaction].contains($0.options.purpose) }.map
-            { ($0, state.progress(of: $0.id)) }
+            state.allOpenUploads.filter {
+                !$0.isInternal && token?.maySee(ownedBy: $0.options.owner) != false
+            }
+            .map { ($0, state.progress(of: $0.id)) }
         }
         var answers: [UploadStatus] = []
         for (record, progress) in found { answers.append(await status(record, progress)) }
@@ -133,6 +137,7 @@ struct UploadRoutes: Sendable {
             length: record.options.expectedByteCount.map(UInt64.init),
             shardsSealed: progress?.sealedCount ?? 0,
             reservedBytes: UInt64(progress?.reservedByteCount ?? 0))
+        status.owner = record.options.owner
         switch record.phase {
         case .open: break
         case .completed: status.state = .committed
@@ -165,8 +170,9 @@ struct UploadRoutes: Sendable {
         var plan = try await driver.read { $0.planner }
         let upload = UploadID.random()
         var shards: [[String]] = []
+        var slice = TimeSlice()
         for (number, byteCount) in sizes.enumerated() {
-            try Task.checkCancellation()
+            try await slice.yieldIfElapsed()
             let peers = try plan.place(
                 upload, number: number, fileByteCount: byteCount, policy: policy)
             shards.append(peers.map(\.description))

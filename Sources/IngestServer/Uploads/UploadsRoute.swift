@@ -24,14 +24,14 @@ struct UploadsRoute: Sendable {
     }
 
     /// `POST /uploads`.
-    func open(
-        _ request: Request, _ target: RequestTarget, _ context: APIContext
-    ) async throws -> Response {
+    func open(_ call: APICall) async throws -> Response {
+        let (request, context) = (call.request, call.context)
         let dialect = try UploadDialect(request)
         try dialect.checkOpening(request)
-        var opening = try opening(request, target, dialect)
-        let given = try Self.idempotentID(request)
+        var opening = try opening(request, call.target, dialect)
+        let key = try IdempotencyKey(call.request)
         try await maker.checkLog()
+        let given = try await key?.uploadID(for: call, maker: maker)
         let isLast = Self.isLast(request)
         opening.length = try Self.totalLength(request, at: 0, isLast: isLast)
         let isAppending =
@@ -46,7 +46,8 @@ struct UploadsRoute: Sendable {
             }
         }
         // What is refused leaves no upload that nobody knows of.
-        let slot = isAppending ? try dialect.admitting { try slots.take() } : nil
+        let owner = try await shareHolder(of: given, call)
+        let slot = isAppending ? try dialect.admitting { try slots.take(owner: owner) } : nil
         let id: UploadID
         if let given, isKnown {
             // Its first request did not come to its end, or the answer to it did not.
@@ -138,10 +139,9 @@ struct UploadsRoute: Sendable {
     }
 
     /// `PATCH /uploads/{id}`.
-    func append(
-        _ request: Request, _ text: String, _ context: APIContext
-    ) async throws -> Response {
-        try await here(request, text, context) { id, dialect in
+    func append(_ call: APICall) async throws -> Response {
+        let (request, context) = (call.request, call.context)
+        return try await here(call) { id, dialect in
             guard Self.type(of: request) == dialect.patchType || !dialect.requiresPatchType(request)
             else {
                 throw Problem(.mediaTypeUnsupported, "Content-Type must be \(dialect.patchType)")
@@ -154,12 +154,14 @@ struct UploadsRoute: Sendable {
                     "Upload-Offset is missing or invalid; send a HEAD request to get the current offset"
                 )
             }
+            let owner = try await shareHolder(of: id, call)
             return try await using(id) {
                 try await append(
                     request, context, to: $0, at: offset, isLast: Self.isLast(request), dialect,
                     // The last byte may be here: who only says so takes no place of others.
                     admit: {
-                        Self.hasContent(request) ? try dialect.admitting { try slots.take() } : nil
+                        Self.hasContent(request)
+                            ? try dialect.admitting { try slots.take(owner: owner) } : nil
                     })
             } orIfComplete: { upload in
                 guard offset == upload.length else { return nil }
@@ -202,10 +204,8 @@ struct UploadsRoute: Sendable {
     }
 
     /// `HEAD /uploads/{id}`: where the upload stands. Ends an append under way.
-    func describe(
-        _ request: Request, _ text: String, _ context: APIContext
-    ) async throws -> Response {
-        try await here(request, text, context) { id, dialect in
+    func describe(_ call: APICall) async throws -> Response {
+        try await here(call) { id, dialect in
             var response = Response(status: .ok)
             if try await !maker.isSingleRequest(id) {
                 response.headers = try await standing(id, dialect, endsAtLength: dialect == .tus)
@@ -237,10 +237,8 @@ struct UploadsRoute: Sendable {
     }
 
     /// `DELETE /uploads/{id}`.
-    func abort(
-        _ request: Request, _ text: String, _ context: APIContext
-    ) async throws -> Response {
-        try await here(request, text, context) { id, dialect in
+    func abort(_ call: APICall) async throws -> Response {
+        try await here(call) { id, dialect in
             do {
                 try await uploads.using(id) {
                     try await $0.abort(reason: "cancelled by the client")
@@ -255,20 +253,38 @@ struct UploadsRoute: Sendable {
 
     /// Answers a request for one upload, or lets the peer answer that takes the upload in.
     private func here(
-        _ request: Request, _ text: String, _ context: APIContext,
-        answer: (UploadID, UploadDialect) async throws -> Response
+        _ call: APICall, answer: (UploadID, UploadDialect) async throws -> Response
     ) async throws -> Response {
+        let (request, text, context) = (call.request, call.argument, call.context)
         let dialect = try UploadDialect(request)
         guard let id = UploadID(text) else {
             throw Problem(
                 .uploadNotFound,
                 "upload '\(text.prefix(64))' not found; use the ID from the Upload-ID header")
         }
+        try await checkControl(of: id, by: call.token)
         if let there = try await elsewhere(id, request, context) { return there }
         if dialect == .tus, try await maker.isSingleRequest(id) {
             throw Problem(.uploadGone, "upload \(id) was terminated or is not resumable")
         }
         return try await answer(id, dialect)
+    }
+
+    /// The coordinator does not see the token of a forwarded request, so this precedes forwarding.
+    private func checkControl(of id: UploadID, by token: TokenRecord?) async throws {
+        guard let token, !token.mayControl(ownedBy: try await maker.record(of: id)?.options.owner)
+        else { return }
+        throw Problem(
+            .uploadNotFound,
+            "upload \(id) does not exist or belongs to another token; only its owner or an admin "
+                + "can continue or abort it")
+    }
+
+    /// The owner whose share of the upload slots a request uses.
+    private func shareHolder(of id: UploadID?, _ call: APICall) async throws -> String? {
+        var owner = call.token?.owner
+        if call.isForwarded, let id { owner = try await maker.record(of: id)?.options.owner }
+        return try await maker.owners.shareHolder(owner)
     }
 
     /// What the peer that takes an open upload in says of it, which alone knows the offset; `nil` when that is this
@@ -292,7 +308,7 @@ struct UploadsRoute: Sendable {
         else {
             return nil
         }
-        let forwarded = ForwardedRequest(request: request, context: context)
+        let forwarded = ForwardedRequest(upload: id, request: request, context: context)
         return try await forwarded.send(to: other, by: client)
     }
 
@@ -375,18 +391,6 @@ struct UploadsRoute: Sendable {
     }
 
     // MARK: - Header fields
-
-    /// The ID of the upload that a request with an `Idempotency-Key` opens, however often it comes.
-    private static func idempotentID(_ request: Request) throws -> UploadID? {
-        guard let key = request.headers[.idempotencyKey] else { return nil }
-        guard (1...256).contains(key.utf8.count) else {
-            throw Problem(.badRequest, "Idempotency-Key must have 1 to 256 bytes")
-        }
-        let digest = try Array("upload \(key)".utf8).withUnsafeBytes {
-            try BlockHasher(.sha2_256).digest($0)
-        }
-        return UploadID(bytes: digest[..<16])
-    }
 
     private static func hasContent(_ request: Request) -> Bool {
         request.headers[.transferEncoding] != nil

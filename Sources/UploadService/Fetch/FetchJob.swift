@@ -25,7 +25,7 @@ package struct FetchJob: Equatable, Sendable {
     package var errorCode: ErrorCode? { document.errorCode.flatMap { ErrorCode(rawValue: $0) } }
 
     package func isVisible(to token: TokenRecord?) -> Bool {
-        Self.canRead(token) || token?.id == owner
+        token?.maySee(ownedBy: owner) ?? true
     }
 
     func isSameRequest(as other: FetchJob) -> Bool {
@@ -33,7 +33,7 @@ package struct FetchJob: Equatable, Sendable {
     }
 
     private static func canRead(_ token: TokenRecord?) -> Bool {
-        token.map { !$0.scopes.isDisjoint(with: [.read, .admin]) } ?? true
+        token?.mayListAllPins ?? true
     }
 }
 
@@ -54,7 +54,7 @@ extension FetchJob {
         token: TokenRecord?, at time: WallTime
     ) throws {
         var owned = pin
-        if let token { owned.metadata[PinMetadata.ownerKey] = token.id }
+        if let token { owned.metadata[PinMetadata.ownerKey] = token.owner }
         let query = try QueryString.parse(QueryString.encode(owned.queryItems))
         self.init(
             id: id, root: root, pin: try PinParameters(parsing: query, now: time), base: base,

@@ -92,6 +92,7 @@ package actor PinFetcher {
         guard queue.count < Self.queueLimit else {
             throw FetchError(.tooManyUploads, "\(queue.count) fetches are queued; retry later")
         }
+        try await checkQueueShare(of: job.owner)
         job.document.created = distinctTime(near: job.created)
         try await files.save(job)
         known[job.id] = job
@@ -189,8 +190,8 @@ package actor PinFetcher {
     }
 
     private func startJobs() {
-        while gateways != nil, !queue.isEmpty, hasFreeSlot {
-            guard let job = known[queue.removeFirst()] else { continue }
+        while gateways != nil, let position = nextPosition {
+            guard let job = known[queue.remove(at: position)] else { continue }
             let run = makeRun(job)
             running[job.id] = (Task { await self.execute(run) }, run.progress)
         }
@@ -198,12 +199,42 @@ package actor PinFetcher {
         monitor.setProgress(running.isEmpty ? nil : "fetches in progress: \(running.count)")
     }
 
+    private func checkQueueShare(of owner: String?) async throws {
+        guard let owner = try await maker.owners.shareHolder(owner) else { return }
+        let held = queue.count { known[$0]?.owner == owner }
+        guard Share.allowsAnother(heldCount: held, freeCount: Self.queueLimit - queue.count) else {
+            throw FetchError(
+                .tooManyUploads,
+                "this token has \(held) queued fetches, which is its share of the queue; retry later"
+            )
+        }
+    }
+
+    /// The place in the queue of the job to start now. Owners with fewer running jobs go first, and
+    /// an owner with none does not wait for the slots of others.
+    private var nextPosition: Int? {
+        let freeCount = Self.runningLimit - running.count
+        guard freeCount > 0 else { return nil }
+        let counts = Dictionary(running.keys.map { (known[$0]?.owner, 1) }, uniquingKeysWith: +)
+        var next: (position: Int, owner: String?, runningCount: Int)?
+        for (position, id) in queue.enumerated() {
+            let owner = known[id]?.owner
+            guard let count = counts[owner] else { return position }
+            if count < next?.runningCount ?? .max { next = (position, owner, count) }
+        }
+        guard let next, hasFreeSlot,
+            next.owner == nil
+                || Share.allowsAnother(heldCount: next.runningCount, freeCount: freeCount)
+        else { return nil }
+        return next.position
+    }
+
     private var hasFreeSlot: Bool {
         let cutoff = ContinuousClock.now - stallTimeout
         let activeCount = running.values.count { job in
             job.progress.value.withLock { $0.waitingSince }.map { $0 > cutoff } ?? true
         }
-        return activeCount < Self.concurrency && running.count < Self.runningLimit
+        return activeCount < Self.concurrency
     }
 
     private func makeRun(_ job: FetchJob) -> FetchRun {

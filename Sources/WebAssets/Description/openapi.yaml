@@ -244,8 +244,8 @@ paths:
     get:
       tags: [uploads]
       operationId: uploads
-      summary: List open uploads.
-      security: [{token: [read]}]
+      summary: List open uploads. A token without the read scope sees only its own.
+      security: [{token: [read, ingest]}]
       responses:
         "200": &lines {description: One JSON object per line., content: {application/json: {}}}
         4XX: *failure
@@ -264,7 +264,7 @@ paths:
         - {name: Upload-Length, in: header, schema: {type: integer, minimum: 0}}
         - {name: Upload-Complete, in: header, description: '?1 if the body contains the entire upload', schema: {enum: ['?0', '?1']}}
         - {name: Upload-Lease, in: header, description: 'Seconds of inactivity before the upload expires; can only shorten the configured lease', schema: {type: integer, minimum: 1}}
-        - {name: Idempotency-Key, in: header, description: Repeating a request with the same key returns the same upload, schema: {type: string, minLength: 1, maxLength: 256}}
+        - {name: Idempotency-Key, in: header, description: Repeating a request with the same key and token returns the same upload, schema: {type: string, minLength: 1, maxLength: 256}}
       requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary}}}}
       responses:
         "200": {description: 'The request contained the entire upload, which is now committed.', content: {application/json: {}}}
@@ -772,7 +772,7 @@ paths:
         - *without
       responses:
         "200":
-          description: One object with path, cid, type and shards per line. Empty if every file is readable.
+          description: One object with path, cid, type and shards per line. Empty if every file is readable. After an error, the last line is a Problem and the response is truncated.
           content: {application/x-ndjson: {}}
         4XX: *failure
         5XX: *unable
@@ -1270,6 +1270,7 @@ components:
       required: [id, state, coordinator, opened, shards_sealed, reserved_bytes]
       properties:
         state: {enum: [open, committed, aborted]}
+        owner: {type: string, description: The ID of the token that opened it. Only that token or an admin can continue or abort it.}
         offset: {type: integer}
         received: {type: integer, description: Bytes received so far by a single-request upload.}
         length: {type: integer}
