@@ -66,10 +66,16 @@ final class ReconcileWorkflowTests {
         let present = Array(files.dropFirst()) + [stray, claimed]
         let peer = cluster.peers[0]
         let expected: [ReconcileWorkflow.Action] = [
-            .setAside([stray]), .propose(.setPeerStatus(peer, .down(since: .zero))),
+            .reportKept(stray), .propose(.setPeerStatus(peer, .down(since: .zero))),
             .propose(.markDamaged(peer, shard: files[0].shard, generation: 0)),
         ]
         #expect(step(.started(files: present, claimed: [claimed], time: .zero)) == expected)
+    }
+
+    @Test func startupSetsAsideAnUnknownFileIfNothingIsMissing() throws {
+        let stray = ShardCopyID(shard: try StoreFixture.block("stray").cid, generation: 0)
+        let actions = step(.started(files: files + [stray], claimed: [], time: .zero))
+        #expect(actions == [.setAside([stray])])
     }
 
     @Test func startupKeepsASecondGenerationOfAReplicaThatItHasNotRead() {

@@ -64,7 +64,7 @@ extension ReconcileWorkflow {
         case suspect(ShardCopyID)
         /// Gives a file the generation of a listed replica that is missing.
         case rename(ShardCopyID, generation: Int)
-        /// Logs that an unlisted file stays because its shard may need it.
+        /// Logs that an unlisted file stays because its blocks may be needed.
         case reportKept(ShardCopyID)
         /// Deletes a surplus file of a previous process, unless it is claimed.
         case removeUnknown(ShardCopyID)

@@ -12,7 +12,7 @@ extension ReconcileWorkflow.Action {
                 metadata: ["shard": "\(copy.shard)", "generation": "\(copy.generation)"])
         case .reportKept(let copy):
             log.warning(
-                "keeping an unlisted replica because its shard is under-replicated",
+                "keeping an unlisted shard file because it may hold data that is missing or under-replicated",
                 metadata: ["shard": "\(copy.shard)"])
         case .removeUnknown(let copy):
             log.notice("removing a surplus shard file", metadata: ["shard": "\(copy.shard)"])

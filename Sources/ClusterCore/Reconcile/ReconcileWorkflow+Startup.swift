@@ -13,10 +13,12 @@ extension ReconcileWorkflow {
         var missing: [CID: Int] = [:]
         var actions: [Action] = []
         var unaccounted: [ShardCopyID] = []
+        var hasDamage = false
         for held in state.holdings(of: peer).copies {
             let copy = ShardCopyID(shard: held.shard, generation: held.generation)
             let isPresent = unlisted.remove(copy) != nil
             if !held.isGood {
+                hasDamage = true
                 actions.append(.suspect(copy))
             } else if !isPresent {
                 missing[held.shard] = held.generation
@@ -38,7 +40,13 @@ extension ReconcileWorkflow {
                 unaccounted.append(copy)
             }
         }
-        if !unaccounted.isEmpty { actions.append(.setAside(unaccounted)) }
+        if state.members.count == 1, !missing.isEmpty || hasDamage {
+            // Compaction may have moved the lost blocks to these files. With their root records, a
+            // rebuild finds them here.
+            actions += unaccounted.map(Action.reportKept)
+        } else if !unaccounted.isEmpty {
+            actions.append(.setAside(unaccounted))
+        }
         return actions + report(missing, at: max(state.logTime, time))
     }
 
