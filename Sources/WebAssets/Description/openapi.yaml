@@ -1233,6 +1233,7 @@ components:
         notes: {type: array, items: {type: string}, description: Deployment risks that do not affect health.}
         roots: {type: object, required: [healthy, degraded, unavailable]}
         shards: {type: object, required: [total, unavailable, under_replicated, over_replicated]}
+        distinct_shards: {type: integer, description: Counts a shared shard once and includes uploads and restorable roots.}
         erasure_coded_shards: {type: integer}
         tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
         voters: {type: object, additionalProperties: {type: boolean}, description: Whether the etcd member of each voter works.}
