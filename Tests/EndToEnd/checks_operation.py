@@ -252,10 +252,10 @@ import schemathesis
 schemathesis.serializer.alias('application/partial-upload', 'application/octet-stream')
 """
 
-# That there is no room is an answer, not a failure.
+# An unimplemented routing path and a lack of space are regular responses.
 EXPECTED_STATUSES = """
 [checks.not_a_server_error]
-expected-statuses = ["2xx", "3xx", "4xx", 507]
+expected-statuses = ["2xx", "3xx", "4xx", 501, 507]
 """
 
 
