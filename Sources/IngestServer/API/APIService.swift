@@ -44,7 +44,7 @@ package struct APIService: Sendable {
         let monitor = HealthMonitor(
             localID: peer.id, driver: driver, liveness: peer.liveness,
             isClustered: peer.client != nil, defaultReplicas: settings.defaultReplicas,
-            defaultErasure: settings.defaultErasure, voters: etcd.voters)
+            defaultErasure: settings.defaultErasure, etcd: etcd)
         let collector = MetricsCollector(
             metrics: metrics, localID: peer.id, driver: driver, monitor: monitor,
             scrubber: scrubber, workers: workers, slots: slots,

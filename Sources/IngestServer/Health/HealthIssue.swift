@@ -7,6 +7,8 @@ struct HealthIssue {
     /// The raw values appear in reports and metric labels.
     enum Code: String, CaseIterable {
         case noQuorum = "no_quorum"
+        case etcdFull = "etcd_full"
+        case etcdCompactionRefused = "etcd_compaction_refused"
         case shardsLost = "shards_lost"
         case shardsOffline = "shards_offline"
         case underReplicated = "under_replicated"
@@ -27,7 +29,7 @@ struct HealthIssue {
 
         var severity: Health {
             switch self {
-            case .noQuorum, .shardsLost, .shardsOffline: .unavailable
+            case .noQuorum, .etcdFull, .shardsLost, .shardsOffline: .unavailable
             default: .degraded
             }
         }

@@ -15,7 +15,8 @@ struct HealthModel {
 
     var report: HealthReport {
         let groups: [[HealthIssue]] = [
-            consensusIssues, dataIssues, recordIssues, codecIssues, peerIssues, clockIssues,
+            consensusIssues, etcdStorageIssues, dataIssues, recordIssues, codecIssues, peerIssues,
+            clockIssues,
             drainIssues, spaceIssues, modeIssues,
         ]
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }

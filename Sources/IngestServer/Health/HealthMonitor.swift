@@ -4,6 +4,7 @@ import ErasureCoding
 import IngestAPI
 import Multiformats
 import Pinset
+import ReplicatedLog
 import ShardPlanner
 
 /// Collects observations for the health model on demand. Probes run concurrently and time out,
@@ -19,12 +20,12 @@ struct HealthMonitor: Sendable {
     private let peerProbe: SharedProbe<[PeerID: PeerProbe]>
     private let quorumProbe: SharedProbe<Bool>
     private let voterProbe: SharedProbe<HealthObservations.Voters>
+    private let storageProbe: SharedProbe<EtcdStorageStatus?>
 
-    /// - Parameter voters: Returns no voters unless the peers manage etcd themselves.
     init(
         localID: PeerID, driver: any ReplicatedState, liveness: LivenessMonitor, isClustered: Bool,
         defaultReplicas: Int, defaultErasure: ErasureParameters?,
-        voters: @escaping @Sendable () async throws -> [PeerID: Bool]
+        etcd: EtcdProbes
     ) {
         self.localID = localID
         self.driver = driver
@@ -42,12 +43,16 @@ struct HealthMonitor: Sendable {
             })
         voterProbe = SharedProbe(
             isSuccess: { $0.members?.values.contains(false) == false },
-            load: { await Self.list(voters) })
+            load: { await Self.list(etcd.voters) })
+        // The quorum probe reports an etcd that does not respond.
+        storageProbe = SharedProbe(
+            isSuccess: { $0 != nil }, load: { try? await withTimeout(Self.timeout, etcd.storage) })
     }
 
     /// - Parameter refresh: Repeat the probes even if recent results exist.
     func report(refresh: Bool) async throws -> HealthReport {
         async let quorum = quorumProbe.value(refresh: refresh)
+        async let storage = storageProbe.value(refresh: refresh)
         async let listed = voters(refresh: refresh)
         let probes = try await peerProbe.value(refresh: refresh)
         // The quorum probe brings the local state up to date, so it completes first.
@@ -57,6 +62,7 @@ struct HealthMonitor: Sendable {
         observed.disk = liveness.localDisk
         observed.hasQuorum = hasQuorum
         observed.voters = try await listed
+        observed.etcdStorage = try await storage ?? EtcdStorageStatus()
         observed.roots = try await driver.read { [offline = observed.offline] in
             $0.survey(offline: offline)
         }

@@ -1,6 +1,7 @@
 import ClusterCore
 import Multiformats
 import Pinset
+import ReplicatedLog
 
 /// The input of the health model: what one peer knows from its state and its probes.
 struct HealthObservations: Sendable {
@@ -22,6 +23,7 @@ struct HealthObservations: Sendable {
     var probes: [PeerID: PeerProbe] = [:]
     var hasQuorum = true
     var voters = Voters.unmanaged
+    var etcdStorage = EtcdStorageStatus()
     var roots = RootSurvey()
     /// The observer's own disk. Those of the other peers are in `probes`.
     var disk = DiskStatus()

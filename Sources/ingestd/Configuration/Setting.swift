@@ -62,7 +62,7 @@ struct Setting: Sendable {
         name: "api.request-rate", defaultValue: "0",
         help: """
             Maximum requests per second per token, or per client address without authentication;
-            further requests get HTTP 429. 0: unlimited.
+            further requests get HTTP 429, or are delayed on gateway.listen. 0: unlimited.
             """)
     static let peerName = Setting(
         name: "peer.name", defaultValue: "",
@@ -106,7 +106,8 @@ struct Setting: Sendable {
     static let etcdCompact = Setting(
         name: "cluster.etcd-compact", defaultValue: "true",
         help: "Compact etcd after trimming the log, which discards the history of all its keys.\n"
-            + "If other applications share the etcd, set false and enable its auto-compaction.")
+            + "If other applications share the etcd, or cluster.etcd-user lacks the root role,\n"
+            + "set false and enable its auto-compaction.")
     static let etcdClientListen = Setting(
         name: "cluster.etcd-client-listen", defaultValue: "0.0.0.0:9097",
         help: "Address and port of the managed etcd for client traffic from peers.")
