@@ -52,7 +52,7 @@ package struct Owners: Sendable {
     package func withinQuotas(
         requestedBy caller: PinCaller,
         adding charges: @Sendable (PinsetState) -> [String: Charge],
-        _ change: () async throws -> Void
+        perform change: () async throws -> Void
     ) async throws {
         var quotas: [String: Int] = [:]
         if !caller.isAdmin {

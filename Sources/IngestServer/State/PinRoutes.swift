@@ -113,9 +113,11 @@ struct PinRoutes: Sendable {
         let change = try PinChange(parameters, now: try await clock.synchronizeClusterTime())
         if change.erasure != nil { try ErasureCodec.checkAvailable() }
         let root = try await driver.read(.linearizable) { $0.root(cid)?.root ?? cid }
-        try await owners.withinQuotas(
-            requestedBy: call.caller, adding: { $0.charges(ofUpdating: root, with: change) }
-        ) { try await driver.perform(.updatePin(root, change, by: call.caller)) }
+        try await owners.withinQuotas(requestedBy: call.caller) {
+            $0.charges(ofUpdating: root, with: change)
+        } perform: {
+            try await driver.perform(.updatePin(root, change, by: call.caller))
+        }
         try await recorder.record(root)
         return try .json(try await pinDocument(root).redacted(for: call.token))
     }
@@ -157,8 +159,9 @@ struct PinRoutes: Sendable {
         }
         guard isThere else { return false }
         try await checkIsWritable()
-        try await owners.withinQuotas(requestedBy: caller, adding: { $0.charges(ofRestoring: cid) })
-        {
+        try await owners.withinQuotas(requestedBy: caller) {
+            $0.charges(ofRestoring: cid)
+        } perform: {
             try await driver.perform(.restoreRoot(cid))
         }
         try await recorder.record(cid)

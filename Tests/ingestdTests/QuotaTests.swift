@@ -1,0 +1,133 @@
+import IngestAPI
+import Multiformats
+import Pinset
+import Testing
+
+@testable import ingestd
+
+@Suite(.serialized) struct QuotaTests {
+    /// The smaller size stays in the journal, because it does not fill a chunk.
+    @Test(arguments: [200_000, 900_000])
+    func openUploadsCount(byteCount: Int) async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, quota: "1MiB")
+            var replies: [InProcessAPI.Reply] = []
+            for seed in UInt64(0)..<8 {
+                let content = Team.content(byteCount, seed: seed)
+                replies.append(try await team.send(.post, "/uploads", bytes: content))
+            }
+            #expect(replies[0].status == 201 && replies[7].isOverQuota)
+            let uploads = try await api.send(.get, "/uploads").lines(UploadStatus.self)
+            #expect(uploads.compactMap(\.offset).reduce(0, +) < 1_200_000)
+        }
+    }
+
+    @Test func interleavedUploadsCanFillTheQuotaInSmallRequests() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, quota: "2MiB")
+            let paths = [try await team.open(), try await team.open()]
+            for offset in stride(from: 0, to: 900_000, by: 100_000) {
+                for (seed, path) in paths.enumerated() {
+                    let piece = Team.content(900_000, seed: UInt64(seed))[offset...].prefix(100_000)
+                    let isLast = offset == 800_000
+                    let reply = try await team.append(
+                        Array(piece), to: path, at: offset, isLast: isLast)
+                    #expect(reply.status == (isLast ? 200 : 204), "\(reply.text)")
+                }
+            }
+        }
+    }
+
+    @Test func aSmallQuotaCanBeFilledExactly() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, quota: "1000")
+            #expect(try await team.upload(Team.content(1000), "cid-version=1").status == 200)
+            #expect(try await team.upload([1], "cid-version=1").isOverQuota)
+        }
+    }
+
+    @Test func theIndexOfEachRootCounts() async throws {
+        try await InProcessAPI.run { api in
+            var archive = TestArchive()
+            let leaf = try archive.raw("x")
+            let padding = String(repeating: "n", count: 200)
+            let shared = try archive.directory((1000..<1400).map { ("\(padding)\($0)", leaf) })
+            let roots = try (0..<20).map { try archive.directory([("\($0)", shared)]) }
+            let team = try await Team(api, quota: "512KiB")
+            #expect(try await team.upload(archive.bytes(roots: roots), "format=car").isOverQuota)
+            #expect(try await api.send(.get, "/uploads").body.isEmpty)
+            let few = archive.bytes(roots: Array(roots.prefix(2)))
+            #expect(try await team.upload(few, "format=car").status == 200)
+        }
+    }
+
+    @Test func pinsWithoutBlocksCount() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, quota: "0")
+            let query = "format=car&meta-note=" + String(repeating: "x", count: 16_000)
+            let roots = try ["bafkqaalb", "bafkqaalc", "bafkqaald", "bafkqaale"].map { try CID($0) }
+            #expect(try await team.upload(TestArchive().bytes(roots: roots), query).isOverQuota)
+            var replies: [InProcessAPI.Reply] = []
+            for root in roots {
+                replies.append(try await team.upload(TestArchive().bytes(roots: [root]), query))
+            }
+            #expect(replies[0].status == 200 && replies[3].isOverQuota)
+        }
+    }
+
+    @Test func shardFilesCount() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, quota: "2KiB")
+            var archive = TestArchive()
+            let leaves = try (10..<50).map { try archive.raw("\($0)") }
+            let bytes = archive.bytes(roots: [leaves[0]])
+            #expect(try await team.upload(bytes, "format=car&shard-size=3").isOverQuota)
+            #expect(try await team.upload(bytes, "format=car").status == 200)
+        }
+    }
+
+    @Test func onlyAnAdminRestoresAPinBeyondItsOwnersQuota() async throws {
+        try await InProcessAPI.run { api in
+            let (team, other) = (try await Team(api, quota: "100KiB"), try await Team(api))
+            var roots: [String] = []
+            for seed in UInt64(0)..<2 {
+                let root = try await team.store(Team.content(90_000, seed: seed))
+                #expect(try await api.send(.delete, "/pins/\(root)?keep-for=1h").status == 200)
+                roots.append(root)
+            }
+            #expect(try await team.send(.post, "/pins/\(roots[0])").status == 200)
+            #expect(try await team.send(.post, "/pins/\(roots[1])").isOverQuota)
+            #expect(try await other.send(.post, "/pins/\(roots[1])").isOverQuota)
+            #expect(try await api.send(.post, "/pins/\(roots[1])").status == 200)
+        }
+    }
+
+    @Test func metadataAddedByAnUpdateCounts() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, quota: "1KiB")
+            var roots: [String] = []
+            for byte in UInt8(0)..<4 { roots.append(try await team.store([byte])) }
+            let query = "?update=true&meta-note=" + String(repeating: "x", count: 16_000)
+            var replies: [InProcessAPI.Reply] = []
+            for root in roots {
+                replies.append(try await team.send(.post, "/pins/" + root + query))
+            }
+            #expect(replies[0].status == 200 && replies[3].isOverQuota)
+        }
+    }
+
+    @Test func removingAPinReleasesItsWholeCharge() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api)
+            let root = try await team.store(Team.content(600_000), "shard-size=300000")
+            let (driver, owner) = (api.daemon.peer.driver, team.id)
+            let charge = try await driver.read { $0.charge(ofOwner: owner) }
+            // Three shard files, the pin, and the index file.
+            #expect(
+                charge.blockByteCount > 600_000
+                    && charge.overheadByteCount > 5 * Charge.itemByteCount)
+            #expect(try await api.send(.delete, "/pins/\(root)").status == 200)
+            #expect(try await driver.read { $0.charge(ofOwner: owner) } == Charge())
+        }
+    }
+}
