@@ -47,9 +47,9 @@ NOT_REACHED = {
         'FetchJobFiles save: saveFile'),
     'only offline recovery does it': (
         'FragmentRecovery recover: makeDirectory', 'FragmentRecovery recover: removeTree',
-        'FragmentRecovery recover: removeTree 2', 'FragmentRecovery recover: synchronize', 'Reassembly decode: writeAll',
+        'FragmentRecovery recover: removeTree 2', 'FragmentRecovery recover: synchronize',
         'RootRecords adoptNewer: rename', 'RootRecords adoptNewer: synchronizeDirectory',
-        'ShardDirectory addAll: synchronize',
+        'ShardDirectory addAll: synchronize', 'Reassembly decode: writeAll',
         'Reassembly save: FileDescriptor', 'Reassembly save: removeFile', 'Reassembly save: rename',
         'Reassembly save: synchronize', 'Reassembly save: synchronizeDirectory', 'ShardDirectory add: rename',
         'ShardDirectory init: makeDirectory', 'ShardDirectory init: removeTree',
