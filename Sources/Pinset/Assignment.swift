@@ -30,20 +30,22 @@ extension PinsetState {
     /// The peers that may pull a new copy of a file, best first.
     ///
     /// A peer that has started keeps its turn, and a corrupt file is replaced in place. Otherwise
-    /// the least used zone wins, and then a rendezvous hash weighted by free space: choosing the
+    /// the placement rule decides, and then a rendezvous hash weighted by free space: choosing the
     /// emptiest peer would leave the whole backlog to it.
     func pullers(
         of file: ShardRecord, lost: Set<PeerID>, repairers: [CID: Set<PeerID>]
     ) -> [PeerRecord] {
         let (cid, allowed) = (file.description.cid, peersAllowed(for: file))
-        let zones = siblingZones(of: file, lost: lost)
+        let best = peersForAnotherCopy(of: file, lost: lost)
         let seed = cid.withDigest { BigEndian.word($0.prefix(8)) }
         let rendezvous = Rendezvous(upload: UploadID(high: seed, low: 0), shardNumber: 0)
         func rank(_ member: PeerRecord) -> (Int, Int, Int, UInt128) {
             let weight = UInt128(rendezvous.weight(of: member.peer)) * UInt128(member.freeByteCount)
             let hasStarted = repairers[cid]?.contains(member.peer) == true
             let isHolder = file.copy(on: member.peer) != nil
-            return (hasStarted ? 1 : 0, isHolder ? 1 : 0, -zones[member.zone, default: 0], weight)
+            return (
+                hasStarted ? 1 : 0, isHolder ? 1 : 0, best.contains(member.peer) ? 1 : 0, weight
+            )
         }
         let able = peersWithSpace(for: file).filter {
             allowed?.contains($0.peer) != false && !lost.contains($0.peer)

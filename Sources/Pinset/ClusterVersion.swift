@@ -13,6 +13,8 @@ extension Command {
     package var requiredVersion: Int {
         switch self {
         case .activateVersion(let version, _): max(2, version)
+        case .confirmLayout: 3
+        case .beginRepair(_, let request) where request.cause != nil: 3
         case .updatePin, .releaseReplacedLayouts, .resetTime: 2
         case .commitUpload(_, let commit)
         where commit.intent != nil || commit.liveByteCount != nil || commit.fileCount != nil: 2
@@ -36,7 +38,9 @@ extension PinsetState {
         guard members == sortedPeers else {
             throw .badArgument("the membership changed before version \(version) was activated")
         }
+        let previous = clusterVersion
         clusterVersion = version
+        if previous < 3, version >= 3 { migrateToVersion3() }
         effects.changes.settings = true
         return .done
     }

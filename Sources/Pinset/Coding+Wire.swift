@@ -45,6 +45,7 @@ extension RepairRequest: WireValue {
         fields.put("shard", shard)
         fields.put("targets", targets)
         fields.put("coordinator", coordinator)
+        fields.put("cause", optional: cause)
         if case .encode(let scheme, let byteCount) = kind {
             fields.put("erasure", scheme)
             fields.put("bytes", byteCount)
@@ -59,6 +60,7 @@ extension RepairRequest: WireValue {
         shard = try fields.take("shard")
         targets = try fields.take("targets")
         coordinator = try fields.take("coordinator")
+        cause = try fields.takeOptional("cause")
         if let scheme: ErasureScheme = try fields.takeOptional("erasure") {
             kind = .encode(scheme, fragmentByteCount: try fields.takeCount("bytes"))
         } else {

@@ -40,6 +40,7 @@ extension Command {
         case switchLayouts = 39
         case attachIndex = 40
         case discardIndex = 41
+        case confirmLayout = 42
         case confirmDropped = 48
         case markDamaged = 49
         case markWhole = 50
@@ -101,6 +102,8 @@ extension Command {
             self = .updatePin(
                 try fields.take("root"), try fields.take("change"), by: try fields.take("caller"))
         case .releaseReplacedLayouts: self = .releaseReplacedLayouts(try fields.take("root"))
+        case .confirmLayout:
+            self = .confirmLayout(try fields.take("root"), layout: try fields.take("layout"))
         case .releaseShards: self = .releaseShards
         case .switchLayouts:
             self = .switchLayouts(
@@ -195,6 +198,10 @@ extension Command {
         case .releaseReplacedLayouts(let root):
             number = .releaseReplacedLayouts
             fields.put("root", root)
+        case .confirmLayout(let root, let layout):
+            number = .confirmLayout
+            fields.put("root", root)
+            fields.put("layout", layout)
         case .releaseShards: number = .releaseShards
         case .switchLayouts(let switches, let retiring):
             number = .switchLayouts

@@ -58,6 +58,8 @@ package enum Command: Equatable, Sendable {
     case updatePin(CID, PinChange, by: PinCaller)
     /// Releases the earlier shard layouts of a root that its current layout has made redundant.
     case releaseReplacedLayouts(CID)
+    /// The shards of a root's current layout have been read, so it may replace the earlier ones.
+    case confirmLayout(CID, layout: UploadID)
     /// Releases the next slice of the shard references of deleted layouts.
     case releaseShards
     /// Replaces layouts with their compacted successors, which no longer use the `retiring` shards.

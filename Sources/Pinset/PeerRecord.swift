@@ -94,6 +94,8 @@ package struct PeerRecord: Equatable, Sendable {
 
     var machine: Machine { Machine(peer: peer, host: host) }
 
+    var site: Site { Site(peer: peer, zone: zone, host: host) }
+
     var isUp: Bool { status == .up }
 
     /// Its copies count towards what a shard wants.

@@ -102,8 +102,9 @@ extension PinsetState {
             let holders = goodHolders(of: shard)
             // A shard that lacks copies, or has too many, is for repair.
             guard holders.count == shard.replicationMax, holders.contains(from),
-                shard.copy(on: to) == nil, keepsSpread(moving: shard, from: from, to: to),
-                leastNeeded(ofCopiesOn: holders + [to], shard, fill: { balance.fill($0) }) == from
+                shard.copy(on: to) == nil,
+                peers[to].map({ siblingHosts(of: shard).contains($0.machine) }) == false,
+                holder(of: shard, replacedBy: to, fill: { [balance] in balance.fill($0) }) == from
             else { continue }
             return CopyMove(shard: cid, fileByteCount: byteCount, from: from, to: to)
         }

@@ -47,7 +47,9 @@ extension PinsetState {
             coded.shard, redundancy: options.policy.redundancy, decision: reservation.decision)
         addCoding(coding, of: coded, decision: reservation.decision)
         // Mixing two placements could put two fragments on one host, so the more complete one wins.
-        let surplus = accept(coded, as: reservation, replacing: coded.receipts.count > held)
+        // On a tie the new one wins, because its files have just been verified.
+        let replacing = coded.receipts.count >= held + (clusterVersion >= 3 ? 0 : 1)
+        let surplus = accept(coded, as: reservation, replacing: replacing)
         if options.purpose == .repair(cid) {
             completeRepair(id)
         } else {
@@ -138,23 +140,6 @@ extension PinsetState {
     /// return. Empty for a replica.
     func siblingHosts(of file: ShardRecord) -> Set<Machine> {
         Set(siblings(of: file).compactMap { peers[$0.peer]?.machine })
-    }
-
-    /// The number of other fragments of the same shard in each zone.
-    func siblingZones(of file: ShardRecord, lost: Set<PeerID>) -> [String?: Int] {
-        var counts: [String?: Int] = [:]
-        for copy in siblings(of: file) where !lost.contains(copy.peer) {
-            counts[peers[copy.peer]?.zone, default: 0] += 1
-        }
-        return counts
-    }
-
-    /// Whether moving a file leaves the fragments of its shard as widely spread as before.
-    func keepsSpread(moving file: ShardRecord, from: PeerID, to: PeerID) -> Bool {
-        guard let source = peers[from], let target = peers[to] else { return false }
-        let zones = siblingZones(of: file, lost: [])
-        return !siblingHosts(of: file).contains(target.machine)
-            && zones[target.zone, default: 0] <= zones[source.zone, default: 0]
     }
 
     private func siblings(of file: ShardRecord) -> [ShardCopy] {

@@ -22,17 +22,22 @@ package struct ShardCensus: Equatable, Sendable {
     package var offline = 0
     /// Readable, but below the minimum replication factor.
     package var underReplicated = 0
+    /// Outside its allocations, or less tolerant of failures than the labels of the peers allow.
+    package var misplaced = 0
     package var overReplicated = 0
 
     package init() {}
 
     /// Counts shards by their strength on the online peers and on all peers.
-    mutating func add(_ count: Int, online: Int, stored: Int, healthy: ClosedRange<Int>) {
+    mutating func add(
+        _ count: Int, online: Int, stored: Int, healthy: ClosedRange<Int>, isMisplaced: () -> Bool
+    ) {
         total += count
         switch online {
         case 0 where stored > 0: offline += count
         case 0: lost += count
         case ..<healthy.lowerBound: underReplicated += count
+        case _ where isMisplaced(): misplaced += count
         case healthy: break
         default: overReplicated += count
         }
@@ -41,7 +46,7 @@ package struct ShardCensus: Equatable, Sendable {
     package var unreadable: Int { lost + offline }
 
     package var health: Health {
-        unreadable > 0 ? .unavailable : underReplicated > 0 ? .degraded : .healthy
+        unreadable > 0 ? .unavailable : underReplicated + misplaced > 0 ? .degraded : .healthy
     }
 
     package mutating func add(_ other: ShardCensus) {
@@ -49,6 +54,7 @@ package struct ShardCensus: Equatable, Sendable {
         lost += other.lost
         offline += other.offline
         underReplicated += other.underReplicated
+        misplaced += other.misplaced
         overReplicated += other.overReplicated
     }
 }
@@ -65,25 +71,29 @@ extension PinsetState {
         root(cid).map { census(of: $0, offline: offline ?? downPeers).health }
     }
 
-    /// Classifies a root's shards by that root's replication factors.
+    /// Classifies a root's shards by that root's policy.
     package func census(of root: RootRecord, offline: Set<PeerID>) -> ShardCensus {
-        census(samples(of: root), healthy: replicaRange(of: root), offline: offline)
+        census(samples(of: root), of: root, offline: offline)
     }
 
-    /// - Parameter replicas: The acceptable strengths.
     package func census(
-        ofShard shard: ShardRecord, replicas: ClosedRange<Int>, offline: Set<PeerID>
+        ofShard shard: ShardRecord, in root: RootRecord, offline: Set<PeerID>
     ) -> ShardCensus {
-        census([ShardSample(shard)], healthy: replicas, offline: offline)
+        census([ShardSample(shard)], of: root, offline: offline)
     }
 
     private func census(
-        _ samples: [ShardSample], healthy: ClosedRange<Int>, offline: Set<PeerID>
+        _ samples: [ShardSample], of root: RootRecord, offline: Set<PeerID>
     ) -> ShardCensus {
-        samples.reduce(into: ShardCensus()) { census, sample in
+        let (healthy, demand) = (replicaRange(of: root), PlacementDemand(root.options.policy))
+        return samples.reduce(into: ShardCensus()) { census, sample in
             census.add(
                 sample.count, online: strength(of: sample.shard, offline: offline),
-                stored: strength(of: sample.shard), healthy: healthy)
+                stored: strength(of: sample.shard), healthy: healthy
+            ) {
+                isMisplaced(
+                    sample.shard, for: demand, minimum: healthy.lowerBound, offline: offline)
+            }
         }
     }
 

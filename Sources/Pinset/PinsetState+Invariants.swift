@@ -117,6 +117,7 @@ extension PinsetState {
 
     private func placementFindings() -> [String] {
         var expected = PlacementIndex()
+        expected.sites = members.map(\.site)
         for (_, shard) in shards { _ = expected.insert(shard, at: placement(of: shard)) }
         return placements.hasSameContent(as: expected) ? [] : ["the placement index is outdated"]
     }

@@ -31,42 +31,16 @@ extension PinsetState {
             .filter { seen.insert($0.description.cid).inserted }
     }
 
-    /// Roots for which `releaseReplacedLayouts` would release a layout, ascending.
-    package var rootsWithReplacedLayouts: [CID] {
-        rootIndex.withReplaceableLayouts.compactMap { roots[$0] }
-            .filter { pin in pin.retained.contains { isReplaced($0, in: pin) } }
-            .map(\.root).sorted()
-    }
-
-    mutating func releaseReplacedLayouts(_ cid: CID) -> Outcome {
-        if let pin = roots[cid] { store(pin) }
-        return .done
-    }
-
     /// Saves a new or changed pin, applies its policy to its shards and releases unneeded layouts.
-    mutating func store(_ record: RootRecord) {
-        var pin = record
-        pin.retained.removeAll { isReplaced($0, in: record) }
+    ///
+    /// - Parameter verified: A layout whose shards have just been read or written.
+    mutating func store(_ record: RootRecord, verified: UploadID? = nil) {
+        let pin = settled(record, verified: verified)
         let previous = roots[pin.root]
         setPin(pin)
         let candidates = Set(record.uploads + (previous?.uploads ?? []))
         for upload in candidates.subtracting(pin.uploads).sorted() { _ = releaseManifest(upload) }
         regroup()
-    }
-
-    /// The lowest strength on live peers among the shards of a layout.
-    func leastStrength(of layout: ShardLayout) -> Int {
-        let down = downPeers
-        return samples(ofUpload: layout.upload).map { strength(of: $0.shard, offline: down) }.min()
-            ?? .max
-    }
-
-    /// Whether releasing a retained layout costs no block, and no replica that the pin asks for.
-    private func isReplaced(_ layout: ShardLayout, in pin: RootRecord) -> Bool {
-        guard layout.hasOnlyReachableBlocks else { return false }
-        let held = samples(ofUpload: layout.upload).map { strength(of: $0.shard) }.max()
-        let needed = min(held ?? 0, pin.options.policy.redundancy.targetStrength)
-        return leastStrength(of: pin.layout) >= max(1, needed)
     }
 
     /// Applies the policy and quota of a pinned or restorable root to its shards and indexes.

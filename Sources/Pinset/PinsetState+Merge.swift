@@ -19,7 +19,10 @@ extension PinsetState {
         // Other tokens must not choose the version that the owner's name resolves to.
         if caller.isAdmin || caller.token == pin.owner { merged.addedIndex = added.addedIndex }
         let replacesLayout = pin.isControlled(by: caller) || leastStrength(of: pin.layout) == 0
-        merged.addLayout(of: added, asCurrent: replacesLayout)
+        let twins = clusterVersion >= 3 ? layouts(of: pin, withBlocksOmittedBy: added.layout) : []
+        merged.addLayout(
+            of: added, asCurrent: replacesLayout, keepsEqualShards: !twins.isEmpty,
+            coveredBy: twins.first { covers($0, added.layout) })
         return merged
     }
 
@@ -109,7 +112,7 @@ extension PinsetState {
         else { throw .notSoleOwner(pin.root) }
     }
 
-    private func checkIsSatisfiable(_ policy: AllocationPolicy) throws(Refusal) {
+    func checkIsSatisfiable(_ policy: AllocationPolicy) throws(Refusal) {
         try checkHosts(for: policy)
         let allowed = policy.userAllocations
         let count = allowed.isEmpty ? peers.count : allowed.count { peers[$0] != nil }
@@ -126,11 +129,19 @@ extension RootRecord {
     }
 
     /// Adds the layout of another upload and retains all others that have different shards.
-    fileprivate mutating func addLayout(of added: RootRecord, asCurrent: Bool) {
+    ///
+    /// - Parameters:
+    ///   - keepsEqualShards: Layouts with the same shards stay too, because they list more blocks.
+    ///   - existing: One of those, which takes the place of the new layout.
+    fileprivate mutating func addLayout(
+        of added: RootRecord, asCurrent: Bool, keepsEqualShards: Bool,
+        coveredBy existing: ShardLayout?
+    ) {
         var new = added.layout
         var layouts = self.layouts
         if !new.hasOnlyReachableBlocks, added.owner != owner { new.chargedToken = added.owner }
-        for index in layouts.indices where layouts[index].hasSameBlocks(as: new) {
+        for index in layouts.indices
+        where !keepsEqualShards && layouts[index].hasSameBlocks(as: new) {
             // A layout that reuses shards does not prove that they hold no extra CAR blocks.
             let old = layouts[index]
             new.hasOnlyReachableBlocks =
@@ -140,7 +151,8 @@ extension RootRecord {
             layouts[index].hasOnlyReachableBlocks = new.hasOnlyReachableBlocks
             new.chargedToken = layouts[index].chargedToken
         }
-        layouts.removeAll { $0.clusterDAG == new.clusterDAG }
+        new = existing ?? new
+        layouts.removeAll { keepsEqualShards ? $0 == existing : $0.clusterDAG == new.clusterDAG }
         if asCurrent {
             options.shardLimitByteCount = added.options.shardLimitByteCount
             contentByteCount = added.contentByteCount

@@ -16,6 +16,7 @@ extension PinsetState {
         guard let known = peers[join.peer] else {
             peers[join.peer] = PeerRecord(join)
             sortedPeers.insert(join.peer, at: sortedPeers.partitionPoint { $0 < join.peer })
+            updateSites()
             dirty.peers.insert(join.peer)
             effects.changes.membership = true
             return .done
@@ -34,6 +35,7 @@ extension PinsetState {
             $0.storageID = join.storageID
             $0.capacityByteCount = join.capacityByteCount
         }
+        updateSites()
         effects.changes.membership = true
         return .done
     }
@@ -79,6 +81,7 @@ extension PinsetState {
         loseCopies(of: peer)
         peers[peer] = nil
         sortedPeers.removeAll { $0 == peer }
+        updateSites()
         dirty.peers.insert(peer)
         effects.changes.membership = true
         return .done

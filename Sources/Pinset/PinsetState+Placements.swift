@@ -43,6 +43,9 @@ extension PinsetState {
         for coding in shard.codings { effects.changes.shards.formUnion(coding.fragments) }
     }
 
+    /// Must follow every change to the members or their labels.
+    mutating func updateSites() { placements.sites = members.map(\.site) }
+
     mutating func regroup() {
         for cid in ungrouped { assignGroup(to: cid) }
         if effects.changes.shards.isEmpty {
@@ -62,11 +65,11 @@ extension PinsetState {
     func placement(of shard: ShardRecord) -> Placement {
         var result = Placement(
             kind: shard.fragmentOf == nil ? .index : .fragment, redundancy: shard.redundancy,
-            replicas: shard.copies.map(Placement.File.init))
+            replicas: Placement.File.all(of: shard))
         guard shard.fragmentOf == nil else { return result }
-        result.allowed = peersAllowed(for: shard)
+        result.demands = demands(on: shard)
         result.codings = shard.codings.map { coding in
-            let files = fragments(of: coding).map { $0.copies.map(Placement.File.init) }
+            let files = fragments(of: coding).map(Placement.File.all)
             let stored = files.filter { !$0.isEmpty }.sorted { $0[0].peer < $1[0].peer }
             return Placement.Coding(scheme: coding.scheme, fragments: stored)
         }

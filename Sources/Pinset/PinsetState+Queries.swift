@@ -172,7 +172,15 @@ extension PinsetState {
     private func roots(on peer: PeerID, unreadableWithout offline: Set<PeerID>) -> [CID] {
         let groups = placements.groups { $0.kind == .data && $0.holders.contains(peer) }
         return roots(in: groups.filter { strength(of: sample(of: $0), offline: offline) == 0 })
-            .sorted()
+            .filter { !hasOtherLayout($0, readableWithout: offline) }.sorted()
+    }
+
+    private func hasOtherLayout(_ root: CID, readableWithout offline: Set<PeerID>) -> Bool {
+        guard let pin = roots[root], !pin.retained.isEmpty, removals(of: root).isEmpty else {
+            return false
+        }
+        let lost = pin.layouts.filter { leastStrength(of: $0, offline: offline) == 0 }
+        return lost.count < pin.layouts.count && lost.allSatisfy(\.hasOnlyReachableBlocks)
     }
 
     /// Whether a shard, fragment or index file belongs to a pinned or restorable root, or to the
@@ -264,13 +272,14 @@ extension PinsetState {
                 upload: decision.upload, shardNumber: decision.shardNumber,
                 shardByteCount: decision.shardByteCount, policy: decision.policy,
                 keeping: decision.keeping, excluding: decision.excluding,
-                atMilliseconds: decision.logTime.millisecondsSinceEpoch),
+                atMilliseconds: decision.logTime.millisecondsSinceEpoch,
+                rulesVersion: decision.rulesVersion),
             among: capacities)
     }
 
     /// What it takes to tell where shards would go.
     package var planner: ShardPlacementPlan {
-        ShardPlacementPlan(capacities: capacities, time: logTime)
+        ShardPlacementPlan(capacities: capacities, time: logTime, rulesVersion: rulesVersion)
     }
 }
 
@@ -278,9 +287,11 @@ extension PinsetState {
 package struct ShardPlacementPlan: Sendable {
     private var capacities: [PeerCapacity]
     private let time: LogTime
+    private let rulesVersion: Int
 
-    init(capacities: [PeerCapacity], time: LogTime) {
+    init(capacities: [PeerCapacity], time: LogTime, rulesVersion: Int) {
         self.capacities = capacities
+        self.rulesVersion = rulesVersion
         self.time = time
     }
 
@@ -296,7 +307,8 @@ package struct ShardPlacementPlan: Sendable {
         let chosen = try allocate(
             AllocationRequest(
                 upload: upload, shardNumber: number, shardByteCount: byteCount,
-                policy: policy, atMilliseconds: time.millisecondsSinceEpoch),
+                policy: policy, atMilliseconds: time.millisecondsSinceEpoch,
+                rulesVersion: rulesVersion),
             among: capacities
         ).chosen.prefix(form.targetFileCount)
         for index in capacities.indices where chosen.contains(capacities[index].peer) {

@@ -30,7 +30,7 @@ extension PinsetState {
             openUploads.remove(id)
             endedUploads.append(id)
         }
-        store(pin.record)
+        setPin(pin.record)
         if let end = pin.removedUntil { _ = try removeRoot(root, until: end) }
     }
 }

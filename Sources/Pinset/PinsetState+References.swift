@@ -22,9 +22,17 @@ extension PinsetState {
     }
 
     func strictestRedundancy(of shard: ShardRecord) -> Redundancy {
-        shard.uses.compactMap { manifests[$0.upload]?.policy.redundancy }
-            .reduce(Redundancy.replicas(min: 1, max: 1)) { $1.stricter(than: $0) }
-            .forShard(fileByteCount: shard.description.fileByteCount)
+        let policies = shard.uses.compactMap { manifests[$0.upload]?.policy }
+        let strictest = policies.reduce(Redundancy.replicas(min: 1, max: 1)) {
+            $1.redundancy.stricter(than: $0)
+        }
+        // Fragments would take the data of a user with few allowed peers out of its allocations.
+        if clusterVersion >= 3, let count = strictest.scheme?.fragmentCount,
+            policies.contains(where: { (1..<count).contains($0.userAllocations.count) })
+        {
+            return strictest.asReplicas
+        }
+        return strictest.forShard(fileByteCount: shard.description.fileByteCount)
     }
 
     mutating func addUse(_ use: ShardUse, of cid: CID) {
@@ -124,7 +132,7 @@ extension PinsetState {
         return nil
     }
 
-    private mutating func updateRedundancy(of cid: CID) {
+    mutating func updateRedundancy(of cid: CID) {
         guard let shard = shards[cid] else { return }
         let strictest = strictestRedundancy(of: shard)
         if strictest != shard.redundancy { updateShard(cid) { $0.redundancy = strictest } }

@@ -1,37 +1,65 @@
 import Multiformats
+import ShardPlanner
 
-/// Moves replicas off peers that a pin's allocations no longer include.
+/// A new file for a misplaced shard. The file that it replaces, if any, then becomes surplus.
+package struct Relocation: Equatable, Sendable {
+    /// A shard or a fragment.
+    package let shard: CID
+    package let to: PeerID
+    package let cause: PlacementCause
+}
+
+/// Moves files that lie outside their allocations, or share a host or zone without need.
 extension PinsetState {
-    /// The next misplaced replica that `peer` should copy to an allowed peer. The misplaced one
-    /// then becomes surplus.
-    package func relocation(by peer: PeerID, skipping skipped: Set<CID> = []) -> CopyMove? {
-        guard clusterVersion >= 2 else { return nil }
-        let misplaced = irregularFiles(on: peer, skipping: skipped, limit: 1) { file in
+    /// The next file that `peer` is to copy to a better place.
+    ///
+    /// - Parameters:
+    ///   - lost: Peers whose files no longer count.
+    ///   - avoided: Targets that failed recently. They are chosen only if no other is as good.
+    package func relocation(
+        by peer: PeerID, lost: Set<PeerID> = [], avoiding avoided: Set<PeerID> = [],
+        skipping skipped: Set<CID> = []
+    ) -> Relocation? {
+        let misplaced = irregularFiles(on: peer, lost: lost, skipping: skipped, limit: 1) { file in
             copier(of: file) == peer && isNeededByRoot(file.description.cid)
-                && relocation(of: file) != nil
+                && improvement(of: file, lost: lost) != nil
         }
-        return misplaced.first.flatMap { relocation(of: $0) }
+        guard let file = misplaced.first, let step = improvement(of: file, lost: lost) else {
+            return nil
+        }
+        func rank(_ target: PeerID) -> (Int, Double) {
+            (avoided.contains(target) ? 1 : 0, peers[target]?.fill ?? 1)
+        }
+        return step.targets.min { rank($0) < rank($1) }.map { target in
+            Relocation(
+                shard: file.description.cid, to: target,
+                cause: PlacementCause(
+                    step.isForAllocations ? .allocations : .spread,
+                    from: holder(of: file, replacedBy: target)))
+        }
     }
 
-    private func relocation(of shard: ShardRecord) -> CopyMove? {
-        guard let allowed = peersAllowed(for: shard),
-            let source = goodHolders(of: shard).first(where: { !allowed.contains($0) }),
-            !hasSurplus(shard)
+    /// The next step for a file's shard, if that step copies this file.
+    private func improvement(
+        of file: ShardRecord, lost: Set<PeerID>
+    ) -> PlacementRule.Improvement? {
+        guard let shard = shards[file.fragmentOf?.shard ?? file.description.cid],
+            !shard.isConverting, !isShort(file, among: peersThatCount(without: lost))
         else { return nil }
-        let targets = peersForAnotherCopy(of: shard, lost: [source]).compactMap { peers[$0] }
-        return targets.min { $0.fill < $1.fill }.map {
-            CopyMove(
-                shard: shard.description.cid, fileByteCount: shard.description.fileByteCount,
-                from: source, to: $0.peer)
+        let all = files(of: shard)
+        // A holder that is down may return, and a pending drop changes the best step.
+        let isWaiting = all.contains { other in
+            other.copies.contains { peers[$0.peer]?.isUp == false && !lost.contains($0.peer) }
+                || hasSurplus(other)
         }
-    }
-
-    /// Whether a shard has a misplaced replica although every allowed peer holds one, and those
-    /// meet its minimum.
-    func hasMisplacedSurplus(_ shard: ShardRecord) -> Bool {
-        guard clusterVersion >= 2, let allowed = peersAllowed(for: shard),
-            allowed.count >= max(1, shard.replicationMin)
-        else { return false }
-        return allowed.isStrictSubset(of: goodHolders(of: shard))
+        guard !isWaiting else { return nil }
+        let step = rule(for: file, counting: \.isReliable).improvement { number in
+            guard var other = file.fragmentOf == nil ? file : all.dropFirst(number + 1).first
+            else { return [] }
+            // A search probes a group with resized files.
+            other.description.fileByteCount = file.description.fileByteCount
+            return peersWithSpace(for: other).map(\.site)
+        }
+        return step?.number == file.fileNumber ? step : nil
     }
 }

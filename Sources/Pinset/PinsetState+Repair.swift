@@ -162,50 +162,9 @@ extension PinsetState {
         copier(of: shard) ?? files(of: shard).compactMap { copier(of: $0) }.min()
     }
 
-    /// Copies that their shards can do without, one of each, which `peer` is to say once it has read its own copy
-    /// whole.
-    package func surplusCopies(toDropBy peer: PeerID, limit: Int) -> [PeerCopy] {
-        func spare(_ file: ShardRecord) -> PeerCopy? {
-            let (cid, holders) = (file.description.cid, goodHolders(of: file))
-            guard hasSurplus(file), isNeededByRoot(cid),
-                let holder = leastNeeded(ofCopiesOn: holders, file),
-                holders.first(where: { $0 != holder }) == peer, let copy = file.copy(on: holder)
-            else { return nil }
-            return PeerCopy(shard: cid, peer: holder, generation: copy.generation)
-        }
-        return irregularFiles(on: peer, limit: limit) { spare($0) != nil }.compactMap(spare)
-    }
-
-    /// Whether a shard has more copies that count than it wants.
-    package func hasSurplus(_ shard: ShardRecord) -> Bool {
-        if hasMisplacedSurplus(shard) { return true }
-        // Most have no copy more than they want, which is seen at once.
-        let target = shard.redundancy.targetStrength
-        return shard.copies.count > target && goodHolders(of: shard).count > target
-    }
-
     /// Peers whose copies count, by ID.
     func goodHolders(of shard: ShardRecord) -> [PeerID] {
         shard.copies.filter { $0.isGood && peers[$0.peer]?.isReliable == true }.map(\.peer)
-    }
-
-    /// Which of some peers with a copy is the first to do without: one that roots do not allow, then one in a zone
-    /// that has another copy, and of these the fullest.
-    ///
-    /// - Parameter fill: How full peers are, from 0 to 1; as they are now where it says nothing.
-    func leastNeeded(
-        ofCopiesOn holders: [PeerID], _ shard: ShardRecord, fill: (PeerID) -> Double? = { _ in nil }
-    ) -> PeerID? {
-        let allowed = peersAllowed(for: shard)
-        let zones = Dictionary(grouping: holders) { peers[$0]?.zone }
-        func rank(_ peer: PeerID) -> (Int, Int, Double) {
-            (
-                allowed?.contains(peer) == false ? 1 : 0,
-                zones[peers[peer]?.zone]?.count ?? 0 > 1 ? 1 : 0,
-                fill(peer) ?? peers[peer]?.fill ?? 1
-            )
-        }
-        return holders.max { rank($0) < rank($1) }
     }
 
     /// Whether a file that a peer has, and that the state does not list there, may have to count: its shard has fewer
@@ -248,29 +207,23 @@ extension PinsetState {
     }
 
     /// Peers that may take a copy that a shard lacks; none where it has all by now.
-    package func peersForMissingCopy(of cid: CID, lost: Set<PeerID>) -> [PeerID] {
+    package func peersForMissingCopy(
+        of cid: CID, lost: Set<PeerID>, avoiding avoided: Set<PeerID> = []
+    ) -> [PeerID] {
         guard let shard = shards[cid], isShort(shard, among: peersThatCount(without: lost)) else {
             return []
         }
-        return peersForAnotherCopy(of: shard, lost: lost)
+        let preferred = peersForAnotherCopy(of: shard, lost: lost, excluding: avoided)
+        return preferred.isEmpty ? peersForAnotherCopy(of: shard, lost: lost) : preferred
     }
 
-    /// Peers that may take another copy of a shard: with room, among those that its roots allow, and
-    /// where there are some, in zones that have none of its good copies.
-    package func peersForAnotherCopy(of shard: ShardRecord, lost: Set<PeerID>) -> [PeerID] {
-        let allowed = peersAllowed(for: shard)
-        let able = peersWithSpace(for: shard).filter { allowed?.contains($0.peer) != false }
-        if shard.fragmentOf != nil {
-            let used = siblingZones(of: shard, lost: lost)
-            let least = able.map { used[$0.zone, default: 0] }.min()
-            return able.filter { used[$0.zone, default: 0] == least }.map(\.peer)
-        }
-        let holders = Set(shard.copies.filter(\.isGood).map(\.peer))
-        let zones = Set(
-            holders.subtracting(lost).compactMap { peers[$0] }.filter { !$0.isDraining }.compactMap(
-                \.zone))
-        let elsewhere = able.filter { record in record.zone.map { !zones.contains($0) } ?? true }
-        return (elsewhere.isEmpty ? able : elsewhere).map(\.peer)
+    /// The peers with enough free space that the placement rule ranks best for another copy of a file.
+    package func peersForAnotherCopy(
+        of file: ShardRecord, lost: Set<PeerID>, excluding excluded: Set<PeerID> = []
+    ) -> [PeerID] {
+        let able = peersWithSpace(for: file).filter { !excluded.contains($0.peer) }
+        return rule(for: file) { !$0.isDraining && !lost.contains($0.peer) }
+            .targets(for: file.fileNumber, among: able.map(\.site))
     }
 
     /// The peers that could store another copy of a file, regardless of allocations and zones.
@@ -309,8 +262,8 @@ extension PinsetState {
         _ shard: ShardRecord, among counted: Set<PeerID>, leaving former: PeerID? = nil
     ) -> Bool {
         let good = shard.copies.count { $0.isGood && counted.contains($0.peer) }
-        let allowed = peersAllowed(for: shard)
         if let scheme = shard.redundancy.scheme {
+            let allowed = peersAllowed(for: shard)
             // Replicas only bridge the time until the shard is encoded.
             let uncounted = Set(sortedPeers).subtracting(counted)
             let isDurable = shard.redundancy.isDurable(
@@ -321,28 +274,24 @@ extension PinsetState {
                 return false
             }
         }
-        guard !shard.redundancy.isEverywhere else {
-            return good < (allowed.map(counted.intersection) ?? counted).count
-        }
         // Most have all of them, which is seen at once.
-        if good >= shard.replicationMax { return false }
+        return good < shard.redundancy.targetStrength
+            && good < wantedCount(of: shard, among: counted, leaving: former)
+    }
+
+    /// The replicas that a shard should have in total. The parameters are those of `isShort`.
+    func wantedCount(
+        of shard: ShardRecord, among counted: Set<PeerID>, leaving former: PeerID? = nil
+    ) -> Int {
+        let allowed = peersAllowed(for: shard)
+        if shard.redundancy.isEverywhere {
+            return (allowed.map(counted.intersection) ?? counted).count
+        }
         // Those that are down may come back.
         let possible = peers.values.count {
             !$0.isDraining && $0.peer != former && allowed?.contains($0.peer) != false
         }
-        return good < max(shard.replicationMin, possible)
-    }
-
-    /// Where those that have a shard want its copies; `nil` where one of them allows all peers.
-    func peersAllowed(for shard: ShardRecord) -> Set<PeerID>? {
-        var allowed: Set<PeerID> = []
-        for use in shard.fragmentOf.map({ uses(of: $0.shard) }) ?? shard.uses
-        where wantsCopies(use.upload) {
-            guard let manifest = manifests[use.upload] else { continue }
-            if manifest.policy.userAllocations.isEmpty { return nil }
-            allowed.formUnion(manifest.policy.userAllocations)
-        }
-        return allowed
+        return min(shard.replicationMax, max(shard.replicationMin, possible))
     }
 
     func isNeeded(_ cid: CID) -> Bool {

@@ -23,7 +23,7 @@ extension PinsetState {
         try place(
             AllocationRequest(
                 upload: id, shardNumber: number, shardByteCount: byteCount, policy: policy,
-                atMilliseconds: logTime.millisecondsSinceEpoch),
+                atMilliseconds: logTime.millisecondsSinceEpoch, rulesVersion: rulesVersion),
             replacing: nil)
     }
 
@@ -64,7 +64,7 @@ extension PinsetState {
             AllocationRequest(
                 upload: id, shardNumber: number, shardByteCount: former.byteCount,
                 policy: upload.options.policy, keeping: keeping, excluding: excluding,
-                atMilliseconds: logTime.millisecondsSinceEpoch),
+                atMilliseconds: logTime.millisecondsSinceEpoch, rulesVersion: rulesVersion),
             replacing: former)
         for peer in former.peers where !keeping.contains(peer) {
             updatePeer(peer) { $0.reservedByteCount -= former.byteCount }
@@ -106,12 +106,15 @@ extension PinsetState {
         } catch {
             throw Refusal(error)
         }
-        let kept = KeptDecision(
+        var kept = KeptDecision(
             logIndex: appliedIndex, logTime: logTime, upload: request.upload,
             shardNumber: request.shardNumber, shardByteCount: request.shardByteCount,
             policy: request.policy, keeping: request.keeping, excluding: request.excluding,
             chosen: decision.chosen, counts: decision.counts, inputDigest: decision.inputDigest,
             rulesVersion: decision.rulesVersion)
+        if clusterVersion >= 3, uploads[request.upload]?.options.purpose == .compaction {
+            kept.cause = PlacementCause(.compaction)
+        }
         var reservation = Reservation(
             byteCount: request.shardByteCount, peers: decision.chosen,
             allocationVersion: (former?.allocationVersion ?? 0) + 1, decision: kept)

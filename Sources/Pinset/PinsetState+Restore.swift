@@ -82,11 +82,11 @@ extension PinsetState {
             throw .badValue(what: "header row.applied")
         }
         logTime = try fields.take("time")
-        rulesVersion = try fields.takeCount("rules")
-        guard rulesVersion <= AllocationRules.version else {
+        let rules = try fields.takeCount("rules")
+        guard rules <= AllocationRules.newest else {
             throw .newerVersion(
-                what: "placement rules", found: UInt64(rulesVersion),
-                newest: UInt64(AllocationRules.version))
+                what: "placement rules", found: UInt64(rules),
+                newest: UInt64(AllocationRules.newest))
         }
         lastGeneration = try fields.takeCount("generation")
         let limit = try fields.takeCount("requestLimit")
@@ -160,6 +160,7 @@ extension PinsetState {
     /// - Throws: When a row refers to one that is not there.
     private mutating func restoreDerived() throws(WireError) {
         sortedPeers = peers.keys.sorted()
+        updateSites()
         for root in roots.values { addToIndexes(root) }
         for removed in removedRoots.values { rootIndex.insert(removed) }
         endedUploads = uploads.values.filter { !$0.isOpen }.sorted {

@@ -31,11 +31,16 @@ extension PinsetState {
 
     /// The shards that repair must strengthen before an upload can commit.
     package func shardCountBelowRedundancy(of id: UploadID) -> Int {
-        guard let redundancy = manifests[id]?.policy.redundancy else { return 0 }
-        return samples(ofUpload: id).filter {
-            !redundancy.isDurable(strength: strength(of: $0.shard))
+        guard let policy = manifests[id]?.policy else { return 0 }
+        var (required, ignored) = (policy.redundancy.requiredStrength, Set<PeerID>())
+        if policy.isEverywhere {
+            // The same peers that receive the upload's new shards.
+            let demand = PlacementDemand(policy)
+            ignored = Set(members.filter { !$0.isReliable || !demand.allows($0.peer) }.map(\.peer))
+            required = max(1, peers.count - ignored.count)
         }
-        .reduce(0) { $0 + $1.count }
+        return samples(ofUpload: id).filter { strength(of: $0.shard, offline: ignored) < required }
+            .reduce(0) { $0 + $1.count }
     }
 
     mutating func reuseShards(_ id: UploadID, from start: Int, _ cids: [CID]) throws(Refusal)

@@ -15,7 +15,9 @@ extension PinsetState {
         guard former?.fragmentOf == nil else { throw .shardDiffers(description.cid) }
 
         let wanted = asked.stricter(than: former?.redundancy ?? asked)
-        let (kept, total) = replicasToKeep(receipts, of: former, upTo: wanted.targetStrength)
+        // The new files are verified and the existing ones are not, so repair chooses the surplus.
+        let limit = clusterVersion >= 3 ? Int.max : wanted.targetStrength
+        let (kept, total) = replicasToKeep(receipts, of: former, upTo: limit)
         let required = asked.asReplicas.requiredFileCount(allocated: reservation.peers.count)
         guard total >= required else { throw .tooFewReceipts(found: total, required: required) }
 
@@ -147,7 +149,10 @@ extension PinsetState {
         guard let index = try copyIndex(peer, cid, generation, isGood: true),
             let shard = shards[cid]
         else { return .done }
-        guard hasSurplus(shard) else {
+        guard
+            clusterVersion >= 3
+                ? surplusHolders(of: shard).contains(peer) : hasSurplusInVersion2(shard)
+        else {
             throw .badArgument("shard \(cid) needs all the copies that it has")
         }
         removeCopy(shard.copies[index], of: cid)

@@ -36,28 +36,17 @@ extension PinsetState {
     }
 
     func tolerance(of records: [ShardRecord], offline: Set<PeerID>) -> FailureTolerance? {
-        let hosts = records.map { strength(of: $0, offline: offline, by: \.machine) }.min()
-        let zones = records.map { strength(of: $0, offline: offline, by: \.zone) }.min()
-        guard let hosts, let zones, hosts > 0 else { return nil }
+        let strengths = records.map { domainStrength(of: $0, offline: offline) }
+        guard let hosts = strengths.map(\.hosts).min(), let zones = strengths.map(\.zones).min(),
+            hosts > 0
+        else { return nil }
         return FailureTolerance(hosts: hosts - 1, zones: zones - 1)
     }
 
-    /// The fewest failure domains whose loss makes the strongest form of a shard unreadable.
-    private func strength<Domain: Hashable>(
-        of shard: ShardRecord, offline: Set<PeerID>, by domain: KeyPath<PeerRecord, Domain>
-    ) -> Int {
-        func domains(_ file: ShardRecord) -> [Domain] {
-            file.copies.filter { $0.isGood && !offline.contains($0.peer) }
-                .compactMap { peers[$0.peer] }.map { $0[keyPath: domain] }
+    /// The fewest hosts, and zones, whose loss makes the strongest form of a shard unreadable.
+    func domainStrength(of shard: ShardRecord, offline: Set<PeerID>) -> (hosts: Int, zones: Int) {
+        rules(for: shard, offline: offline).map(\.strength).reduce((0, 0)) {
+            (max($0.0, $1.hosts), max($0.1, $1.zones))
         }
-        var best = Set(domains(shard)).count
-        for coding in shard.codings {
-            let stored: [Domain] = fragments(of: coding).flatMap { domains($0).prefix(1) }
-            var sizes = Dictionary(grouping: stored) { $0 }.values.map(\.count).sorted()
-            let total = sizes.count
-            while sizes.reduce(0, +) >= coding.scheme.dataCount { sizes.removeLast() }
-            best = max(best, total - sizes.count)
-        }
-        return best
     }
 }

@@ -9,7 +9,10 @@ extension PinsetState {
     mutating func openUpload(_ id: UploadID, _ options: UploadOptions) throws(Refusal) -> Outcome {
         guard uploads[id] == nil, manifests[id] == nil else { throw .uploadExists(id) }
         try checkMember(options.coordinator)
-        for peer in options.policy.userAllocations { try checkMember(peer) }
+        // Indexes and compaction inherit a pin's allocations, which may name a removed peer.
+        if clusterVersion < 3 || options.purpose == .content {
+            for peer in options.policy.userAllocations { try checkMember(peer) }
+        }
         if let limit = options.shardLimitByteCount, limit < 1 {
             throw .badArgument("a shard limit of \(limit) bytes makes no sense")
         }
@@ -45,6 +48,9 @@ extension PinsetState {
         if clusterVersion >= 2 {
             pin.addedIndex = appliedIndex
             if let previous { pin = try merging(pin, into: previous, intent: commit.intent) }
+            if clusterVersion >= 3, let previous, previous.options.policy != pin.options.policy {
+                try checkIsSatisfiable(pin.options.policy)
+            }
         } else if let previous {
             // Version 1 replaces everything but a later expiry.
             pin.options.expireAt = UploadOptions.later(
@@ -56,7 +62,8 @@ extension PinsetState {
     mutating func finishCommit(_ id: UploadID, _ commit: UploadCommit, as pin: RootRecord) {
         truncate(id, to: commit.shardCount)
         end(id, .committed(root: commit.root, at: logTime))
-        store(pin)
+        store(pin, verified: uploads[id]?.options.base == nil ? id : nil)
+        if !pin.uploads.contains(id) { _ = releaseManifest(id) }
     }
 
     /// Validates a commit and returns the pin that it creates if the root is new.

@@ -18,7 +18,9 @@ package struct PinsetState: Sendable {
     /// The formats and rules in force; never decreases.
     package internal(set) var clusterVersion = ClusterVersion.first
     /// The placement rules in force.
-    package internal(set) var rulesVersion = AllocationRules.version
+    package var rulesVersion: Int {
+        clusterVersion >= 3 ? AllocationRules.newest : AllocationRules.first
+    }
     package internal(set) var modes: Set<ClusterMode> = []
 
     var peers: [PeerID: PeerRecord] = [:]
@@ -152,6 +154,8 @@ package struct PinsetState: Sendable {
             case .updatePin(let root, let change, let caller):
                 return try updatePin(root, change, by: caller)
             case .releaseReplacedLayouts(let root): return releaseReplacedLayouts(root)
+            case .confirmLayout(let root, let layout):
+                return releaseReplacedLayouts(root, verified: layout)
             case .releaseShards: return releaseShards()
             case .switchLayouts(let switches, let retiring):
                 return try switchLayouts(switches, retiring: retiring)

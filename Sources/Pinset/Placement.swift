@@ -16,10 +16,14 @@ struct Placement: Hashable, Sendable {
     struct File: Hashable, Sendable {
         let peer: PeerID
         let isGood: Bool
+        /// See `ShardRecord.recentHolders`.
+        let isRecent: Bool
 
-        init(_ copy: ShardCopy) {
-            peer = copy.peer
-            isGood = copy.isGood
+        static func all(of record: ShardRecord) -> [File] {
+            let recent = record.recentHolders
+            return record.copies.map {
+                File(peer: $0.peer, isGood: $0.isGood, isRecent: recent.contains($0.peer))
+            }
         }
     }
 
@@ -33,8 +37,7 @@ struct Placement: Hashable, Sendable {
     var redundancy: Redundancy
     var replicas: [File]
     var codings: [Coding] = []
-    /// `nil` allows all peers.
-    var allowed: Set<PeerID>?
+    var demands: [PlacementDemand] = []
     var wantsRepair = false
     var isCommitted = false
     var isPinned = false
@@ -47,12 +50,19 @@ struct Placement: Hashable, Sendable {
     var holders: [PeerID] { files.map(\.peer) }
 
     /// Whether the shard needs no work as long as its holders are up and not draining.
-    var isRegular: Bool {
+    func isRegular(among members: [Site]) -> Bool {
+        let stored = redundancy.scheme == nil ? [replicas] : codings.first?.fragments ?? []
         let files = self.files
-        guard files.count == redundancy.targetFileCount,
-            files.allSatisfy({ $0.isGood && allowed?.contains($0.peer) != false })
+        guard files.count == redundancy.targetFileCount, files.allSatisfy(\.isGood),
+            codings.map(\.scheme) == [redundancy.scheme].compactMap(\.self),
+            redundancy.scheme == nil || stored.count == files.count
         else { return false }
-        guard let scheme = redundancy.scheme else { return codings.isEmpty }
-        return codings.map(\.scheme) == [scheme] && codings[0].fragments.count == files.count
+        let placed = stored.enumerated().flatMap { number, copies in
+            members.filter { site in copies.contains { $0.peer == site.peer } }
+                .map { PlacementRule.File($0, number: number) }
+        }
+        let rule = PlacementRule(
+            files: placed, scheme: redundancy.scheme, demands: demands, members: members)
+        return !demands.isEmpty && !demands.contains { rule.isMisplaced(for: $0.atTarget) }
     }
 }

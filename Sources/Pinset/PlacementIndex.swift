@@ -51,6 +51,15 @@ struct PlacementIndex: Sendable {
     private var byHolder: [PeerID: Set<GroupID>] = [:]
     private var counts: [ShardKind: Int] = [:]
 
+    /// The labels of all members, by peer ID. They decide which groups are misplaced.
+    var sites: [Site] = [] {
+        didSet {
+            guard sites != oldValue else { return }
+            let groups = byID.filter { $1.placement.kind != .fragment }
+            irregular = Set(groups.filter { !$1.placement.isRegular(among: sites) }.keys)
+        }
+    }
+
     var groupCount: Int { byID.count }
 
     func count(of kind: ShardKind) -> Int { counts[kind] ?? 0 }
@@ -89,7 +98,8 @@ struct PlacementIndex: Sendable {
     }
 
     func hasSameContent(as other: PlacementIndex) -> Bool {
-        byID.count == other.byID.count
+        byID.count == other.byID.count && sites == other.sites
+            && irregular.count == other.irregular.count
             && byID.values.allSatisfy { group in
                 guard let id = other.ids[group.placement], let twin = other.byID[id] else {
                     return false
@@ -126,7 +136,7 @@ struct PlacementIndex: Sendable {
         ids[placement] = nextID
         byID[nextID] = PlacementGroup(placement: placement, sizes: size...size)
         if placement.kind != .fragment {
-            if !placement.isRegular { irregular.insert(nextID) }
+            if !placement.isRegular(among: sites) { irregular.insert(nextID) }
             for peer in placement.holders { byHolder[peer, default: []].insert(nextID) }
         }
         return nextID

@@ -179,6 +179,7 @@ extension KeptDecision: WireValue {
         fields.put("counts", counts)
         fields.put("input", bytes: inputDigest)
         fields.put("rules", rulesVersion)
+        fields.put("cause", optional: cause)
         return fields.wire
     }
 
@@ -196,6 +197,7 @@ extension KeptDecision: WireValue {
         counts = try fields.take("counts")
         inputDigest = try fields.takeBytes("input")
         rulesVersion = try fields.takeCount("rules")
+        cause = try fields.takeOptional("cause")
         try fields.finish()
     }
 }

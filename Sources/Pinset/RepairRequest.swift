@@ -17,12 +17,16 @@ package struct RepairRequest: Equatable, Sendable {
     /// The peers that placement chooses from; a move uses the first.
     package var targets: [PeerID]
     package var coordinator: PeerID
+    package var cause: PlacementCause?
 
-    package init(shard: CID, kind: Kind, targets: [PeerID], coordinator: PeerID) {
+    package init(
+        shard: CID, kind: Kind, targets: [PeerID], coordinator: PeerID, cause: PlacementCause? = nil
+    ) {
         self.shard = shard
         self.kind = kind
         self.targets = targets
         self.coordinator = coordinator
+        self.cause = cause
     }
 
     fileprivate func options(for record: ShardRecord) -> UploadOptions {
@@ -43,6 +47,8 @@ extension PinsetState {
     /// `.reserved`. Empty if the shard no longer exists.
     package func commands(beginning request: RepairRequest, as id: UploadID) -> [Command] {
         guard let shard = shards[request.shard] else { return [] }
+        var request = request
+        if clusterVersion < 3 { request.cause = nil }
         if clusterVersion >= 2 { return [.beginRepair(id, request)] }
         return [
             .openUpload(id, request.options(for: shard)),
@@ -73,8 +79,9 @@ extension PinsetState {
         options.purpose = .repair(request.shard)
         var byteCount = shard.description.fileByteCount
         if case .encode(_, let fragmentByteCount) = request.kind { byteCount = fragmentByteCount }
-        let reservation = try place(
+        var reservation = try place(
             id, number: 0, byteCount: max(1, byteCount), policy: options.policy)
+        reservation.decision.cause = request.cause
         try checkSpread(of: shard, on: reservation.peers)
         insertUpload(id, options)
         return reserve(reservation)
@@ -93,6 +100,9 @@ extension PinsetState {
         let limit = max(shard.redundancy.targetStrength, options.policy.replicationMax)
         let kept = replicasToKeep(receipts, of: shard, upTo: limit).kept
         let surplus = accept(receipts, of: cid, keeping: kept, decision: reservation.decision)
+        if clusterVersion >= 3, !kept.isEmpty, let position = shard.fragmentOf {
+            updateShard(position.shard) { $0.decision = reservation.decision }
+        }
         completeRepair(id)
         return sealed(cid, alreadyHeld: true, surplus: surplus)
     }

@@ -21,6 +21,10 @@ package struct RootSurvey: Equatable, Sendable {
     package var shards = ShardCensus()
     /// That of the weakest readable shard.
     package var toleratedFailures: FailureTolerance?
+    /// Pinned shards that are not misplaced although several of their files share a host.
+    package var shardsSharingAHost = 0
+    /// Redundant shards that are not misplaced, yet cannot survive the loss of one of several zones.
+    package var shardsNeedingEveryZone = 0
     /// Ordered by CID.
     package var unhealthy: [Root] = []
     /// Shards with a corrupt or missing file, by the peer that holds the file.
@@ -30,14 +34,16 @@ package struct RootSurvey: Equatable, Sendable {
 }
 
 extension PinsetState {
-    /// Visits only the roots that have a shard with too few or too many files.
+    /// Visits only the roots that have a shard with too few, too many or misplaced files.
     package func survey(offline: Set<PeerID>) -> RootSurvey {
         var survey = RootSurvey()
         let groups = placements.irregularGroups(orOn: offline).filter { $0.placement.kind == .data }
         let deviating = groups.filter { group in
             let shard = sample(of: group)
-            let healthy = healthyStrengths(of: shard.redundancy, on: group.placement.allowed)
-            return !healthy.contains(strength(of: shard, offline: offline))
+            let demands = group.placement.demands
+            let healthy = healthyStrengths(of: shard.redundancy, on: demands.allowedPeers)
+            return !healthy.contains(strength(of: shard, offline: offline)) || shard.isConverting
+                || demands.contains { isMisplaced(shard, for: $0, offline: offline) }
         }
         for cid in roots(in: deviating).sorted() {
             guard let root = roots[cid] else { continue }
@@ -51,6 +57,7 @@ extension PinsetState {
             strength(of: $0, offline: offline) > 0
         }
         survey.toleratedFailures = tolerance(of: readable, offline: offline)
+        countLimitedShards(in: pinned, into: &survey)
         survey.rootCount = roots.count
         survey.singleReplicaCount = rootIndex.singleReplicaCount
         survey.shards.total = rootIndex.shardCount
@@ -60,5 +67,30 @@ extension PinsetState {
             }
         }
         return survey
+    }
+
+    /// Counts the shards whose tolerance is limited by the labels or allocations of the peers.
+    private func countLimitedShards(in groups: [PlacementGroup], into survey: inout RootSurvey) {
+        let hasZones = Set(peers.values.map(\.zone)).count > 1
+        guard hasZones || hostCount(of: sortedPeers) < peers.count else { return }
+        for group in groups where group.placement.files.allSatisfy({ isReliable($0) }) {
+            let shard = sample(of: group)
+            let wanted = min(strength(of: shard), shard.redundancy.targetStrength)
+            let (hosts, zones) = domainStrength(of: shard, offline: [])
+            guard hosts < wanted || hasZones && zones == 1 && wanted > 1,
+                !group.placement.demands.contains(where: {
+                    isMisplaced(shard, for: $0, offline: [])
+                })
+            else { continue }
+            if hosts < wanted {
+                survey.shardsSharingAHost += group.members.count
+            } else {
+                survey.shardsNeedingEveryZone += group.members.count
+            }
+        }
+    }
+
+    private func isReliable(_ file: Placement.File) -> Bool {
+        file.isGood && peers[file.peer]?.isReliable == true
     }
 }

@@ -81,6 +81,8 @@ package struct KeptDecision: Equatable, Sendable {
     package var counts: VerdictCounts
     package var inputDigest: [UInt8]
     package var rulesVersion: Int
+    /// `nil` for a client's upload, and before cluster version 3.
+    package var cause: PlacementCause?
 }
 
 /// A sealed shard and its copies.

@@ -3,13 +3,16 @@ import Multiformats
 /// The rules by which `allocate` decides. The number is part of the replicated state and rises
 /// only when every member of a cluster knows the new rules.
 package enum AllocationRules {
-    package static let version = 1
+    /// Compares zones before hosts, which can put two of four replicas on one host without need.
+    package static let first = 1
+    /// Minimizes `Crowding`.
+    package static let newest = 2
 }
 
 /// Picks the peers that hold one shard.
 ///
 /// Peers that are down, draining, not allowed or without room are out. Then one copy after the
-/// other goes to the zone with the fewest copies, in it to the host with the fewest, there to the
+/// other goes to the host with the fewest copies, then to the zone with the fewest, then to the
 /// peer that is least full with the shard; ties go by rendezvous hash. The order of `peers` does
 /// not matter, and there is no floating point, so all machines decide alike. Fragments follow the
 /// same rules, except that a host never gets a second one.

@@ -13,7 +13,7 @@ enum AllocationInput {
         }
         return withUnsafeTemporaryAllocation(byteCount: byteLimit, alignment: 8) { bytes in
             var writer = Writer(bytes: bytes)
-            writer.append(AllocationRules.version)
+            writer.append(request.rulesVersion)
             writer.append(request.upload.high)
             writer.append(request.upload.low)
             writer.append(request.shardNumber)

@@ -14,10 +14,12 @@ package struct AllocationRequest: Equatable, Sendable {
     package var excluding: [PeerID]
     /// Log time of the decision; only for saying how long a peer has been down.
     package var atMilliseconds: UInt64
+    package var rulesVersion: Int
 
     package init(
         upload: UploadID, shardNumber: Int, shardByteCount: Int, policy: AllocationPolicy,
-        keeping: [PeerID] = [], excluding: [PeerID] = [], atMilliseconds: UInt64 = 0
+        keeping: [PeerID] = [], excluding: [PeerID] = [], atMilliseconds: UInt64 = 0,
+        rulesVersion: Int = AllocationRules.newest
     ) {
         precondition(shardByteCount >= 1, "a shard has at least one byte")
         self.upload = upload
@@ -27,5 +29,6 @@ package struct AllocationRequest: Equatable, Sendable {
         self.keeping = keeping
         self.excluding = excluding
         self.atMilliseconds = atMilliseconds
+        self.rulesVersion = rulesVersion
     }
 }

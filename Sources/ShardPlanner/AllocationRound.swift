@@ -12,8 +12,7 @@ struct AllocationRound {
     private var verdicts: [Verdict?]
     private var chosen: [Int] = []
     /// For each peer, how many copies its zone and its host have.
-    private var copiesInZone: [Int]
-    private var copiesOnHost: [Int]
+    private var crowding: [Crowding]
     private let rendezvous: Rendezvous
     private var weights: [UInt64?]
 
@@ -24,8 +23,7 @@ struct AllocationRound {
         }
         peers = isOrdered ? unordered : unordered.sorted { $0.peer < $1.peer }
         verdicts = Array(repeating: nil, count: peers.count)
-        copiesInZone = Array(repeating: 0, count: peers.count)
-        copiesOnHost = Array(repeating: 0, count: peers.count)
+        crowding = Array(repeating: Crowding(), count: peers.count)
         weights = Array(repeating: nil, count: peers.count)
         rendezvous = Rendezvous(upload: request.upload, shardNumber: request.shardNumber)
         filter()
@@ -51,7 +49,7 @@ struct AllocationRound {
             verdicts: verdicts,
             counts: counts,
             inputDigest: AllocationInput.digest(request, peers),
-            rulesVersion: AllocationRules.version)
+            rulesVersion: request.rulesVersion)
     }
 
     func checkEnoughPeers() throws(AllocationError) {
@@ -147,10 +145,13 @@ struct AllocationRound {
     }
 
     private func compare(_ left: Int, _ right: Int) -> Comparison {
-        let zones = (copiesInZone[left], copiesInZone[right])
-        if zones.0 != zones.1 { return .zone(zones.0 < zones.1) }
-        let hosts = (copiesOnHost[left], copiesOnHost[right])
-        if hosts.0 != hosts.1 { return .host(hosts.0 < hosts.1) }
+        let (first, second) = (crowding[left], crowding[right])
+        if request.rulesVersion == AllocationRules.first, first.inZone != second.inZone {
+            return .zone(first.inZone < second.inZone)
+        }
+        if first != second {
+            return first.onHost != second.onHost ? .host(first < second) : .zone(first < second)
+        }
         // occupied(left) / capacity(left) < occupied(right) / capacity(right), without dividing
         let leftFill = occupied(left).multipliedFullWidth(by: capacity(right))
         let rightFill = occupied(right).multipliedFullWidth(by: capacity(left))
@@ -206,10 +207,9 @@ struct AllocationRound {
     private mutating func countCopies(_ change: Int, at index: Int) {
         // Where everybody takes a copy nobody is compared.
         guard !request.policy.isEverywhere else { return }
-        let (zone, host) = (peers[index].zone, peers[index].host)
+        let added = CollectionOfOne(peers[index].site)
         for other in peers.indices {
-            if peers[other].zone == zone { copiesInZone[other] += change }
-            if host != nil && peers[other].host == host { copiesOnHost[other] += change }
+            crowding[other].add(Crowding(at: peers[other].site, among: added), times: change)
         }
     }
 

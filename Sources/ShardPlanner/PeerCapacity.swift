@@ -48,6 +48,8 @@ package struct PeerCapacity: Equatable, Sendable {
 
     package var machine: Machine { Machine(peer: peer, host: host) }
 
+    var site: Site { Site(peer: peer, zone: zone, host: host) }
+
     /// Bytes that may still be promised; 0 for an over-committed peer.
     package var freeByteCount: Int {
         max(0, capacityByteCount - usedByteCount - reservedByteCount)

@@ -159,7 +159,7 @@ struct ShardsCommand: AsyncParsableCommand {
 
         private func print(_ why: ShardWhy) throws {
             try Console.shared.printLine(
-                "shard \(why.number) of upload \(why.upload), "
+                (why.cause?.message ?? "shard \(why.number) of upload \(why.upload)") + ", "
                     + "\(ByteCountText.text(Int(clamping: why.neededBytes))) needed, decided "
                     + "\(why.decidedAt) at log index \(why.logIndex) with placement rules \(why.rulesVersion)"
             )
@@ -185,6 +185,7 @@ extension ShardTable.Shard {
             let state = holder.state == "stored" ? "" : " \(holder.state)"
             return fragment + peerText(holder.id, holder.name) + state
         }
-        return holders.isEmpty ? "none" : holders.joined(separator: ", ")
+        if holders.isEmpty { return "none" }
+        return holders.joined(separator: ", ") + (isMisplaced == true ? " (misplaced)" : "")
     }
 }

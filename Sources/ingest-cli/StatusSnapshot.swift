@@ -48,6 +48,8 @@ struct StatusSnapshot {
         var work: [String] = []
         if belowMinimum > 0 {
             work.append("\(belowMinimum.counting("shard")) still under-replicated")
+        } else if let count = shards?.misplaced {
+            work.append("\(count.counting("shard")) still misplaced")
         } else if let health = pin?.health, health != "healthy" {
             work.append("the pin is still \(health)")
         }
@@ -77,7 +79,8 @@ struct StatusSnapshot {
         if let shards {
             lines.append(
                 "\(shards.total.counting("shard")): \(belowMinimum) under-replicated, "
-                    + "\(shards.overReplicated) over-replicated")
+                    + "\(shards.overReplicated) over-replicated"
+                    + (shards.misplaced.map { ", \($0) misplaced" } ?? ""))
         }
         if let distinct = report?.distinctShards, distinct != shards?.total {
             lines.append(

@@ -22,6 +22,10 @@ struct BackgroundJobs {
             Housekeeper(
                 peer: peer.id, driver: peer.driver, clock: peer.clock, versions: peer.versions,
                 recorder: peer.reconciler.recorder, interval: timers.housekeeping, log: log),
+            LayoutVerifier(
+                peer: peer.id, driver: peer.driver, reader: reader,
+                recorder: peer.reconciler.recorder, budget: budget, interval: timers.housekeeping,
+                log: log),
             IndexBackfill(
                 reader: reader, budget: budget, timers: timers,
                 publish: { try await IndexPublisher(peer.commits).publish($0, for: $1) }),

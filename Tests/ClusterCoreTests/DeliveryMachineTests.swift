@@ -7,7 +7,7 @@ import Testing
 struct DeliveryMachineTests {
     /// A cluster with one reserved shard. The coordinator has no capacity, so every file is sent.
     private struct Cluster {
-        let upload = UploadID(high: 1, low: 2)
+        var upload = UploadID(high: 1, low: 2)
         let coordinator: PeerID
         let shard: ShardDescription
         var state = PinsetState()
@@ -95,6 +95,17 @@ struct DeliveryMachineTests {
         #expect(try cluster.deliver { $0.usesStream })
         #expect(cluster.sends.map(\.usesStream) == [true, true, false, false])
         #expect(cluster.holders == Set(cluster.allocated))
+    }
+
+    @Test func aPeerThatHoldsTheShardReceivesItAgain() throws {
+        var cluster = try Cluster(peerCount: 2, .replicas(min: 2, max: 2))
+        #expect(try cluster.deliver())
+        let options = try #require(cluster.state.upload(cluster.upload)).options
+        (cluster.upload, cluster.sends) = (UploadID(high: 3, low: 4), [])
+        cluster.apply(.openUpload(cluster.upload, options))
+        cluster.apply(.reserveShard(cluster.upload, number: 0, byteCount: 1 << 20))
+        #expect(try cluster.deliver())
+        #expect(Set(cluster.sends.map(\.target.peer)) == cluster.holders)
     }
 
     @Test func aFailedPeerIsReplacedWithoutResendingToTheOthers() throws {

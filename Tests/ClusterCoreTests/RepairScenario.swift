@@ -25,7 +25,7 @@ struct RepairScenario {
     private var workflows: [PeerID: RepairWorkflow] = [:]
     private var now = Duration.zero
 
-    init(peerCount: Int, version: Int = 2) throws {
+    init(peerCount: Int, version: Int = 3) throws {
         peers = try (1...peerCount).map {
             try PeerID(publicKey: [UInt8](repeating: UInt8($0), count: 32))
         }
@@ -35,7 +35,7 @@ struct RepairScenario {
                 capacityByteCount: 1 << 30)
             try apply(.joinPeer(join))
         }
-        if version == 2 { try apply(.activateVersion(2, members: peers)) }
+        if version > 1 { try apply(.activateVersion(version, members: peers)) }
     }
 
     var startedJobs: [RepairJob] {

@@ -19,7 +19,7 @@ struct RepairWorkflowTests {
         return (cluster, shard)
     }
 
-    @Test(arguments: [1, 2])
+    @Test(arguments: [1, 2, 3])
     func aReplicaIsReplacedAfterTheGracePeriodAndDroppedWhenItsPeerReturns(version: Int) throws {
         var cluster = try RepairScenario(peerCount: 3, version: version)
         let shard = try cluster.add("a", replicas: 2)
@@ -33,6 +33,17 @@ struct RepairWorkflowTests {
         try cluster.apply(.setPeerStatus(lost, .up))
         try cluster.run(seconds: 20)
         #expect(cluster.holders(of: shard).count == 2)
+    }
+
+    @Test func drainingADeadPeerRebuildsItsFragmentsAndRecordsTheCause() throws {
+        var (cluster, shard) = try converting(["2+1", "2+1"])
+        let files = cluster.state.files(of: try #require(cluster.state.shard(shard)))
+        let dead = files[1].copies[0].peer
+        try cluster.apply(.setPeerStatus(dead, .down(since: .zero)))
+        try cluster.apply(.drainPeer(dead))
+        try cluster.run(seconds: 30)
+        #expect(cluster.state.health(ofRoot: shard) == .healthy)
+        #expect(cluster.state.why(shard)?.cause == PlacementCause(.drain, from: dead))
     }
 
     @Test func aFailedRepairWaitsAndThenTriesAnotherTarget() throws {

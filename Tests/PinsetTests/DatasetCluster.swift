@@ -13,9 +13,9 @@ struct DatasetCluster {
     var state: PinsetState { log.state }
 
     /// Joins one peer per letter, each on its own host and in its own zone.
-    init(peers: String) {
+    init(peers: String, version: Int = 2) {
         log.join(peers.map(String.init), capacity: 1 << 40)
-        log.run(.activateVersion(2, members: log.state.sortedPeers))
+        log.run(.activateVersion(version, members: log.state.sortedPeers))
     }
 
     /// "3" for three replicas, "4+2" for an erasure code.
@@ -71,11 +71,11 @@ struct DatasetCluster {
 
     mutating func open(
         _ redundancy: Redundancy = .replicas(min: 1, max: 1), for purpose: UploadPurpose = .content,
-        base: UploadID? = nil
+        base: UploadID? = nil, allowed: [PeerID] = []
     ) throws -> UploadID {
         let id = Names.upload("upload \(log.nextIndex)")
         var options = TestCluster.options("dataset")
-        options.policy = try AllocationPolicy(redundancy)
+        options.policy = try AllocationPolicy(redundancy, userAllocations: allowed)
         options.metadata = PinMetadata([PinMetadata.ownerKey: "alice"])
         options.purpose = purpose
         options.base = base
@@ -234,7 +234,9 @@ struct DatasetCluster {
             try run(.dropSurplus(copy.peer, shard: copy.shard, generation: copy.generation))
         } else if let copy = state.damagedCopies(toDropBy: peer, lost: lost, limit: 1).first {
             try run(.dropDamaged(copy.peer, shard: copy.shard, generation: copy.generation))
-        } else if let move = state.relocation(by: peer), let file = state.shard(move.shard) {
+        } else if let move = state.relocation(by: peer, lost: lost),
+            let file = state.shard(move.shard)
+        {
             try repair(file.description, .move, on: [move.to])
         }
     }

@@ -305,10 +305,10 @@ struct PeersForAnotherCopyTests {
         #expect(cluster.namesForAnotherCopy(of: "s") == ["c"])
     }
 
-    @Test func aPeerWithoutAZoneIsElsewhereThanAHolderWithoutOne() {
+    @Test func peersWithoutAZoneShareOne() {
         var cluster = TestCluster(zones: ["a": nil, "b": nil, "c": "west"])
         cluster.pin("root", ["s"], on: ["a"])
-        #expect(cluster.namesForAnotherCopy(of: "s") == ["b", "c"])
+        #expect(cluster.namesForAnotherCopy(of: "s") == ["c"])
     }
 
     @Test func aZoneWhoseOnlyCopyIsLostComesFirst() {

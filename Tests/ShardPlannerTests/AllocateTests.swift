@@ -14,13 +14,14 @@ struct AllocateTests {
 
     private func request(
         _ byteCount: Int, min: Int = 1, max: Int = 1, allowed: [PeerID] = [],
-        keeping: [PeerID] = [], excluding: [PeerID] = [], number: Int = 0
+        keeping: [PeerID] = [], excluding: [PeerID] = [], number: Int = 0,
+        rules: Int = AllocationRules.newest
     ) throws -> AllocationRequest {
         AllocationRequest(
             upload: Self.upload, shardNumber: number, shardByteCount: byteCount,
             policy: try AllocationPolicy(
                 replicationMin: min, replicationMax: max, userAllocations: allowed),
-            keeping: keeping, excluding: excluding, atMilliseconds: 50_000)
+            keeping: keeping, excluding: excluding, atMilliseconds: 50_000, rulesVersion: rules)
     }
 
     private func capacity(
@@ -166,11 +167,10 @@ struct AllocateTests {
 
     @Test func theRulesAreThoseOfTheirVersion() throws {
         // A change of these values changes where shards go in running clusters: raise
-        // AllocationRules.version and keep the old rules for states that have them.
+        // AllocationRules.newest and keep the old rules for states that have them.
         let peers = try (1...5).map { try capacity($0, 1000, used: 100, zone: $0 < 3 ? "a" : nil) }
-        let decision = try allocate(request(10, min: 2, max: 3), among: peers)
+        let decision = try allocate(request(10, min: 2, max: 3, rules: 1), among: peers)
         let weight = Rendezvous(upload: Self.upload, shardNumber: 0).weight(of: try Self.peer(1))
-        #expect(AllocationRules.version == 1)
         #expect(String(weight, radix: 16) == Golden.weight)
         #expect(try decision.chosen == Golden.chosen.map(Self.peer))
         #expect(
@@ -213,7 +213,7 @@ struct AllocateTests {
         let asked = try request(
             Int.random(in: 1...400, using: &random),
             min: Int.random(in: 1...maximum, using: &random), max: maximum,
-            number: Int(seed))
+            number: Int(seed), rules: 1 + Int(seed % 2))
         let eligible = peers.filter { $0.state == .up && $0.freeByteCount >= asked.shardByteCount }
         let shuffled = peers.shuffled(using: &random)
         do {
@@ -223,9 +223,12 @@ struct AllocateTests {
             #expect(decision.chosen.count == min(maximum, eligible.count))
             #expect(Set(decision.chosen).isSubset(of: eligible.map(\.peer)))
             #expect(decision.verdicts.map(\.peer) == peers.map(\.peer).sorted())
-            let zones = Set(decision.chosen.map { zone($0, peers) })
-            let possible = Set(eligible.map(\.zone)).count
-            #expect(zones.count == min(decision.chosen.count, possible), "zones are distinct")
+            func domainCount(_ peers: [PeerCapacity]) -> Int {
+                asked.rulesVersion == 1
+                    ? Set(peers.map(\.zone)).count : Set(peers.map(\.machine)).count
+            }
+            let used = domainCount(peers.filter { decision.chosen.contains($0.peer) })
+            #expect(used == min(decision.chosen.count, domainCount(eligible)))
             #expect(try naive(asked, eligible) == decision.chosen)
         } catch let error as AllocationError {
             #expect(eligible.count < asked.policy.replicationMin, "\(error)")
@@ -242,9 +245,11 @@ struct AllocateTests {
         while chosen.count < request.policy.replicationMax, !left.isEmpty {
             let ranked = left.sorted { left, right in
                 let keys = [left, right].map { peer in
-                    (
-                        chosen.count { $0.zone == peer.zone },
-                        peer.host == nil ? 0 : chosen.count { $0.host == peer.host },
+                    let inZone = chosen.count { $0.zone == peer.zone }
+                    let onHost = peer.host == nil ? 0 : chosen.count { $0.host == peer.host }
+                    return (
+                        request.rulesVersion == 1 ? inZone : onHost,
+                        request.rulesVersion == 1 ? onHost : inZone,
                         UInt128(
                             peer.usedByteCount + peer.reservedByteCount + request.shardByteCount),
                         UInt64.max

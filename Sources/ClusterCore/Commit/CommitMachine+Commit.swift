@@ -22,7 +22,11 @@ extension CommitMachine {
         }
         if state.clusterVersion >= 2 {
             commit.fileCount = content.fileCount
-            return prepareExpiryCheck(commit)
+            guard state.clusterVersion < 3, let harm = state.harmInVersion2(plan.upload, commit)
+            else { return prepareExpiryCheck(commit) }
+            let feature =
+                "\(commit.root) is already pinned and was left unchanged: adding it again \(harm)"
+            return [.requireVersion(3, feature: feature)] + prepareExpiryCheck(commit)
         }
         // Another peer may have just pinned the same root.
         phase = .checkingVersion(commit)

@@ -56,9 +56,16 @@ extension ShardReader {
         guard !ranges.isEmpty else { return ([], []) }
         var placement = try await placement(of: Set(ranges.map(\.shard)))
         var outcomes = [Verified](repeating: .failure(ReadFailure()), count: ranges.count)
-        let wrong = try await attempt(
-            Array(ranges.indices), of: ranges, at: placement, check, &outcomes
-        ).wrong
+        let all = Array(ranges.indices)
+        var (intact, wrong) = try await attempt(all, of: ranges, at: placement, check, &outcomes)
+        if intact.count + wrong.count < ranges.count {
+            // Repair or another upload may have replaced the files during the read.
+            let current = try await self.placement(of: Set(ranges.map(\.shard)))
+            if current.routes != placement.routes {
+                placement = current
+                (intact, wrong) = try await attempt(all, of: ranges, at: current, check, &outcomes)
+            }
+        }
         var masked: [Int] = []
         var suspects: Set<StoredFile> = []
         for var pending in Dictionary(grouping: wrong.keys, by: { ranges[$0].shard }).values {

@@ -16,8 +16,10 @@ struct PeerView: Sendable {
     /// Local files that the state does not list and that their shards may need.
     var kept: Set<ShardCopyID> = []
     var unreachable: Set<PeerID> = []
-    /// Peers that have been down for the grace period.
+    /// Peers whose files no longer count: expired ones, and draining ones that are down.
     private(set) var lost: Set<PeerID> = []
+    /// Peers that have been down for the grace period.
+    private var expired: Set<PeerID> = []
     private let gracePeriod: Duration
     /// Timed by the local clock, because the clocks recorded in the state may be wrong.
     private var absences: [PeerID: Absence] = [:]
@@ -36,7 +38,8 @@ struct PeerView: Sendable {
             current[member.peer] = known ?? Absence(status: member.status, since: now)
         }
         absences = current
-        lost = Set(current.filter { now - $0.value.since >= gracePeriod }.keys)
+        expired = Set(current.filter { now - $0.value.since >= gracePeriod }.keys)
+        lost = expired.union(current.keys.filter { state.peer($0)?.isDraining == true })
         avoidedUntil = avoidedUntil.filter { $0.value > now }
     }
 
@@ -44,17 +47,20 @@ struct PeerView: Sendable {
         avoidedUntil[peer] = now + Self.avoidanceDuration
     }
 
-    /// Omits targets that failed recently, if `count` others remain. Placement prefers the
-    /// emptiest peer, which may be empty because it cannot store anything.
-    func preferred(among targets: [PeerID], count: Int = 1) -> [PeerID] {
-        let healthy = targets.filter { avoidedUntil[$0] == nil && !unreachable.contains($0) }
+    /// Targets that failed recently. Placement prefers the emptiest peer, which may be empty because
+    /// it cannot store anything.
+    var avoided: Set<PeerID> { unreachable.union(avoidedUntil.keys) }
+
+    /// Omits the avoided targets, if `count` others remain.
+    func preferred(among targets: [PeerID], count: Int) -> [PeerID] {
+        let healthy = targets.filter { !avoided.contains($0) }
         return healthy.count >= count ? healthy : targets
     }
 
     /// The open uploads of lost coordinators, if this peer is the one to abort them.
     func abandonedUploads(in state: PinsetState) -> [UploadRecord] {
-        guard !lost.isEmpty, state.firstPeerUp == local else { return [] }
-        return state.allOpenUploads.filter { lost.contains($0.options.coordinator) }
+        guard !expired.isEmpty, state.firstPeerUp == local else { return [] }
+        return state.allOpenUploads.filter { expired.contains($0.options.coordinator) }
     }
 
     /// The listed local file of a shard, unless it is marked as corrupt.

@@ -11,18 +11,22 @@ extension RepairJob {
         guard let cid = shard, let record = state.shard(cid) else { return nil }
         func make(_ kind: RepairRequest.Kind, on targets: [PeerID]) -> RepairRequest? {
             if targets.isEmpty { return nil }
-            return RepairRequest(shard: cid, kind: kind, targets: targets, coordinator: view.local)
+            return RepairRequest(
+                shard: cid, kind: kind, targets: targets, coordinator: view.local,
+                cause: cause(for: record, view, in: state))
         }
         let isHolder = record.hasGoodCopy(on: view.local)
         switch self {
         case .replicate where isHolder:
-            let targets = state.peersForMissingCopy(of: cid, lost: view.lost)
-            return make(.copy, on: view.preferred(among: targets))
+            let targets = state.peersForMissingCopy(
+                of: cid, lost: view.lost, avoiding: view.avoided)
+            return make(.copy, on: targets)
         case .rebuild:
             return state.lacksGoodCopy(cid, lost: view.lost) ? make(.copy, on: [view.local]) : nil
         case .decode where !record.isConverting || record.codings.isEmpty: return nil
         case .adopt, .salvage, .decode: return isHolder ? nil : make(.copy, on: [view.local])
         case .move(let move) where isHolder: return make(.move, on: [move.to])
+        case .relocate(let relocation) where isHolder: return make(.move, on: [relocation.to])
         case .encode(_, let scheme, let targets)
         where isHolder && record.redundancy.scheme == scheme:
             let layout = scheme.layout(shardByteCount: record.description.fileByteCount)
@@ -30,6 +34,17 @@ extension RepairJob {
                 .encode(scheme, fragmentByteCount: layout.fileByteCount),
                 on: view.preferred(among: targets, count: scheme.fragmentCount))
         default: return nil
+        }
+    }
+
+    private func cause(for file: ShardRecord, _ view: PeerView, in state: PinsetState)
+        -> PlacementCause
+    {
+        switch self {
+        case .move(let move): PlacementCause(.rebalance, from: move.from)
+        case .relocate(let relocation): relocation.cause
+        case .encode, .decode: PlacementCause(.conversion)
+        default: state.causeOfRepair(of: file, lost: view.lost)
         }
     }
 

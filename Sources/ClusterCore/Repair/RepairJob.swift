@@ -14,8 +14,10 @@ package enum RepairJob: Equatable, Sendable, CustomStringConvertible {
     case adopt(CID)
     /// Builds a replica on this peer when every replica is corrupt.
     case salvage(CID)
-    /// Adds a file that makes another one surplus.
+    /// Adds a file on an emptier peer, which makes another one surplus.
     case move(CopyMove)
+    /// Adds a file for a misplaced shard.
+    case relocate(Relocation)
     case dropDamaged(PeerCopy)
     case dropSurplus(PeerCopy)
     case encode(CID, ErasureScheme, targets: [PeerID])
@@ -30,6 +32,7 @@ package enum RepairJob: Equatable, Sendable, CustomStringConvertible {
             .encode(let cid, _, _), .decode(let cid), .retire(let cid, _):
             cid
         case .move(let move): move.shard
+        case .relocate(let relocation): relocation.shard
         case .dropDamaged(let copy), .dropSurplus(let copy): copy.shard
         }
     }
@@ -42,6 +45,7 @@ package enum RepairJob: Equatable, Sendable, CustomStringConvertible {
         case .adopt(let cid): "adopting the local file of \(cid)"
         case .salvage(let cid): "collecting the intact blocks of \(cid)"
         case .move(let move): "moving \(move.shard)"
+        case .relocate(let relocation): "moving misplaced \(relocation.shard)"
         case .dropDamaged(let copy): "removing a corrupt replica of \(copy.shard)"
         case .dropSurplus(let copy): "removing a surplus replica of \(copy.shard)"
         case .encode(let cid, let scheme, _): "encoding \(cid) as \(scheme)"

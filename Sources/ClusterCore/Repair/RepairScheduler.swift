@@ -131,7 +131,11 @@ struct RepairScheduler: Sendable {
             ).flatMap { Self.jobs(for: $0) }
         case .move:
             guard restorations(view, limit: 1, in: state).isEmpty else { return [] }
-            if let move = state.relocation(by: peer, skipping: skipped) { return [.move(move)] }
+            if let relocation = state.relocation(
+                by: peer, lost: lost, avoiding: view.avoided, skipping: skipped)
+            {
+                return [.relocate(relocation)]
+            }
             guard state.modes.contains(.balancing),
                 let move = state.moveToMake(by: peer, after: arrivedMoves, skipping: skipped)
             else { return [] }

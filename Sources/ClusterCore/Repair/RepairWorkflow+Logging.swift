@@ -20,7 +20,7 @@ extension RepairJob {
     fileprivate var failureMessage: Logger.Message {
         switch self {
         case .abort: "cannot abort the upload of a lost peer; will retry"
-        case .replicate, .adopt, .salvage, .move: "shard replication failed; will retry"
+        case .replicate, .adopt, .salvage, .move, .relocate: "shard replication failed; will retry"
         case .rebuild: "fragment repair failed; will retry"
         case .dropDamaged, .dropSurplus: "postponing replica removal"
         case .encode, .decode, .retire: "shard conversion failed; will retry"
@@ -31,7 +31,7 @@ extension RepairJob {
         switch self {
         case .abort(let upload):
             log.notice("aborted the upload of a lost peer", metadata: ["upload": "\(upload)"])
-        case .replicate, .adopt, .salvage, .move, .decode:
+        case .replicate, .adopt, .salvage, .move, .relocate, .decode:
             guard let holder else { return }
             log.notice("created a replica", metadata: metadata(["peer": "\(holder)"]))
         case .rebuild: log.notice("rebuilt a fragment", metadata: metadata())

@@ -28,8 +28,6 @@ package struct DeliveryMachine: Sendable {
     private var roundLostPeer = false
     private var roundLostStream = false
     private var hasRetriedFailedPeers = false
-    /// Peers that already hold the file are skipped until the state demands more receipts.
-    private var skipsHolders = true
 
     /// - Parameters:
     ///   - fragments: All k+m fragments by number; empty if the shard is stored as replicas.
@@ -161,7 +159,6 @@ package struct DeliveryMachine: Sendable {
         case (.sealing, .receiptOutdated(let peer, _, _)),
             (.sealing, .receiptFromStranger(let peer)):
             receipts = receipts.filter { $0.key.peer != peer }
-        case (.sealing, .tooFewReceipts) where skipsHolders: skipsHolders = false
         default: return [.fail(.refused(refusal))]
         }
         return nil
@@ -195,14 +192,10 @@ package struct DeliveryMachine: Sendable {
         }
     }
 
+    /// A peer that already holds the file receives it too, because its own may be corrupt.
     private func missingTargets(in state: PinsetState) -> [Target] {
-        targets.filter { target in
-            guard receipts[target] == nil else { return false }
-            if target.peer == coordinator { return true }
-            // The state does not combine new fragments with stored ones, so all of them are sent.
-            let isHeld =
-                fragments.isEmpty && state.shard(shard.cid)?.hasGoodCopy(on: target.peer) == true
-            return state.peer(target.peer) != nil && !(skipsHolders && isHeld)
+        targets.filter {
+            receipts[$0] == nil && ($0.peer == coordinator || state.peer($0.peer) != nil)
         }
     }
 

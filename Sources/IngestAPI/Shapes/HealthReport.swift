@@ -77,9 +77,11 @@ package struct HealthReport: Equatable, Sendable, Codable {
         /// Excludes unavailable shards.
         package var underReplicated: Int
         package var overReplicated: Int
+        /// Excludes under-replicated shards. Omitted if there are none.
+        package var misplaced: Int?
 
         private enum CodingKeys: String, CodingKey {
-            case total, unavailable
+            case total, unavailable, misplaced
             case underReplicated = "under_replicated"
             case overReplicated = "over_replicated"
         }

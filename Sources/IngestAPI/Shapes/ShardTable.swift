@@ -31,9 +31,12 @@ package struct ShardTable: Equatable, Sendable, Codable {
         package var state: Copies?
         /// The code of the shard's fragments, if it has any.
         package var erasure: String?
+        /// Present only if true. It is no value of `state`, because released clients reject new ones.
+        package var isMisplaced: Bool?
 
         private enum CodingKeys: String, CodingKey {
             case number, cid, blocks, peers, state, erasure
+            case isMisplaced = "misplaced"
             case payloadBytes = "payload_bytes"
             case fileBytes = "file_bytes"
         }
@@ -147,6 +150,23 @@ package struct ShardWhy: Equatable, Sendable, Codable {
     package var erasure: String?
     /// Of the current holders; `nil` while the shard is unavailable.
     package var toleratedFailures: ToleratedFailures?
+    /// The background job that made the decision; `nil` for an upload, or if it was not recorded.
+    package var cause: Cause?
+
+    package struct Cause: Equatable, Sendable, Codable {
+        /// Such as `repair`, `drain` or `rebalance`.
+        package var kind: String
+        /// The ID of the holder that the new file replaces.
+        package var from: String?
+        /// A sentence for people.
+        package var message: String
+
+        package init(kind: String, from: String?, message: String) {
+            self.kind = kind
+            self.from = from
+            self.message = message
+        }
+    }
 
     package struct PeerVerdict: Equatable, Sendable, Codable {
         package var id: String
@@ -169,7 +189,7 @@ package struct ShardWhy: Equatable, Sendable, Codable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case shard, upload, number, chosen, verdicts, refusal, holders, erasure
+        case shard, upload, number, chosen, verdicts, refusal, holders, erasure, cause
         case toleratedFailures = "tolerated_failures"
         case historyError = "history_error"
         case logIndex = "log_index"

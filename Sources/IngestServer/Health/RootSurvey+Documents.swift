@@ -18,6 +18,7 @@ extension HealthReport.ShardCounts {
         self.init(
             total: census.total, unavailable: census.unreadable,
             underReplicated: census.underReplicated, overReplicated: census.overReplicated)
+        if census.misplaced > 0 { misplaced = census.misplaced }
     }
 }
 

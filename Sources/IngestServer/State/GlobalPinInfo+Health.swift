@@ -18,8 +18,7 @@ extension GlobalPinInfo {
             }
         case (.shard, let root?):
             guard let shard = state.shard(pin.cid) else { break }
-            census = state.census(
-                ofShard: shard, replicas: state.replicaRange(of: root), offline: offline)
+            census = state.census(ofShard: shard, in: root, offline: offline)
             for copy in state.files(of: shard).flatMap(\.copies) {
                 held[copy.peer] = 1
                 if !copy.isGood { corrupt[copy.peer] = 1 }

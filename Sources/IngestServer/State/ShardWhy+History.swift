@@ -19,6 +19,7 @@ extension ShardWhy {
         toleratedFailures = state.toleratedFailures(of: record, offline: offline).map {
             ToleratedFailures($0)
         }
+        cause = decision.cause.map { Cause($0, in: state) }
         do {
             _ = try state.replay(decision)
         } catch {
@@ -36,13 +37,35 @@ extension ShardWhy {
             return
         }
         // The repairer passes its candidates as allocations, which no user requested.
-        let isRepair = past.upload(decision.upload)?.options.name == "copy of \(shard)"
+        // `beginRepair` opens its upload in the same command; version 1 opened it by name before.
+        let isRepair = past.upload(decision.upload).map { $0.options.name == "copy of \(shard)" }
         verdicts = replayed.verdicts.map {
             .init(
                 id: $0.peer.description, name: past.peer($0.peer)?.name ?? "",
                 isChosen: decision.chosen.contains($0.peer),
-                verdict: isRepair && $0.verdict == .notAllowed
+                verdict: isRepair != false && $0.verdict == .notAllowed
                     ? "not a candidate for this repair or move" : $0.verdict.description)
         }
+    }
+}
+
+extension ShardWhy.Cause {
+    fileprivate init(_ cause: PlacementCause, in state: PinsetState) {
+        let source = cause.source.map { id in
+            state.peer(id).flatMap { $0.name.isEmpty ? nil : $0.name } ?? id.description
+        }
+        let moved = source.map { "moved from \($0)" } ?? "copied"
+        let message =
+            switch cause.kind {
+            case .repair:
+                "stored by repair" + (source.map { " to replace the file on \($0)" } ?? "")
+            case .drain: "\(moved) by a drain"
+            case .rebalance: "\(moved) by rebalancing"
+            case .allocations: "\(moved) to follow a pin's allocations"
+            case .spread: "\(moved) to survive more host or zone failures"
+            case .conversion: "stored by a conversion between replicas and erasure coding"
+            case .compaction: "written by compaction"
+            }
+        self.init(kind: cause.kind.rawValue, from: cause.source?.description, message: message)
     }
 }

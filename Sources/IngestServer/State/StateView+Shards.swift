@@ -52,7 +52,9 @@ extension ShardTable {
                 fileBytes: UInt64(record.description.fileByteCount),
                 peers: Copy.holders(of: record, in: state, offline: offline))
             shard.erasure = record.codings.first?.scheme.description
-            shard.state = Copies(state.census(ofShard: record, replicas: healthy, offline: offline))
+            let census = state.census(ofShard: record, in: root, offline: offline)
+            shard.state = Copies(census)
+            if census.misplaced > 0 { shard.isMisplaced = true }
             return shard
         }
         let policy = root.options.policy
@@ -75,8 +77,8 @@ extension ShardTable.Copies {
     fileprivate init(_ census: ShardCensus) {
         switch census.health {
         case .unavailable: self = .none
-        case .degraded: self = .tooFew
-        case .healthy: self = census.overReplicated > 0 ? .tooMany : .asWanted
+        case .degraded where census.underReplicated > 0: self = .tooFew
+        case .degraded, .healthy: self = census.overReplicated > 0 ? .tooMany : .asWanted
         }
     }
 }

@@ -25,6 +25,7 @@ function explanation(why, peers) {
     make("p", {}, why.holders.map(holder).join(", ") || "None"),
     why.tolerated_failures && note(`Survives ${tolerance(why.tolerated_failures)}.`),
     make("h3", {}, "Latest decision"),
+    why.cause && make("p", {}, `Cause: ${why.cause.message}.`),
     note(`${date(why.decided_at)}, at log index ${why.log_index}, for ${bytes(why.needed_bytes)} per peer`),
     why.history_error
       ? make("p", {}, `Chosen: ${why.chosen.map((id) => peerName(peers, id)).join(", ")}. `,

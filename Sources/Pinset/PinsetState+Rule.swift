@@ -1,0 +1,73 @@
+import Multiformats
+import ShardPlanner
+
+/// Applies `PlacementRule` to the shards of the state.
+extension PinsetState {
+    /// The rule for the replicas of a shard, or for the coding to which a fragment belongs.
+    ///
+    /// - Parameter counts: Selects the peers whose intact files count.
+    func rule(for file: ShardRecord, counting counts: (PeerRecord) -> Bool) -> PlacementRule {
+        let shard = file.fragmentOf.flatMap { shards[$0.shard] } ?? file
+        let coding = file.fragmentOf.flatMap { shard.coding($0.scheme) }
+        return rule(for: shard, coding: coding, counting: counts)
+    }
+
+    /// The rules for each form in which a shard is stored: its replicas, then its codings.
+    func rules(for shard: ShardRecord, offline: Set<PeerID>) -> [PlacementRule] {
+        let forms: [ShardCoding?] = [nil] + shard.codings
+        return forms.map { rule(for: shard, coding: $0) { !offline.contains($0.peer) } }
+    }
+
+    /// What the users of a shard, or of a fragment's shard, require. Empty if none needs repair.
+    func demands(on file: ShardRecord) -> [PlacementDemand] {
+        var demands: [PlacementDemand] = []
+        for use in file.fragmentOf.map({ uses(of: $0.shard) }) ?? file.uses {
+            guard let manifest = manifests[use.upload], manifest.owner.wantsRepair else { continue }
+            PlacementDemand(manifest.policy).merge(into: &demands)
+        }
+        return demands
+    }
+
+    /// The union of the users' allocations; `nil` if one of them allows all peers.
+    func peersAllowed(for file: ShardRecord) -> Set<PeerID>? { demands(on: file).allowedPeers }
+
+    /// Whether no form of a shard that has `minimum` strength is placed as well as a demand allows.
+    func isMisplaced(
+        _ shard: ShardRecord, for demand: PlacementDemand, minimum: Int = 1, offline: Set<PeerID>
+    ) -> Bool {
+        let replicas = shard.copies.count { $0.isGood && !offline.contains($0.peer) }
+        let strengths = [replicas] + shard.codings.map { strength(ofCoding: $0, offline: offline) }
+        let usable = zip(rules(for: shard, offline: offline), strengths).filter { $1 >= minimum }
+        return !usable.isEmpty && usable.allSatisfy { $0.0.isMisplaced(for: demand) }
+    }
+
+    private func rule(
+        for shard: ShardRecord, coding: ShardCoding?, counting counts: (PeerRecord) -> Bool
+    ) -> PlacementRule {
+        var files: [PlacementRule.File] = []
+        for record in coding.map(fragments) ?? [shard] {
+            for copy in record.copies where copy.isGood {
+                guard let holder = peers[copy.peer], counts(holder) else { continue }
+                files.append(PlacementRule.File(holder.site, number: record.fileNumber))
+            }
+        }
+        return PlacementRule(
+            files: files, scheme: coding?.scheme, demands: demands(on: shard),
+            members: placements.sites.filter { peers[$0.peer]?.isDraining == false })
+    }
+}
+
+extension ShardRecord {
+    /// See `PlacementRule.File`.
+    var fileNumber: Int { fragmentOf?.number ?? 0 }
+
+    /// The holders that verified their files on receipt most recently, if there are too many files.
+    var recentHolders: [PeerID] { copies.count > redundancy.targetStrength ? decision.chosen : [] }
+}
+
+extension [PlacementDemand] {
+    /// `nil` if one of the demands allows all peers.
+    var allowedPeers: Set<PeerID>? {
+        contains { $0.allowed.isEmpty } ? nil : Set(flatMap(\.allowed))
+    }
+}

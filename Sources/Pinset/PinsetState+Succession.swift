@@ -1,0 +1,99 @@
+import Multiformats
+import ShardPlanner
+
+/// A pin's current layout, and the shards that must be read before it replaces the others.
+package struct UnverifiedLayout: Equatable, Sendable {
+    package let root: CID
+    package let layout: UploadID
+    package let shards: [CID]
+}
+
+/// Decides which layouts of a root survive when it is added again (RFC 0016).
+extension PinsetState {
+    /// Roots that `releaseReplacedLayouts` would change, ascending.
+    package var rootsWithReplacedLayouts: [CID] {
+        let down = downPeers
+        let unreadable = placements.irregularGroups(orOn: down).filter {
+            $0.placement.isPinned && strength(of: sample(of: $0), offline: down) == 0
+        }
+        return roots(in: unreadable).union(rootIndex.withReplaceableLayouts).sorted().filter {
+            roots[$0].map { settled($0, verified: nil) != $0 } ?? false
+        }
+    }
+
+    /// Layouts that would replace others once their shards have been read, by root.
+    package var unverifiedLayouts: [UnverifiedLayout] {
+        guard clusterVersion >= 3 else { return [] }
+        return rootIndex.withReplaceableLayouts.sorted().compactMap { cid in
+            guard let pin = roots[cid] else { return nil }
+            let unread = pin.retained.filter { isReplaceable($0, in: pin) }
+                .flatMap { shardsToVerify(of: pin.layout, replacing: $0) }
+            if unread.isEmpty { return nil }
+            return UnverifiedLayout(root: cid, layout: pin.upload, shards: Set(unread).sorted())
+        }
+    }
+
+    /// - Parameter verified: A layout whose shards have just been read or written.
+    mutating func releaseReplacedLayouts(_ cid: CID, verified: UploadID? = nil) -> Outcome {
+        if let pin = roots[cid] { store(pin, verified: verified) }
+        return .done
+    }
+
+    /// A pin with a readable current layout, if it has one, and without the layouts that it replaces.
+    func settled(_ record: RootRecord, verified: UploadID?) -> RootRecord {
+        var pin = record
+        if clusterVersion >= 3, !pin.retained.isEmpty, leastStrength(of: pin.layout) == 0,
+            let index = pin.retained.firstIndex(where: { leastStrength(of: $0) > 0 })
+        {
+            (pin.layout, pin.retained[index]) = (record.retained[index], record.layout)
+        }
+        pin.retained = pin.retained.filter { layout in
+            guard isReplaceable(layout, in: pin) else { return true }
+            return clusterVersion >= 3 && pin.upload != verified
+                && !shardsToVerify(of: pin.layout, replacing: layout).isEmpty
+        }
+        return pin
+    }
+
+    /// The layouts that have the shards of `new` and unreachable blocks, which the index of a layout
+    /// that reuses those shards does not list.
+    func layouts(of pin: RootRecord, withBlocksOmittedBy new: ShardLayout) -> [ShardLayout] {
+        guard new.liveByteCount != nil else { return [] }
+        return pin.layouts.filter { $0.clusterDAG == new.clusterDAG && !$0.hasOnlyReachableBlocks }
+    }
+
+    /// Whether a layout lists every block of another one that has the same shards.
+    func covers(_ layout: ShardLayout, _ other: ShardLayout) -> Bool {
+        if other.hasOnlyReachableBlocks || layout.liveByteCount == nil { return true }
+        guard let own = indexes[layout.upload], let theirs = indexes[other.upload] else {
+            return false
+        }
+        return shardCIDs(ofUpload: own.upload) == shardCIDs(ofUpload: theirs.upload)
+    }
+
+    /// The lowest strength on live peers among the shards of a layout.
+    func leastStrength(of layout: ShardLayout) -> Int {
+        leastStrength(of: layout, offline: downPeers)
+    }
+
+    func leastStrength(of layout: ShardLayout, offline: Set<PeerID>) -> Int {
+        samples(ofUpload: layout.upload).map { strength(of: $0.shard, offline: offline) }.min()
+            ?? .max
+    }
+
+    /// Whether releasing a retained layout costs no block, and no replica that the pin asks for.
+    private func isReplaceable(_ layout: ShardLayout, in pin: RootRecord) -> Bool {
+        guard layout.hasOnlyReachableBlocks else { return false }
+        let held = samples(ofUpload: layout.upload).map { strength(of: $0.shard) }.max()
+        let needed = min(held ?? 0, pin.options.policy.redundancy.targetStrength)
+        return leastStrength(of: pin.layout) >= max(1, needed)
+    }
+
+    /// Empty if the shards of either layout include those of the other.
+    private func shardsToVerify(of layout: ShardLayout, replacing old: ShardLayout) -> [CID] {
+        let (kept, released) = (
+            Set(shardCIDs(ofUpload: layout.upload)), Set(shardCIDs(ofUpload: old.upload))
+        )
+        return released.isSubset(of: kept) ? [] : Array(kept.subtracting(released))
+    }
+}

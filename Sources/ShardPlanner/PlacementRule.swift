@@ -1,0 +1,240 @@
+import Multiformats
+
+/// Decides where the replicas, or the fragments, of one stored shard belong (RFC 0023).
+///
+/// Each demand is served by its *core*: the least crowded files on its allowed peers, up to its
+/// target. A file is added only to fill or improve a core, and dropped only if no core gets worse,
+/// so repair always converges.
+package struct PlacementRule: Sendable {
+    package struct File: Equatable, Sendable {
+        package let site: Site
+        /// Distinguishes the fragments of a shard; 0 for every replica.
+        package let number: Int
+
+        package init(_ site: Site, number: Int) {
+            self.site = site
+            self.number = number
+        }
+    }
+
+    /// A file to add although the shard has enough of them.
+    package struct Improvement: Equatable, Sendable {
+        package let number: Int
+        /// Equally good.
+        package let targets: [PeerID]
+        /// Whether it fills a demand's allocations, rather than spreading the files.
+        package let isForAllocations: Bool
+    }
+
+    /// The fewest hosts and zones whose loss makes the shard unreadable.
+    package struct Strength: Comparable, Sendable {
+        package let hosts: Int
+        package let zones: Int
+
+        package static func < (left: Strength, right: Strength) -> Bool {
+            (left.hosts, left.zones) < (right.hosts, right.zones)
+        }
+    }
+
+    private let files: [File]
+    private let scheme: ErasureScheme?
+    private let demands: [PlacementDemand]
+    private let members: [Site]
+
+    /// - Parameters:
+    ///   - files: The intact files that count.
+    ///   - scheme: `nil` for replicas.
+    ///   - members: The peers that may hold files in the long run, even if down or full now.
+    package init(
+        files: [File], scheme: ErasureScheme?, demands: [PlacementDemand], members: [Site]
+    ) {
+        self.files = files.sorted { $0.site.peer < $1.site.peer }
+        self.scheme = scheme
+        self.demands = demands
+        self.members = members
+    }
+
+    package func adding(_ file: File) -> PlacementRule {
+        PlacementRule(files: files + [file], scheme: scheme, demands: demands, members: members)
+    }
+
+    // MARK: - Adding
+
+    /// The equally good peers for a missing replica or fragment.
+    package func targets(for number: Int, among eligible: [Site]) -> [PeerID] {
+        for demand in demands {
+            let core = core(of: files, for: demand)
+            guard isMissing(number, from: core, for: demand) else { continue }
+            let best = leastCrowded(eligible.filter { demand.allows($0.peer) }, among: core)
+            if !best.isEmpty { return best.map(\.peer) }
+        }
+        return leastCrowded(eligible.filter { isAllowed($0.peer) }, among: files).map(\.peer)
+    }
+
+    /// The next step that corrects a misplaced shard.
+    ///
+    /// - Parameter eligible: The peers that can store a file with this number now.
+    package func improvement(among eligible: (Int) -> [Site]) -> Improvement? {
+        for demand in demands {
+            let core = core(of: files, for: demand)
+            func allowed(_ number: Int) -> [Site] {
+                eligible(number).filter { demand.allows($0.peer) }
+            }
+            for file in files where isMissing(file.number, from: core, for: demand) {
+                let best = leastCrowded(allowed(file.number), among: core).map(\.peer)
+                if best.isEmpty { continue }
+                return Improvement(number: file.number, targets: best, isForAllocations: true)
+            }
+            guard canBeStronger(core, for: demand), let move = bestMove(in: core, to: allowed)
+            else { continue }
+            let number = core[move.index].number
+            let best = move.targets.filter {
+                cost(self.core(of: files + [File($0, number: number)], for: demand)) < cost(core)
+            }
+            if best.isEmpty { continue }
+            return Improvement(number: number, targets: best.map(\.peer), isForAllocations: false)
+        }
+        return nil
+    }
+
+    // MARK: - Dropping
+
+    /// Whether some demand has fewer files with this number than its peers could hold.
+    package func lacksFile(_ number: Int) -> Bool {
+        demands.contains { isMissing(number, from: core(of: files, for: $0), for: $0) }
+    }
+
+    /// The holders of a replica or fragment that no demand needs. Only one may be dropped at a time.
+    package func surplusHolders(of number: Int) -> [PeerID] {
+        let candidates = files.filter { file in
+            file.number == number && demands.allSatisfy { !isNeeded(file, by: $0) }
+        }
+        return candidates.map(\.site.peer)
+    }
+
+    /// The surplus file to drop first: one outside all allocations, then one that was not verified
+    /// recently, then the most crowded, and of these the one on the fullest peer.
+    package func leastNeeded(
+        of holders: [PeerID], recent: [PeerID], fill: (PeerID) -> Double
+    ) -> PeerID? {
+        func rank(_ site: Site) -> (Int, Int, Crowding, Double) {
+            (
+                isAllowed(site.peer) ? 0 : 1, recent.contains(site.peer) ? 0 : 1,
+                Crowding(at: site, among: files.map(\.site)), fill(site.peer)
+            )
+        }
+        return files.map(\.site).filter { holders.contains($0.peer) }.max { rank($0) < rank($1) }?
+            .peer
+    }
+
+    // MARK: - Health
+
+    /// Whether files lie outside the allocations, or could survive more failures on other members.
+    package func isMisplaced(for demand: PlacementDemand) -> Bool {
+        if files.contains(where: { !isAllowed($0.site.peer) && members.contains($0.site) }) {
+            return true
+        }
+        let core = core(of: files, for: demand)
+        let required =
+            scheme == nil
+            ? min(demand.minimum, files.count, members.count { demand.allows($0.peer) })
+            : Set(files.map(\.number)).count
+        return core.count < required || canBeStronger(core, for: demand)
+    }
+
+    package var strength: Strength {
+        let anywhere = PlacementDemand(.replicas(min: 1, max: .max))
+        return strength(of: core(of: files, for: anywhere))
+    }
+
+    // MARK: - Cores
+
+    private func quota(of demand: PlacementDemand) -> Int { scheme == nil ? demand.target : 1 }
+
+    private func isAllowed(_ peer: PeerID) -> Bool { demands.contains { $0.allows(peer) } }
+
+    private func core(of files: [File], for demand: PlacementDemand) -> [File] {
+        var core = files.filter { demand.allows($0.site.peer) }
+        core.sort { $0.site.peer < $1.site.peer }
+        let quota = quota(of: demand)
+        while core.count > quota {
+            let sites = core.map(\.site)
+            let excess = core.indices.filter { index in
+                core.count { $0.number == core[index].number } > quota
+            }
+            let worst = excess.max {
+                Crowding(at: sites[$0], among: sites) < Crowding(at: sites[$1], among: sites)
+            }
+            guard let worst else { break }
+            core.remove(at: worst)
+        }
+        return core
+    }
+
+    private func isMissing(_ number: Int, from core: [File], for demand: PlacementDemand) -> Bool {
+        core.count { $0.number == number }
+            < min(quota(of: demand), members.count { demand.allows($0.peer) })
+    }
+
+    private func isNeeded(_ file: File, by demand: PlacementDemand) -> Bool {
+        guard demand.allows(file.site.peer) else { return false }
+        let (with, without) = (
+            core(of: files, for: demand), core(of: files.filter { $0 != file }, for: demand)
+        )
+        return without.count < with.count || cost(without) > cost(with)
+    }
+
+    // MARK: - Spread
+
+    private func cost(_ files: [File]) -> Crowding { Crowding(of: files.map(\.site)) }
+
+    private func leastCrowded(_ candidates: [Site], among files: [File]) -> [Site] {
+        let sites = files.map(\.site)
+        let crowding = candidates.map { Crowding(at: $0, among: sites) }
+        let least = crowding.min()
+        return zip(candidates, crowding).filter { $0.1 == least }.map(\.0)
+    }
+
+    /// The most crowded file for which there is a less crowded place.
+    private func bestMove(
+        in core: [File], to candidates: (Int) -> [Site]
+    ) -> (index: Int, targets: [Site])? {
+        let sites = core.map(\.site)
+        let crowding = sites.map { Crowding(at: $0, among: sites) }
+        for index in core.indices.sorted(by: { crowding[$0] > crowding[$1] })
+        where crowding[index] > Crowding() {
+            var others = core
+            others.remove(at: index)
+            let free = candidates(core[index].number).filter { site in
+                !sites.contains(site)
+                    && (scheme == nil || !others.contains { $0.site.machine == site.machine })
+            }
+            let best = leastCrowded(free, among: others)
+            guard let first = best.first,
+                Crowding(at: first, among: others.map(\.site)) < crowding[index]
+            else { continue }
+            return (index, best)
+        }
+        return nil
+    }
+
+    /// One move may gain nothing by itself, so this follows moves to their end.
+    private func canBeStronger(_ core: [File], for demand: PlacementDemand) -> Bool {
+        let allowed = members.filter { demand.allows($0.peer) }
+        var best = core
+        while let move = bestMove(in: best, to: { _ in allowed }) {
+            best[move.index] = File(move.targets[0], number: best[move.index].number)
+        }
+        return best != core && strength(of: best) > strength(of: core)
+    }
+
+    private func strength(of core: [File]) -> Strength {
+        func count<Domain: Hashable>(_ domain: (File) -> Domain) -> Int {
+            var sizes = Dictionary(grouping: core, by: domain).values.map(\.count).sorted()
+            let total = sizes.count
+            while sizes.reduce(0, +) >= scheme?.dataCount ?? 1 { sizes.removeLast() }
+            return total - sizes.count
+        }
+        return Strength(hosts: count(\.site.machine), zones: count(\.site.zone))
+    }
+}
