@@ -9,6 +9,7 @@ struct Counts: CustomStringConvertible {
         case extendedReservation, reallocatedShard, streamedFile, supersededTransfer
         case renewedFile, droppedFile, postponedDrop, damagedReplica, damagedFragment, foundDamage
         case repairedReplica, rebuiltFragment, movedFile, adoptedFile
+        case changedLabel, spreadFile, reallocatedFile, confirmedLayout
         case codedShard, encodedShard, decodedShard, retiredForm, read, degradedRead
         case attachedIndex, backfilledIndex, reusedShards, compaction
         case unpin, expiry, restoredRoot, updatedPin
@@ -53,6 +54,7 @@ extension Counts.Kind {
         case .unpin, .removeRoot: self = .unpin
         case .expirePins: self = .expiry
         case .restoreRoot: self = .restoredRoot
+        case .confirmLayout: self = .confirmedLayout
         case .updatePin: self = .updatedPin
         case .forgetPeer: self = .removedPeer
         default: return nil

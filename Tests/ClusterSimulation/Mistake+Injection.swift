@@ -11,6 +11,7 @@ extension Mistake {
         switch self {
         case .neverRebuilds, .retiresUnverified, .trustsSwappedFragments:
             return scenario.disksRot && scenario.redundancies.contains(where: { $0.scheme != nil })
+        case .repairIgnoresHosts: return scenario.hostCount < scenario.peerCount
         case .neverScrubs, .dropsUnverified: return scenario.disksRot
         case .omitsReusedShard, .neverCompacts, .compactionOmitsShard, .compactionKeepsIndex:
             return scenario.usesBases

@@ -39,6 +39,7 @@ enum Mistake: String, CaseIterable, Sendable {
     case compactionKeepsIndex
     case neverRepairs
     case neverRebuilds
+    case repairIgnoresHosts
     case neverScrubs
     case forgetsToEndRepairs
     case dropsUnverified
@@ -92,6 +93,7 @@ enum Mistake: String, CaseIterable, Sendable {
         case .compactionKeepsIndex: "a compacted layout keeps the old block locations"
         case .neverRepairs: "repair sends no replicas"
         case .neverRebuilds: "repair rebuilds no fragments"
+        case .repairIgnoresHosts: "repair places replicas without regard to their hosts"
         case .neverScrubs: "files are never scrubbed"
         case .forgetsToEndRepairs: "a failed repair keeps its reservation"
         case .dropsUnverified: "a replica is dropped without reading the remaining one"

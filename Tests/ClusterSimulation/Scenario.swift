@@ -17,6 +17,13 @@ struct Scenario {
     /// At 1, peers often run out of space.
     let capacityFactor: Int
     let usesBases: Bool
+    /// Below `peerCount`, some hosts have two peers.
+    let hostCount: Int
+    /// 0 for no zone labels.
+    let zoneCount: Int
+    /// Peers restart with other labels.
+    let changesLabels: Bool
+    let usesAllocations: Bool
     /// Few, so that the same shards are added, removed and added again.
     let datasets: [Dataset]
     let redundancies: [Redundancy]
@@ -27,6 +34,11 @@ struct Scenario {
         peerCount = peers
         hasOperator = changes
         usesBases = bases
+        let hosts = max(3, peers - draw(3))
+        hostCount = hosts
+        zoneCount = [0, 2, 3, 3][draw(4)]
+        changesLabels = draw(4) == 0
+        usesAllocations = draw(3) == 0
         isBalancing = draw(3) == 0
         disksRot = !changes && draw(3) > 0
         calm = [1, 3, 3, 8, 8][draw(5)]
@@ -40,9 +52,16 @@ struct Scenario {
         if draw(2) == 0 {
             choices = [choices[draw(choices.count)], Self.erasure(2, 1), Self.erasure(2, 1)]
             // An operator leaves only three hosts.
-            if !changes { choices += [Self.erasure(2, 2), Self.erasure(peers - 2, 2, missing: 1)] }
+            if !changes, hosts > 3 {
+                choices += [Self.erasure(2, 2), Self.erasure(hosts - 2, 2, missing: 1)]
+            }
         }
         redundancies = choices
+    }
+
+    /// One host has no zone label, like a peer that an operator forgot.
+    func zone(ofHost host: Int) -> String? {
+        zoneCount == 0 || host == 4 ? nil : "z\(host % zoneCount)"
     }
 
     private static func erasure(_ data: Int, _ parity: Int, missing: Int = 0) -> Redundancy {

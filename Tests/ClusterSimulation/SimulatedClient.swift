@@ -67,7 +67,15 @@ final class SimulatedClient {
             change.erasure = scheme
             change.minimumFragments = minimum
         }
+        if world.scenario.usesAllocations { change.allocations = allocations(for: redundancy) }
         try await perform(.updatePin(root, change, by: PinCaller(token: nil, isAdmin: true)))
+    }
+
+    /// Empty, or enough members for the redundancy.
+    private func allocations(for redundancy: Redundancy) -> [PeerID] {
+        guard world.scenario.usesAllocations, world.random(0...2) > 0 else { return [] }
+        let members = world.truth.members.map(\.peer).shuffled(using: &world.random)
+        return Array(members.prefix(redundancy.targetFileCount + world.random(0...1)))
     }
 
     // MARK: Uploads
@@ -98,8 +106,9 @@ final class SimulatedClient {
     private func makeRequest(for dataset: Dataset) -> SimulatedUploads.Request {
         let versions = world.truth.versions(named: dataset.name, owner: nil).map(\.root)
         let hasBase = world.scenario.usesBases && !versions.isEmpty && world.random(0...5) > 0
+        let redundancy = world.pick(world.scenario.redundancies)
         return SimulatedUploads.Request(
-            dataset: dataset, redundancy: world.pick(world.scenario.redundancies),
+            dataset: dataset, redundancy: redundancy, allocations: allocations(for: redundancy),
             base: hasBase ? world.pick(versions) : nil,
             declaresLength: !hasBase && world.random(0...1) == 0,
             lifetime: world.random(0...5) == 0 ? world.random(10_000...40_000) : nil)

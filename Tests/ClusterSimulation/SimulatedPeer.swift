@@ -153,14 +153,14 @@ final class SimulatedPeer {
         guard reachesLog, world.voters.canDecide else {
             return after(300, "catch up") { [self] in catchUp() }
         }
-        let newest = world.newestIndex
+        let (newest, host) = (world.newestIndex, world.hosts[machine])
         follow()
         waitUntilApplied(newest) { [self] in
             performPersistently(
                 .joinPeer(
                     PeerJoin(
-                        peer: id, name: "\(number)", zone: machine == 4 ? nil : "z\(machine % 3)",
-                        host: "m\(machine)", storageID: storageID,
+                        peer: id, name: "\(number)", zone: world.scenario.zone(ofHost: host),
+                        host: "m\(host)", storageID: storageID,
                         capacityByteCount: state.peer(id)?.capacityByteCount ?? capacityByteCount))
             ) { [self] outcome in
                 if let refusal = outcome?.refusal { return world.report("cannot join: \(refusal)") }

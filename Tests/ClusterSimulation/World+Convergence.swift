@@ -36,12 +36,28 @@ extension World {
         }
         // Redundancy, indexes and compaction need readable data and enough hosts.
         guard lost.isEmpty, truth.members.count >= 3 else { return unrest }
+        guard truth.savedPins.allSatisfy({ isSatisfiable($0.record.options.policy) }) else {
+            return []
+        }
         return truth.allRoots.flatMap { findUnrest(of: $0) } + findSparseShards()
     }
 
+    /// Removed peers and changed labels can leave a policy with too few peers or hosts.
+    private func isSatisfiable(_ policy: AllocationPolicy) -> Bool {
+        let allowed = allowedMembers(by: policy)
+        return allowed.count >= policy.replicationMax
+            && Set(allowed.map(\.host)).count >= policy.erasure?.fragmentCount ?? 1
+    }
+
     private func findUnrest(of root: RootRecord) -> [String] {
-        var unrest: [String] = []
+        var unrest = findUnprotectedShards(of: root)
         let policy = root.options.policy
+        if truth.health(ofRoot: root.root) != .healthy {
+            unrest.append("root \(root.root) is not healthy")
+        }
+        if root.retained.contains(where: \.hasOnlyReachableBlocks) {
+            unrest.append("root \(root.root) keeps a replaced layout")
+        }
         for shard in truth.shards(ofUpload: root.upload) {
             let cid = shard.description.cid
             if strength(of: shard) < policy.replicationMax {
@@ -49,14 +65,17 @@ extension World {
             }
             if !hasOnlyWantedForm(shard) { unrest.append("shard \(cid) is not converted") }
             for coding in shard.codings {
-                let hosts = Set(coding.fragments.flatMap { intactHolders(of: $0) }.map(\.machine))
-                if hosts.count != coding.fragments.count {
+                let holders = coding.fragments.flatMap { intactHolders(of: $0) }
+                let hosts = Set(holders.map { truth.peer($0.id)?.host })
+                if hosts.count < coding.fragments.count {
                     unrest.append("the fragments of shard \(cid) are on \(hosts.count) hosts")
                 }
             }
         }
         if let file = truth.indexFile(of: root.upload) {
-            if intactHolders(of: file).count < 3 { unrest.append("index \(file) lacks replicas") }
+            if intactHolders(of: file).count < min(3, allowedMembers(by: policy).count) {
+                unrest.append("index \(file) lacks replicas")
+            }
         } else if root.shardCount > 1 {
             unrest.append("root \(root.root) has no index")
         }
@@ -94,6 +113,7 @@ extension World {
         if !truth.shardsToCopy(from: id, lost: [], limit: 1).isEmpty {
             unrest.append("has shards to replicate")
         }
+        if truth.relocation(by: id) != nil { unrest.append("has misplaced files") }
         if !truth.surplusCopies(toDropBy: id, limit: 1).isEmpty {
             unrest.append("has surplus files")
         }

@@ -7,6 +7,7 @@ extension World {
         guard isFaulty else { return }
         let peer = anyAddress()
         switch random(0...10) {
+        case 0 where scenario.changesLabels: relabel(peer)
         case 0...3: crash(peer)
         case 4:
             peer.reachesLog = false
@@ -37,6 +38,15 @@ extension World {
             ) { _ in }
         }
         after(random(100...3000) * scenario.calm, "fault") { [unowned self] in provokeFault() }
+    }
+
+    /// Restarts a peer with the label of a host that has at most one other peer.
+    private func relabel(_ peer: SimulatedPeer) {
+        let host = random(0...scenario.peerCount - 1)
+        guard hosts.count(where: { $0 == host }) < 2 else { return }
+        hosts[peer.machine] = host
+        count(.changedLabel)
+        crash(peer, isShort: true)
     }
 
     /// Somebody removes what is just being uploaded again.

@@ -26,6 +26,7 @@ extension World {
         for violation in truth.checkInvariants().sorted() { report("invalid state: \(violation)") }
         for peer in peers { checkFiles(of: peer) }
         checkRoots()
+        checkHealthyRootsAreProtected()
     }
 
     /// Peers that applied the same commands have the same state.

@@ -37,6 +37,8 @@ final class World {
     /// Shards that have been erasure-coded at least once.
     var codedShards: Set<CID> = []
     let scenario: Scenario
+    /// The host label of each machine, which its peer reads when it starts.
+    var hosts: [Int]
     let content = Content()
     let executor = ManualExecutor()
     /// The layouts of each root, and the log index at which they were last replaced.
@@ -69,8 +71,10 @@ final class World {
         self.mistake = mistake
         self.isTraced = isTraced
         var generator = SeededGenerator(seed: seed)
-        scenario = Scenario(using: &generator)
+        let scenario = Scenario(using: &generator)
+        self.scenario = scenario
         random = generator
+        hosts = (0..<scenario.peerCount).map { $0 % scenario.hostCount }
         for machine in 0..<scenario.peerCount { addPeer(on: machine) }
         peers[0].isFounder = true
         for number in 0..<Self.clientCount {

@@ -18,6 +18,9 @@ final class SimulatedMaintenance: Adapter {
                 try await backfill()
             }
         }
+        tasks.every(6000, "verify layouts") { [self] in
+            if peer.state.firstPeerUp == peer.id { try await verifyLayouts() }
+        }
         tasks.every(3000, "inspect suspects") { [self] in
             for copy in daemon.store.suspects.ordered { _ = try await inspect(copy) }
         }
@@ -67,6 +70,15 @@ final class SimulatedMaintenance: Adapter {
             world.random(0...4) == 0
         {
             try await daemon.perform(.forgetEndedUploads(endedBefore: end))
+        }
+    }
+
+    private func verifyLayouts() async throws {
+        for pending in peer.state.unverifiedLayouts {
+            try await attempt {
+                for shard in pending.shards { _ = try await daemon.reader.blocks(of: shard) }
+                try await daemon.perform(.confirmLayout(pending.root, layout: pending.layout))
+            }
         }
     }
 

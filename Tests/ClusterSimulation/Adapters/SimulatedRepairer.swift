@@ -43,6 +43,13 @@ final class SimulatedRepairer: Adapter {
 
     private func respond(to action: RepairWorkflow.Action) async throws -> Event? {
         if let forged = world.mistake?.response(to: action) { return forged }
+        var action = action
+        if let mistake = world.mistake {
+            guard let altered = mistake.alter(action, in: peer.state) else {
+                return .failed(RepairWorkflow.Failure(mistake.explanation))
+            }
+            action = altered
+        }
         do {
             return try await attempt { try await perform(action) }.get()
         } catch let failure as RepairWorkflow.Failure {
@@ -158,6 +165,8 @@ final class SimulatedRepairer: Adapter {
         case .completed(.replicate, _): world.count(.repairedReplica)
         case .completed(.rebuild, _): world.count(.rebuiltFragment)
         case .completed(.move, _): world.count(.movedFile)
+        case .completed(.relocate(let relocation), _):
+            world.count(relocation.cause.kind == .spread ? .spreadFile : .reallocatedFile)
         case .completed(.encode, _): world.count(.encodedShard)
         case .completed(.decode, _): world.count(.decodedShard)
         default: break

@@ -9,6 +9,7 @@ final class SimulatedUploads: Adapter {
     struct Request {
         let dataset: Dataset
         let redundancy: Redundancy
+        let allocations: [PeerID]
         let base: CID?
         let declaresLength: Bool
         /// In milliseconds.
@@ -137,7 +138,8 @@ final class SimulatedUploads: Adapter {
             throw Failure.refused(.badArgument("erasure coding requires cluster version 2"))
         }
         var options = UploadOptions(
-            name: request.dataset.name, policy: try AllocationPolicy(request.redundancy),
+            name: request.dataset.name,
+            policy: try AllocationPolicy(request.redundancy, userAllocations: request.allocations),
             shardLimitByteCount: Dataset.shardLimitByteCount, coordinator: peer.id,
             expireAt: request.lifetime.map { peer.time(in: $0) },
             expectedByteCount: request.declaresLength ? request.dataset.blocks.fileByteCount : nil)
