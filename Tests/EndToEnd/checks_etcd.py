@@ -2,8 +2,9 @@
 import os
 
 from catalog import mark
-from checks_quorum import etcd_script
+from checks_quorum import etcd_script, etcdctl
 from checks_voters import VotingCluster
+from cluster import Cluster
 from daemon import eventually, expect
 
 
@@ -25,4 +26,18 @@ def a_restarted_voter_is_ready_only_with_its_etcd(bench):
         eventually(lambda: peer.api.get('/readyz').status == 200, 'the peer does not become ready')
 
 
-CHECKS = [a_restarted_voter_is_ready_only_with_its_etcd]
+@mark('ci')
+def health_reports_a_full_external_etcd(bench):
+    with Cluster(bench, peers=1) as cluster:
+        def codes():
+            return [issue['code'] for issue in cluster.peers[0].api.get_json('/health/report')['issues']]
+        expect(not codes(), 'health reports %s', codes())
+        member = cluster.etcd.call('/v3/maintenance/status')['header']['member_id']
+        cluster.etcd.call('/v3/maintenance/alarm', {'action': 'ACTIVATE', 'memberID': member, 'alarm': 'NOSPACE'})
+        expect(codes() == ['etcd_full'], 'health reports %s', codes())
+        etcdctl(cluster.etcd, 'alarm disarm')
+        expect(not codes(), 'health still reports %s', codes())
+        cluster.add({'small': b'after the alarm'})
+
+
+CHECKS = [a_restarted_voter_is_ready_only_with_its_etcd, health_reports_a_full_external_etcd]
