@@ -32,10 +32,11 @@ def an_upload_belongs_to_its_token_on_every_peer(bench):
         others = open_upload(other, second)
         expect(others != upload, 'two tokens share a key')
         for peer in first, second:
-            statuses = [call(other, peer, 'PATCH', upload, LAST, b'x').status, call(other, peer, 'DELETE', upload).status]
+            statuses = [call(other, peer, method, upload, LAST, b'').status for method in ('PATCH', 'DELETE')]
             expect(statuses == [404, 404], 'another token gets %s', statuses)
         expect(call(mine, second, 'PATCH', upload, LAST, b'mine').status == 200, 'the owner cannot complete its upload')
-        eventually(lambda: any('PATCH ' + upload in line and mine['id'] in line for line in second.log), 'PATCH is not audited')
+        eventually(lambda: any('PATCH ' + upload in line and mine['id'] in line for line in second.log),
+                   'PATCH is not audited')
         first.api.request('DELETE', '/tokens/' + other['id'])
         eventually(lambda: first.api.get_json(others)['state'] == 'aborted', 'the upload of a revoked token stays open')
 
