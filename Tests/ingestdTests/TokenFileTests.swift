@@ -1,4 +1,5 @@
 import Foundation
+import IngestAPI
 import Logging
 import Pinset
 import Testing
@@ -64,6 +65,21 @@ struct TokenFileTests {
         }
         try await file.reload()
         #expect(file.valid.isEmpty && file.tokens.file.failure != nil)
+    }
+
+    @Test func healthNamesTheMalformedLineWithoutItsToken() async throws {
+        try await InProcessAPI.run { api in
+            let configuration = api.daemon.configuration
+            try "\(InProcessAPI.token("admin")) admin\n\(Self.leaked) read # lab\n"
+                .write(
+                    toFile: configuration.dataDirectory + "/tokens", atomically: true,
+                    encoding: .utf8)
+            try await configuration.tokens?.file.reload(api.daemon.log) {}
+            #expect(try await api.send(.get, "/pins", as: "read").status == 401)
+            let report = try await api.send(.get, "/health/report").json(HealthReport.self)
+            let issue = try #require(report.issues.first { $0.code == "token_file_invalid" })
+            #expect(issue.message.contains("line 2") && !issue.message.contains(Self.leaked))
+        }
     }
 
     @Test func aHalfWrittenFileRevokesNothing() async throws {

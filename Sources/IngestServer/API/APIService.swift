@@ -44,7 +44,8 @@ package struct APIService: Sendable {
         let monitor = HealthMonitor(
             localID: peer.id, driver: driver, liveness: peer.liveness,
             isClustered: peer.client != nil, defaultReplicas: settings.defaultReplicas,
-            defaultErasure: settings.defaultErasure, etcd: etcd)
+            defaultErasure: settings.defaultErasure, etcd: etcd,
+            tokenFileFailure: settings.tokenFileFailure)
         let collector = MetricsCollector(
             metrics: metrics, localID: peer.id, driver: driver, monitor: monitor,
             scrubber: scrubber, workers: workers, slots: slots,

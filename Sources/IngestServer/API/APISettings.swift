@@ -11,6 +11,8 @@ package struct APISettings: Sendable {
     package var defaultErasure: ErasureParameters?
     /// `nil` disables authentication.
     package var fileTokens: (@Sendable () -> [TokenRecord])?
+    /// Why the token file's current contents are not in force.
+    package var tokenFileFailure: @Sendable () -> String? = { nil }
     /// Host names that clients may use while authentication is disabled.
     package var hostNames: Set<String> = []
     /// Results of `WebOrigin.normalize`.

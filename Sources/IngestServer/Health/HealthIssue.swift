@@ -26,6 +26,7 @@ struct HealthIssue {
         case nearlyFull = "nearly_full"
         case noCapacity = "no_capacity"
         case readOnly = "read_only"
+        case tokenFileInvalid = "token_file_invalid"
 
         var severity: Health {
             switch self {

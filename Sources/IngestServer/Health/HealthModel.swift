@@ -16,8 +16,7 @@ struct HealthModel {
     var report: HealthReport {
         let groups: [[HealthIssue]] = [
             consensusIssues, etcdStorageIssues, dataIssues, recordIssues, codecIssues, peerIssues,
-            clockIssues,
-            drainIssues, spaceIssues, modeIssues,
+            clockIssues, drainIssues, spaceIssues, modeIssues, tokenIssues,
         ]
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
         var report = HealthReport(

@@ -17,6 +17,7 @@ struct HealthMonitor: Sendable {
     private let liveness: LivenessMonitor
     private let defaultReplicas: Int
     private let defaultErasure: ErasureParameters?
+    private let tokenFileFailure: @Sendable () -> String?
     private let peerProbe: SharedProbe<[PeerID: PeerProbe]>
     private let quorumProbe: SharedProbe<Bool>
     private let voterProbe: SharedProbe<HealthObservations.Voters>
@@ -25,13 +26,14 @@ struct HealthMonitor: Sendable {
     init(
         localID: PeerID, driver: any ReplicatedState, liveness: LivenessMonitor, isClustered: Bool,
         defaultReplicas: Int, defaultErasure: ErasureParameters?,
-        etcd: EtcdProbes
+        etcd: EtcdProbes, tokenFileFailure: @escaping @Sendable () -> String?
     ) {
         self.localID = localID
         self.driver = driver
         self.liveness = liveness
         self.defaultReplicas = defaultReplicas
         self.defaultErasure = defaultErasure
+        self.tokenFileFailure = tokenFileFailure
         peerProbe = SharedProbe(
             isSuccess: { $0.values.allSatisfy { $0.failure == nil } },
             load: { try await liveness.probeMembers(timeout: Self.timeout) })
@@ -60,6 +62,7 @@ struct HealthMonitor: Sendable {
         var observed = try await observeState()
         observed.probes = probes
         observed.disk = liveness.localDisk
+        observed.tokenFileFailure = tokenFileFailure()
         observed.hasQuorum = hasQuorum
         observed.voters = try await listed
         observed.etcdStorage = try await storage ?? EtcdStorageStatus()

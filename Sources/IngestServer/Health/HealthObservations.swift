@@ -38,6 +38,8 @@ struct HealthObservations: Sendable {
     var placementFailure: String?
     /// Why the observer cannot load the erasure codec, if the cluster uses it.
     var codecFailure: String?
+    /// Why the observer cannot apply its token file.
+    var tokenFileFailure: String?
     /// Cluster time minus the observer's clock.
     var clusterTimeOffsetMilliseconds: Int64 = 0
 

@@ -6,6 +6,7 @@ extension APISettings {
             maxUploads: configuration.maxUploads, uploadLease: configuration.uploadLease,
             defaultReplicas: configuration.cluster?.copyCount ?? 1)
         if let tokens = configuration.tokens { fileTokens = { tokens.file.content } }
+        tokenFileFailure = { configuration.tokens?.file.failure }
         defaultErasure = configuration.cluster?.erasure
         fetch = configuration.fetch
         corsOrigins = configuration.corsOrigins
