@@ -33,6 +33,22 @@ struct HealthModelTests {
         return HealthModel(observed).report
     }
 
+    @Test func misplacedShardsDegradeTheClusterAndUnavoidableSharingIsANote() throws {
+        var census = ShardCensus()
+        census.misplaced = 2
+        let root = try CID("QmZULkCELmmk5XNfCgTnCyFgAVxBRBXyDHGGMVoLFLiXEN")
+        let misplaced = assess {
+            $0.roots.shards = census
+            $0.roots.unhealthy = [.init(cid: root, name: "photos", shards: census)]
+        }
+        #expect(misplaced.health == "degraded" && misplaced.issues.map(\.code) == ["misplaced"])
+        #expect(misplaced.shards.misplaced == 2)
+        let limited = assess {
+            ($0.roots.shardsSharingAHost, $0.roots.shardsNeedingEveryZone) = (1, 1)
+        }
+        #expect(limited.health == "healthy" && limited.notes.count == 2)
+    }
+
     @Test func aHealthyClusterHasNothingToReport() {
         let report = assess { _ in }
         #expect(report.health == "healthy")

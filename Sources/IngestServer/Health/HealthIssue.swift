@@ -12,6 +12,7 @@ struct HealthIssue {
         case shardsLost = "shards_lost"
         case shardsOffline = "shards_offline"
         case underReplicated = "under_replicated"
+        case misplaced
         case corruptReplicas = "corrupt_replicas"
         case rootRecordsMissing = "root_records_missing"
         case erasureUnavailable = "erasure_unavailable"

@@ -15,14 +15,14 @@ struct HealthModel {
 
     var report: HealthReport {
         let groups: [[HealthIssue]] = [
-            consensusIssues, etcdStorageIssues, dataIssues, recordIssues, codecIssues, peerIssues,
-            clockIssues, drainIssues, spaceIssues, modeIssues, tokenIssues,
+            consensusIssues, etcdStorageIssues, dataIssues, placementIssues, recordIssues,
+            codecIssues, peerIssues, clockIssues, drainIssues, spaceIssues, modeIssues, tokenIssues,
         ]
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
             clusterVersion: observed.clusterVersion, issues: issues.map(\.document),
-            notes: voterNotes + replicaNotes + unknownFileNotes + versionNotes,
+            notes: voterNotes + replicaNotes + placementNotes + unknownFileNotes + versionNotes,
             roots: observed.roots.rootCounts,
             shards: .init(observed.roots.shards),
             voters: observed.voters.members.map { voters in
@@ -71,7 +71,7 @@ struct HealthModel {
         return shards.compactMap { $0 } + corrupt
     }
 
-    private func shardIssue(
+    func shardIssue(
         _ code: HealthIssue.Code, _ count: (ShardCensus) -> Int, _ condition: String, remedy: String
     ) -> HealthIssue? {
         let roots = observed.roots.unhealthy.filter { count($0.shards) > 0 }

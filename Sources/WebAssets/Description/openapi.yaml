@@ -837,7 +837,7 @@ paths:
       parameters: [{name: replay, in: query, description: 'If true, report replayed_equally, and fail if the history is gone', schema: {type: boolean}}]
       responses:
         "200":
-          description: The latest decision with its original verdicts, and the current holders. If there are no verdicts, history_error gives the reason.
+          description: The latest decision with its original verdicts, and the current holders. If there are no verdicts, history_error gives the reason. If a background job made the decision, cause has its kind, a message and the replaced peer as from.
           content: {application/json: {schema: {type: object, required: [shard, chosen, verdicts, holders, log_index]}}}
         4XX: *failure
         5XX: *unable
@@ -1232,7 +1232,7 @@ components:
           items: {type: object, required: [code, severity, message, remedy, peers, roots]}
         notes: {type: array, items: {type: string}, description: Deployment risks that do not affect health.}
         roots: {type: object, required: [healthy, degraded, unavailable]}
-        shards: {type: object, required: [total, unavailable, under_replicated, over_replicated]}
+        shards: {type: object, required: [total, unavailable, under_replicated, over_replicated], description: Also has misplaced if any shard is.}
         distinct_shards: {type: integer, description: Counts a shared shard once and includes uploads and restorable roots.}
         erasure_coded_shards: {type: integer}
         tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
@@ -1293,6 +1293,7 @@ components:
             required: [number, cid, blocks, payload_bytes, file_bytes, peers]
             properties:
               state: {enum: [healthy, under_replicated, over_replicated, unavailable]}
+              misplaced: {type: boolean, description: Present if the shard lies outside its allocations or could survive more failures.}
               erasure: {type: string, description: Absent unless the shard has fragments.}
               peers:
                 type: array
@@ -1320,7 +1321,7 @@ components:
         files: {type: integer, description: Absent if the upload did not count them.}
         redundancy: {type: object, properties: {erasure: {type: string}, replicas_min: {type: integer}, replicas_max: {type: integer}}}
         health: {$ref: '#/components/schemas/Health'}
-        shards: {type: object, required: [total, unavailable, under_replicated, over_replicated]}
+        shards: {type: object, required: [total, unavailable, under_replicated, over_replicated], description: Also has misplaced if any shard is.}
         shards_by_peer: {type: object, additionalProperties: {type: integer}}
         tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
         prunable: {type: boolean, description: False if the root was also added under another name or token.}

@@ -141,9 +141,9 @@ struct Setting: Sendable {
     static let maxVersion = Setting(
         name: "cluster.max-version", defaultValue: "",
         help: """
-            Highest cluster version that this peer or standalone daemon accepts. Set it to 1
-            before an upgrade to keep a downgrade possible; activation cannot be undone. Empty: the
-            newest version that this release supports.
+            Highest cluster version that this peer or standalone daemon accepts. Set it to the
+            active version before an upgrade to keep a downgrade possible; activation cannot be
+            undone. Empty: the newest version that this release supports.
             """)
     static let keptCommands = Setting(
         name: "cluster.kept-commands", defaultValue: "10000",

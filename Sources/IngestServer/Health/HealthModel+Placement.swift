@@ -1,0 +1,32 @@
+import IngestAPI
+import Pinset
+
+/// Shards that have enough replicas or fragments, but in places that protect them less.
+extension HealthModel {
+    var placementIssues: [HealthIssue] {
+        let remedy =
+            "wait for repair to move them; if it makes no progress, start, extend or remove the peers "
+            + "that are down or full, correct peer.host and peer.zone, or change the allocations "
+            + "with `ingest-cli pin update`"
+        let condition = "outside the allocations or needlessly on a shared host or zone"
+        return shardIssue(.misplaced, \.misplaced, condition, remedy: remedy).map { [$0] } ?? []
+    }
+
+    var placementNotes: [String] {
+        let (onHost, inZone) = (
+            observed.roots.shardsSharingAHost, observed.roots.shardsNeedingEveryZone
+        )
+        var notes: [String] = []
+        if onHost > 0 {
+            notes.append(
+                "\(onHost.counting("shard")) with several replicas or fragments on one host: no "
+                    + "other host is allowed or exists; add a host, or correct peer.host")
+        }
+        if inZone > 0 {
+            notes.append(
+                "\(inZone.counting("shard")) would not survive the loss of a zone, and no other "
+                    + "placement would; add a zone, or use replicas or more parity fragments")
+        }
+        return notes
+    }
+}
