@@ -28,6 +28,7 @@ package struct DeliveryMachine: Sendable {
     private var roundLostPeer = false
     private var roundLostStream = false
     private var hasRetriedFailedPeers = false
+    private var hasRetriedSeal = false
 
     /// - Parameters:
     ///   - fragments: All k+m fragments by number; empty if the shard is stored as replicas.
@@ -159,6 +160,9 @@ package struct DeliveryMachine: Sendable {
         case (.sealing, .receiptOutdated(let peer, _, _)),
             (.sealing, .receiptFromStranger(let peer)):
             receipts = receipts.filter { $0.key.peer != peer }
+        case (.sealing, .tooFewReceipts) where !hasRetriedSeal:
+            // A small shard of a coded upload has reserved peers that it has not tried yet.
+            hasRetriedSeal = true
         default: return [.fail(.refused(refusal))]
         }
         return nil
