@@ -67,7 +67,7 @@ extension PinsetState {
             kind: shard.fragmentOf == nil ? .index : .fragment, redundancy: shard.redundancy,
             replicas: Placement.File.all(of: shard))
         guard shard.fragmentOf == nil else { return result }
-        result.demands = demands(on: shard)
+        result.demands = collectDemands(of: shard.uses)
         result.codings = shard.codings.map { coding in
             let files = fragments(of: coding).map(Placement.File.all)
             let stored = files.filter { !$0.isEmpty }.sorted { $0[0].peer < $1[0].peer }

@@ -20,8 +20,14 @@ extension PinsetState {
 
     /// What the users of a shard, or of a fragment's shard, require. Empty if none needs repair.
     func demands(on file: ShardRecord) -> [PlacementDemand] {
+        let shard = file.fragmentOf.flatMap { shards[$0.shard] } ?? file
+        return placements.placement(of: shard)?.demands ?? collectDemands(of: shard.uses)
+    }
+
+    /// Takes time for each use, and a shard has one in every version that shares it.
+    func collectDemands(of uses: [ShardUse]) -> [PlacementDemand] {
         var demands: [PlacementDemand] = []
-        for use in file.fragmentOf.map({ uses(of: $0.shard) }) ?? file.uses {
+        for use in uses {
             guard let manifest = manifests[use.upload], manifest.owner.wantsRepair else { continue }
             PlacementDemand(manifest.policy).merge(into: &demands)
         }
@@ -35,6 +41,13 @@ extension PinsetState {
     func isMisplaced(
         _ shard: ShardRecord, for demand: PlacementDemand, minimum: Int = 1, offline: Set<PeerID>
     ) -> Bool {
+        if placements.isRegular(shard),
+            offline.isEmpty
+                || placements.placement(of: shard).map({ offline.isDisjoint(with: $0.holders) })
+                    == true
+        {
+            return false
+        }
         let replicas = shard.copies.count { $0.isGood && !offline.contains($0.peer) }
         let strengths = [replicas] + shard.codings.map { strength(ofCoding: $0, offline: offline) }
         let usable = zip(rules(for: shard, offline: offline), strengths).filter { $1 >= minimum }

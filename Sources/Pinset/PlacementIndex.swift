@@ -64,6 +64,16 @@ struct PlacementIndex: Sendable {
 
     func count(of kind: ShardKind) -> Int { counts[kind] ?? 0 }
 
+    /// `nil` while a command changes the shard.
+    func placement(of shard: ShardRecord) -> Placement? {
+        shard.group.flatMap { byID[$0]?.placement }
+    }
+
+    /// Whether a shard needs no work as long as its holders are up and not draining.
+    func isRegular(_ shard: ShardRecord) -> Bool {
+        shard.group.map { !irregular.contains($0) } ?? false
+    }
+
     func groups(where isIncluded: (Placement) -> Bool) -> [PlacementGroup] {
         byID.values.filter { isIncluded($0.placement) }
     }
