@@ -20,6 +20,29 @@ extension PinsetState {
         }
     }
 
+    /// Removes every trace of the open uploads, and of the layouts that no pin has, outside the log.
+    ///
+    /// An upload that was open during a backup may have committed since. Aborting it would delete its
+    /// shards and root record, whereas peers set aside the files that the state does not know.
+    ///
+    /// - Returns: The uploads of clients among them.
+    package mutating func forgetOpenUploads() throws(Refusal) -> [UploadRecord] {
+        let (open, forgotten) = (allOpenUploads, openUploads.union(detached))
+        let (earlierDrops, earlierMembers) = (drops, members)
+        releaseBudget = .max
+        for upload in open { try abortUpload(upload.id, reason: "") }
+        _ = releaseShards()
+        regroup()
+        drops = earlierDrops
+        for member in earlierMembers {
+            updatePeer(member.peer) { $0.droppingByteCount = member.droppingByteCount }
+        }
+        for id in forgotten { uploads[id] = nil }
+        endedUploads.removeAll(where: forgotten.contains)
+        _ = effects.drain()
+        return open.filter { $0.options.purpose == .content }
+    }
+
     /// Pins the roots whose expiry or restore period has elapsed permanently, outside the log.
     ///
     /// A state from a backup does not know whether a deadline was extended later, and would delete

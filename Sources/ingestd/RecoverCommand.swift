@@ -139,6 +139,7 @@ struct RecoverCommand: AsyncParsableCommand {
             throw RecoverError.newerState(path: data.stateFile, index: own, backupIndex: applied)
         }
         let revived = state.discardDeadlines(elapsedAt: .wallClock())
+        let interrupted = try state.forgetOpenUploads()
         // This fails while the cluster has quorum, before the state is replaced.
         let history = try await startEtcd(after: applied, isEmpty: true, etcd, cluster)
         let former = try await RebuildCommand.save(state, in: data.directory)
@@ -150,6 +151,12 @@ struct RecoverCommand: AsyncParsableCommand {
             print(
                 "revived pin \(RecoveryReport.label(SavedPin(pin))): its expiry or restore period "
                     + "has elapsed and was discarded")
+        }
+        for upload in interrupted {
+            print(
+                "lost upload \(upload.id) \(upload.options.name.debugDescription): it was open during "
+                    + "the backup; if it completed later, see \"Recover unknown shards\" in the manual"
+            )
         }
         print("roots pinned: \(state.rootCount)")
         print("warning: pins and tokens are as in the backup, including tokens revoked since")

@@ -77,6 +77,25 @@ struct StateRebuildTests {
         }
     }
 
+    @Test func aCompleteLayoutIsPreferredToANewerOneThatLacksShards() async throws {
+        try await RecordingPeer.run { peer in
+            let intent = AddIntent(
+                isAdmin: true, setsReplicationMin: false, setsReplicationMax: false,
+                hasOnlyReachableBlocks: true)
+            let root = try await peer.add("a", intent: intent)
+            let first = try #require(try await peer.state().root(root)).upload
+            let present = try await peer.state().shardCIDs(ofUpload: first)
+            try await peer.add("a", name: "newer", layout: 1, intent: intent)
+            let rebuilt = try StateRebuild(
+                peer.join, copies: present.map { ShardCopyID(shard: $0, generation: 0) },
+                records: try peer.roots.loadAll(), at: .wallClock()
+            ).state
+            #expect(rebuilt.root(root)?.uploads == [first])
+            #expect(rebuilt.root(root)?.options.name == "newer")
+            #expect(rebuilt.health(ofRoot: root) == .healthy)
+        }
+    }
+
     @Test(arguments: [1, 2], [false, true])
     func elapsedDeadlinesAreNotRestored(version: Int, hasBackup: Bool) async throws {
         try await RecordingPeer.run(version: version) { peer in

@@ -25,7 +25,7 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
         case .quotaExceeded(let allowance):
             "token quota of \(ByteCountText.text(allowance.quotaByteCount)) exceeded: its pins and "
                 + "open uploads leave \(ByteCountText.text(allowance.byteCount)) for this request; "
-                + "remove pins (ingest-cli pin ls), abort uploads (ingest-cli uploads) or request "
+                + "abort uploads (ingest-cli uploads), or have an admin remove pins or issue "
                 + "a larger quota"
         case .holdersLost(let shard):
             "all peers that hold shard \(shard) of this upload are lost; start one of them, or "

@@ -36,6 +36,7 @@ struct PinRecovery {
             }
             addUnsequenced(record.file.initialPin(at: min(record.writtenAt, time)))
         }
+        preferCompleteLayouts()
         discardDeadlines(elapsedAt: time)
     }
 
@@ -82,6 +83,39 @@ struct PinRecovery {
             pin.record.layout = added.record.layout
         }
         pinned[added.record.root] = pin
+    }
+
+    /// Replaces layouts that lack shards with a complete one of the same root. The newest record may
+    /// come from a restored state, or name shards that had no redundancy yet.
+    private mutating func preferCompleteLayouts() {
+        var spare: [CID: ShardLayout] = [:]
+        for (upload, file) in files.sorted(by: { $0.key < $1.key })
+        where !usedUploads.contains(upload) && isComplete(upload) {
+            guard
+                let layout = file.sequenced?.pin.record.layouts.first(where: { $0.upload == upload }
+                )
+            else { continue }
+            // One with unreachable blocks has everything that the others have.
+            if spare[file.commit.root]?.hasOnlyReachableBlocks != false {
+                spare[file.commit.root] = layout
+            }
+        }
+        func repaired(_ saved: SavedPin) -> SavedPin {
+            var pin = saved
+            var complete = pin.record.layouts.filter { isComplete($0.upload) }
+            let damaged = pin.record.layouts.filter { !isComplete($0.upload) }
+            if complete.isEmpty, let layout = spare.removeValue(forKey: pin.record.root) {
+                complete = [layout]
+            }
+            guard let current = complete.first else { return saved }
+            pin.record.layout = current
+            // The loss of unreachable blocks is still reported.
+            pin.record.retained =
+                complete.dropFirst() + damaged.filter { !$0.hasOnlyReachableBlocks }
+            return pin
+        }
+        let (allPinned, allRemoved) = (pinned.mapValues(repaired), removed.map(repaired))
+        (pinned, removed) = (allPinned, allRemoved)
     }
 
     private func isComplete(_ upload: UploadID) -> Bool {

@@ -39,12 +39,16 @@ extension ShardWhy {
         // The repairer passes its candidates as allocations, which no user requested.
         // `beginRepair` opens its upload in the same command; version 1 opened it by name before.
         let isRepair = past.upload(decision.upload).map { $0.options.name == "copy of \(shard)" }
-        verdicts = replayed.verdicts.map {
-            .init(
-                id: $0.peer.description, name: past.peer($0.peer)?.name ?? "",
-                isChosen: decision.chosen.contains($0.peer),
-                verdict: isRepair != false && $0.verdict == .notAllowed
-                    ? "not a candidate for this repair or move" : $0.verdict.description)
+        verdicts = replayed.verdicts.map { entry in
+            let text =
+                switch entry.verdict {
+                case .notAllowed where isRepair != false: "not a candidate for this repair or move"
+                case .chosen where isRepair != false: "chosen for the new file"
+                default: entry.verdict.description
+                }
+            return .init(
+                id: entry.peer.description, name: past.peer(entry.peer)?.name ?? "",
+                isChosen: decision.chosen.contains(entry.peer), verdict: text)
         }
     }
 }
