@@ -77,19 +77,34 @@ let package = Package(
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
         .target(
-            name: "ClusterCore",
+            name: "PeerRuntime",
+            dependencies: [
+                "AsyncSupport", "Multiformats", "Pinset", "PosixIO", "ShardPlanner", "ShardStorage",
+                .product(name: "Crypto", package: "swift-crypto"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+            ]),
+        .target(
+            name: "ShardReading",
             dependencies: [
                 "AsyncSupport", "DatasetIndex", "ErasureCoding", "Importer", "Multiformats",
-                "Pinset", "PosixIO", "ShardPlanner", "ShardStorage", "Spill",
+                "PeerRuntime", "Pinset", "PosixIO", "ShardPlanner", "ShardStorage", "Spill",
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+            ]),
+        .target(
+            name: "ClusterCore",
+            dependencies: [
+                "AsyncSupport", "DatasetIndex", "ErasureCoding", "Multiformats", "PeerRuntime",
+                "Pinset", "PosixIO", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
-                .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
         .target(
             name: "ReplicatedLog",
             dependencies: [
-                "AsyncSupport", "ClusterCore", "EtcdClient", "Multiformats", "Pinset", "PosixIO",
+                "AsyncSupport", "EtcdClient", "Multiformats", "PeerRuntime", "Pinset", "PosixIO",
                 "ShardPlanner",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "GRDB", package: "GRDB.swift"),
@@ -98,7 +113,8 @@ let package = Package(
         .target(
             name: "PeerTransport",
             dependencies: [
-                "ClusterCore", "Multiformats", "Pinset", "PosixIO", "ShardPlanner", "ShardStorage",
+                "ClusterCore", "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "ShardPlanner",
+                "ShardStorage",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -110,8 +126,8 @@ let package = Package(
         .target(
             name: "EtcdSupervisor",
             dependencies: [
-                "AsyncSupport", "ClusterCore", "EtcdClient", "Multiformats", "PeerTransport",
-                "Pinset", "PosixIO", "ReplicatedLog",
+                "AsyncSupport", "ClusterCore", "EtcdClient", "Multiformats", "PeerRuntime",
+                "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Logging", package: "swift-log"),
             ]),
@@ -131,8 +147,8 @@ let package = Package(
             name: "UploadService",
             dependencies: [
                 "AsyncSupport", "CZlib", "ClusterCore", "DatasetIndex", "ErasureCoding",
-                "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "Pinset", "PosixIO",
-                "ShardPlanner", "ShardStorage", "Spill",
+                "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "Pinset",
+                "PosixIO", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -141,9 +157,9 @@ let package = Package(
             name: "IngestServer",
             dependencies: [
                 "AsyncSupport", "CZlib", "ClusterCore", "ErasureCoding", "EtcdSupervisor",
-                "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PeerTransport",
-                "Pinset", "PosixIO", "ReplicatedLog", "ShardPlanner", "ShardStorage", "Spill",
-                "Telemetry", "UploadService", "WebAssets",
+                "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PeerRuntime",
+                "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog", "ShardPlanner",
+                "ShardReading", "ShardStorage", "Spill", "Telemetry", "UploadService", "WebAssets",
                 .product(name: "AsyncAlgorithms", package: "swift-async-algorithms"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
@@ -187,8 +203,8 @@ let package = Package(
             dependencies: [
                 "AsyncSupport", "CShims", "ClusterCore", "ErasureCoding", "EtcdClient",
                 "EtcdSupervisor", "ImportPipeline", "IngestAPI", "IngestServer", "Multiformats",
-                "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog", "ShardPlanner",
-                "ShardStorage", "Spill", "Telemetry",
+                "PeerRuntime", "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog",
+                "ShardPlanner", "ShardReading", "ShardStorage", "Spill", "Telemetry",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Configuration", package: "swift-configuration"),
@@ -207,16 +223,16 @@ let package = Package(
         .executableTarget(
             name: "ClusterSimulation",
             dependencies: [
-                "ClusterCore", "EtcdClient", "EtcdSupervisor", "Multiformats", "Pinset",
-                "SeededRandom", "ShardPlanner", "ShardStorage",
+                "ClusterCore", "EtcdClient", "EtcdSupervisor", "Multiformats", "PeerRuntime",
+                "Pinset", "SeededRandom", "ShardPlanner", "ShardStorage",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Tests/ClusterSimulation"),
         .target(
             name: "FuzzTargets",
             dependencies: [
-                "ClusterCore", "DatasetIndex", "ErasureCoding", "FileImport", "ImportPipeline",
-                "Importer", "IngestAPI", "Multiformats", "Pinset", "PosixIO", "SeededRandom",
-                "ShardPlanner", "ShardStorage", "Spill", "UploadService",
+                "DatasetIndex", "ErasureCoding", "FileImport", "ImportPipeline", "Importer",
+                "IngestAPI", "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "SeededRandom",
+                "ShardPlanner", "ShardReading", "ShardStorage", "Spill", "UploadService",
                 .product(name: "NIOCore", package: "swift-nio"),
             ], path: "Tests/FuzzTargets"),
         .target(
@@ -229,8 +245,9 @@ let package = Package(
             name: "ClusterCoreTests",
             dependencies: [
                 "AsyncSupport", "ClusterCore", "ErasureCoding", "EtcdClient", "EtcdSupervisor",
-                "Multiformats", "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog",
-                "SeededRandom", "ShardPlanner", "ShardStorage", "Spill",
+                "Multiformats", "PeerRuntime", "PeerTransport", "Pinset", "PosixIO",
+                "ReplicatedLog", "SeededRandom", "ShardPlanner", "ShardReading", "ShardStorage",
+                "Spill",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "Logging", package: "swift-log"),
@@ -273,7 +290,8 @@ let package = Package(
         .testTarget(
             name: "IngestServerTests",
             dependencies: [
-                "ClusterCore", "IngestAPI", "IngestServer", "Multiformats", "Pinset", "Telemetry",
+                "ClusterCore", "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset",
+                "Telemetry",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
@@ -311,7 +329,8 @@ let package = Package(
             name: "ingestdTests",
             dependencies: [
                 "ClusterCore", "EtcdClient", "EtcdSupervisor", "Importer", "IngestAPI",
-                "IngestServer", "Multiformats", "Pinset", "Spill", "UploadService", "ingestd",
+                "IngestServer", "Multiformats", "Pinset", "ShardReading", "Spill", "UploadService",
+                "ingestd",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),

@@ -1,7 +1,7 @@
 import AsyncHTTPClient
-import ClusterCore
 import EtcdClient
 import Logging
+import PeerRuntime
 import PeerTransport
 
 /// Detects and explains conflicts between etcd versions.

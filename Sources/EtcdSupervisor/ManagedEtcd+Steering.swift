@@ -1,8 +1,8 @@
-import ClusterCore
 import EtcdClient
 import Foundation
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 import PosixIO
 import Synchronization

@@ -5,6 +5,7 @@ import Foundation
 import Glibc
 import Logging
 import Multiformats
+import PeerRuntime
 import PeerTransport
 import Pinset
 import PosixIO

@@ -1,6 +1,6 @@
-import ClusterCore
 import Crypto
 import Multiformats
+import PeerRuntime
 
 /// The 32 bytes that all peers of a cluster share. Whoever has them can pass as one of its peers.
 ///

@@ -1,6 +1,6 @@
-import ClusterCore
 import Crypto
 import Multiformats
+import PeerRuntime
 import SwiftASN1
 import X509
 

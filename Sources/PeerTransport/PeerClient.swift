@@ -4,6 +4,7 @@ import Foundation
 import Multiformats
 import NIOCore
 import NIOHTTP1
+import PeerRuntime
 import Pinset
 import PosixIO
 import ShardPlanner

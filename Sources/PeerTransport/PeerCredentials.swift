@@ -1,7 +1,7 @@
-import ClusterCore
 import Crypto
 import Multiformats
 import NIOSSL
+import PeerRuntime
 import SwiftASN1
 import X509
 

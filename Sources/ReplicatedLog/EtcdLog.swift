@@ -1,7 +1,7 @@
 import AsyncSupport
-import ClusterCore
 import EtcdClient
 import Multiformats
+import PeerRuntime
 import Pinset
 import Synchronization
 

@@ -1,6 +1,6 @@
 import AsyncSupport
-import ClusterCore
 import EtcdClient
+import PeerRuntime
 import Pinset
 import Synchronization
 

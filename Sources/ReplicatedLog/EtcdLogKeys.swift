@@ -1,6 +1,6 @@
-import ClusterCore
 import EtcdClient
 import Multiformats
+import PeerRuntime
 import Pinset
 
 /// The keys of one log in etcd, and what their values say.

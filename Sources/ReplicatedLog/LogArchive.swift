@@ -1,7 +1,7 @@
 import AsyncSupport
-import ClusterCore
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 import PosixIO
 import ShardPlanner

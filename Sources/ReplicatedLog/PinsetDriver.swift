@@ -1,7 +1,7 @@
-import ClusterCore
 import CoreMetrics
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 import Synchronization
 

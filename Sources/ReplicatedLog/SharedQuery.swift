@@ -1,5 +1,5 @@
 import AsyncSupport
-import ClusterCore
+import PeerRuntime
 import Synchronization
 
 /// Lets concurrent callers share one query. A caller only receives the result of a query that

@@ -1,5 +1,5 @@
 import AsyncSupport
-import ClusterCore
+import PeerRuntime
 import Pinset
 import Synchronization
 

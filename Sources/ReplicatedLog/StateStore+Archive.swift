@@ -1,6 +1,6 @@
-import ClusterCore
 import Foundation
 import GRDB
+import PeerRuntime
 import Pinset
 
 /// How many applied commands a peer keeps for `why`, replay and history.

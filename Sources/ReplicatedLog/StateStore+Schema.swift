@@ -1,6 +1,6 @@
-import ClusterCore
 import GRDB
 import Multiformats
+import PeerRuntime
 import Pinset
 import PosixIO
 

@@ -1,6 +1,6 @@
-import ClusterCore
 import Foundation
 import GRDB
+import PeerRuntime
 import Pinset
 import PosixIO
 import Synchronization

@@ -5,6 +5,7 @@ import Logging
 import Multiformats
 import Pinset
 import ShardPlanner
+import ShardReading
 
 /// The shards that an upload may reuse. The journal stores it, so a resume decides the same way.
 struct BaseSelection: Codable, Equatable, Sendable {

@@ -1,5 +1,6 @@
 import AsyncSupport
 import ClusterCore
+import PeerRuntime
 import Pinset
 
 /// Finds the scopes and the quota of an owner, in this peer's token file or in the state.

@@ -3,6 +3,7 @@ import ImportPipeline
 import Importer
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 import PosixIO
 import ShardPlanner

@@ -7,6 +7,7 @@ import Multiformats
 import NIOCore
 import Pinset
 import ShardPlanner
+import ShardReading
 
 /// Prepares the additional roots of a CAR. Each is an empty partial CAR with the open upload as its
 /// base, and is committed together with it.

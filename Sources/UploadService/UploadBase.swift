@@ -1,9 +1,9 @@
-import ClusterCore
 import DatasetIndex
 import Importer
 import Multiformats
 import NIOCore
 import ShardPlanner
+import ShardReading
 
 /// The reusable blocks of an earlier version, and the use that one upload makes of them.
 package final class UploadBase {

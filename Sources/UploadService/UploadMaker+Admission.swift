@@ -1,4 +1,3 @@
-import ClusterCore
 import IngestAPI
 import Pinset
 import ShardPlanner

@@ -5,8 +5,10 @@ import Importer
 import IngestAPI
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
+import ShardReading
 import ShardStorage
 
 /// Turns the parameters of a request into an open upload.

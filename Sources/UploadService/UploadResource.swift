@@ -1,5 +1,4 @@
 import AsyncSupport
-import ClusterCore
 import Foundation
 import ImportPipeline
 import Importer

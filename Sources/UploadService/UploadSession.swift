@@ -9,6 +9,7 @@ import Multiformats
 import NIOCore
 import Pinset
 import ShardPlanner
+import ShardReading
 import ShardStorage
 import Spill
 

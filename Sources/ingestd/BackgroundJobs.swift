@@ -1,4 +1,6 @@
 import ClusterCore
+import PeerRuntime
+import ShardReading
 import Telemetry
 
 /// Creates the workers that maintain the stored data.

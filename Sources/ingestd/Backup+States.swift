@@ -1,4 +1,4 @@
-import ClusterCore
+import PeerRuntime
 import Pinset
 import PosixIO
 import ReplicatedLog

@@ -1,5 +1,5 @@
-import ClusterCore
 import EtcdSupervisor
+import PeerRuntime
 import Pinset
 import PosixIO
 import ReplicatedLog

@@ -1,7 +1,7 @@
 import ArgumentParser
-import ClusterCore
 import EtcdSupervisor
 import Foundation
+import PeerRuntime
 import Pinset
 import PosixIO
 import ReplicatedLog

@@ -6,6 +6,7 @@ import Foundation
 import IngestServer
 import Logging
 import NIOSSL
+import PeerRuntime
 import PeerTransport
 import PosixIO
 import ReplicatedLog

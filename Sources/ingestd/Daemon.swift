@@ -5,10 +5,12 @@ import IngestAPI
 import IngestServer
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 import PosixIO
 import ReplicatedLog
 import ServiceLifecycle
+import ShardReading
 import ShardStorage
 import Spill
 import Telemetry

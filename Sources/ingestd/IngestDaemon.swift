@@ -5,6 +5,7 @@ import Foundation
 import IngestAPI
 import Logging
 import Multiformats
+import PeerRuntime
 import PeerTransport
 import Pinset
 import PosixIO

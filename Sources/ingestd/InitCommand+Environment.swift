@@ -1,9 +1,9 @@
 import ArgumentParser
 import AsyncSupport
-import ClusterCore
 import EtcdSupervisor
 import Foundation
 import Logging
+import PeerRuntime
 import PeerTransport
 import PosixIO
 

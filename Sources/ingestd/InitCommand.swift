@@ -1,10 +1,10 @@
 import ArgumentParser
-import ClusterCore
 import EtcdSupervisor
 import Foundation
 import IngestAPI
 import Logging
 import Multiformats
+import PeerRuntime
 import PeerTransport
 import Pinset
 import PosixIO

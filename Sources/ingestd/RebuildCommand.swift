@@ -3,6 +3,7 @@ import ClusterCore
 import EtcdSupervisor
 import Foundation
 import Multiformats
+import PeerRuntime
 import Pinset
 import PosixIO
 import ReplicatedLog

@@ -1,9 +1,9 @@
 import ArgumentParser
-import ClusterCore
 import EtcdSupervisor
 import Foundation
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 import PosixIO
 import ReplicatedLog

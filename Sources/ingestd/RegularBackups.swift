@@ -1,8 +1,8 @@
-import ClusterCore
 import IngestAPI
 import IngestServer
 import Logging
 import Multiformats
+import PeerRuntime
 import PosixIO
 import Telemetry
 

@@ -3,6 +3,7 @@ import ClusterCore
 import Foundation
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 import PosixIO
 import ReplicatedLog

@@ -38,12 +38,14 @@ struct ImportTests {
     }
 
     @Test func shellsDoNotReachAcross() throws {
-        let never: [(String, String)] = [
-            ("ClusterCore", "IngestAPI"), ("ClusterCore", "Hummingbird"), ("IngestAPI", "NIOCore"),
-            ("IngestClient", "ClusterCore"), ("ImportPipeline", "ClusterCore"),
-            ("ClusterCore", "GRDB"), ("ClusterCore", "AsyncHTTPClient"), ("ClusterCore", "NIOSSL"),
-            ("ClusterCore", "EtcdClient"), ("UploadService", "Hummingbird"),
+        let adapters = [
+            "AsyncHTTPClient", "EtcdClient", "GRDB", "Hummingbird", "IngestAPI", "NIOSSL",
         ]
+        var never = [("IngestAPI", "NIOCore"), ("UploadService", "Hummingbird")]
+        for workflows in ["ClusterCore", "PeerRuntime", "ShardReading"] {
+            never += adapters.map { (workflows, $0) }
+            never += [("IngestClient", workflows), ("ImportPipeline", workflows)]
+        }
         for (target, module) in never {
             let found = try imports(of: target).filter { $0.module == module }
             #expect(found.isEmpty, "\(target) imports \(module) in \(found.map(\.file))")

@@ -3,7 +3,6 @@ import SeededRandom
 import Synchronization
 import Testing
 
-@testable import ClusterCore
 @testable import ShardStorage
 
 /// A catalogue in a directory of its own, beside a model that knows everything.

@@ -2,7 +2,6 @@ import Foundation
 import PosixIO
 import Testing
 
-@testable import ClusterCore
 @testable import EtcdSupervisor
 
 /// The file that tells a data directory which cluster it belongs to.

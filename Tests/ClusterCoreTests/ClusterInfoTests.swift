@@ -1,7 +1,7 @@
 import Pinset
 import Testing
 
-@testable import ClusterCore
+@testable import PeerRuntime
 
 /// What a peer that wants to join makes of what the cluster says of itself.
 struct ClusterInfoTests {

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import ClusterCore
+@testable import PeerRuntime
 @testable import PeerTransport
 
 @Suite struct ClusterSecretTests {

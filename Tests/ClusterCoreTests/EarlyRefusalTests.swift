@@ -4,7 +4,6 @@ import NIOHTTP1
 import NIOPosix
 import Testing
 
-@testable import ClusterCore
 @testable import PeerTransport
 
 struct EarlyRefusalTests {

@@ -3,8 +3,8 @@ import Foundation
 import Pinset
 import Testing
 
-@testable import ClusterCore
 @testable import EtcdSupervisor
+@testable import PeerRuntime
 @testable import ReplicatedLog
 
 @Suite(.timeLimit(.minutes(2))) struct EtcdCompatibilityTests {

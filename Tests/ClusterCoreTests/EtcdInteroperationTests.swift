@@ -4,8 +4,8 @@ import EtcdClient
 import Foundation
 import Testing
 
-@testable import ClusterCore
 @testable import EtcdSupervisor
+@testable import PeerRuntime
 @testable import PeerTransport
 @testable import ReplicatedLog
 

@@ -3,8 +3,8 @@ import Pinset
 import ShardPlanner
 import Testing
 
-@testable import ClusterCore
 @testable import EtcdClient
+@testable import PeerRuntime
 @testable import ReplicatedLog
 
 /// What the log keeps in etcd, where peers of other versions read it.

@@ -4,7 +4,7 @@ import Multiformats
 import Pinset
 import Testing
 
-@testable import ClusterCore
+@testable import PeerRuntime
 @testable import ReplicatedLog
 
 /// What the log over etcd must give beyond what every engine gives, against a real etcd.

@@ -3,7 +3,7 @@ import Multiformats
 import Pinset
 import Testing
 
-@testable import ClusterCore
+@testable import PeerRuntime
 
 @Suite struct IdentityTests {
     /// A private directory, gone when the test ends.

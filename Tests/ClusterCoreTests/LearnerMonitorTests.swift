@@ -1,7 +1,6 @@
 import EtcdClient
 import Testing
 
-@testable import ClusterCore
 @testable import EtcdSupervisor
 
 struct LearnerMonitorTests {

@@ -2,7 +2,7 @@ import Multiformats
 import Pinset
 import Testing
 
-@testable import ClusterCore
+@testable import PeerRuntime
 @testable import ReplicatedLog
 
 /// What every engine must give under `PinsetDriver`.

@@ -3,7 +3,7 @@ import Pinset
 import SeededRandom
 import Synchronization
 
-@testable import ClusterCore
+@testable import PeerRuntime
 
 /// An engine in memory that misbehaves as a remote one may, by a seed.
 ///

@@ -4,7 +4,6 @@ import Pinset
 import Synchronization
 import Testing
 
-@testable import ClusterCore
 @testable import ReplicatedLog
 
 /// The state as a file: out beside a running peer, in where the log or the archive begins too late.

@@ -4,7 +4,7 @@ import Pinset
 import Synchronization
 import Testing
 
-@testable import ClusterCore
+@testable import PeerRuntime
 @testable import ReplicatedLog
 
 /// The queue of a single machine and the transactions it leads to.

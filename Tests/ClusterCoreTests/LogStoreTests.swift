@@ -4,7 +4,7 @@ import Multiformats
 import Pinset
 import Testing
 
-@testable import ClusterCore
+@testable import PeerRuntime
 @testable import ReplicatedLog
 
 /// The state file: what it refuses, what it survives, what it keeps.

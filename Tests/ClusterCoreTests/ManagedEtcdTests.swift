@@ -3,7 +3,6 @@ import Logging
 import Multiformats
 import Testing
 
-@testable import ClusterCore
 @testable import EtcdSupervisor
 @testable import ReplicatedLog
 

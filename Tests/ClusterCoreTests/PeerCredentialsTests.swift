@@ -3,7 +3,7 @@ import Multiformats
 import NIOSSL
 import Testing
 
-@testable import ClusterCore
+@testable import PeerRuntime
 @testable import PeerTransport
 
 @Suite struct PeerCredentialsTests {

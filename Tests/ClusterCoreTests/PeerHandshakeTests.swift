@@ -5,7 +5,7 @@ import NIOPosix
 import NIOSSL
 import Testing
 
-@testable import ClusterCore
+@testable import PeerRuntime
 @testable import PeerTransport
 
 @Suite struct PeerHandshakeTests {

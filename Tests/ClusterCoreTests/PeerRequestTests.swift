@@ -1,5 +1,5 @@
-import ClusterCore
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
 import ShardStorage

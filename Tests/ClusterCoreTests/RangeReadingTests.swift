@@ -5,7 +5,7 @@ import ShardPlanner
 import ShardStorage
 import Testing
 
-@testable import ClusterCore
+@testable import ShardReading
 
 struct RangeReadingTests {
     private let files: [StoredFile]

@@ -4,7 +4,6 @@ import PosixIO
 import ShardPlanner
 import Testing
 
-@testable import ClusterCore
 @testable import ShardStorage
 
 /// What a read that is under way keeps, and what it holds back.

@@ -5,7 +5,6 @@ import ShardPlanner
 import Spill
 import Testing
 
-@testable import ClusterCore
 @testable import ShardStorage
 
 /// What is remembered of shards that other peers' uploads bring.

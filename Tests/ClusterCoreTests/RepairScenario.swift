@@ -5,6 +5,7 @@ import ShardStorage
 import Testing
 
 @testable import ClusterCore
+@testable import PeerRuntime
 
 /// A cluster whose files exist only in the state. Every transfer succeeds unless a test intervenes.
 struct RepairScenario {

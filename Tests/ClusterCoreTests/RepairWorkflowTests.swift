@@ -3,8 +3,6 @@ import Pinset
 import ShardPlanner
 import Testing
 
-@testable import ClusterCore
-
 struct RepairWorkflowTests {
     private static let conversions: [[String?]] = [[nil, "2+1"], ["2+1", nil], ["2+1", "3+1"]]
 

@@ -3,7 +3,7 @@ import SeededRandom
 import ShardPlanner
 import Testing
 
-@testable import ClusterCore
+@testable import PeerRuntime
 
 /// What whoever has a receipt alone can tell.
 struct RootReceiptTests {

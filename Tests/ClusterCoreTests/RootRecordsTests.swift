@@ -5,7 +5,6 @@ import PosixIO
 import ShardPlanner
 import Testing
 
-@testable import ClusterCore
 @testable import ShardStorage
 
 /// The directory of root records, also after a process was killed while it wrote there.

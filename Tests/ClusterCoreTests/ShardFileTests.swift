@@ -5,7 +5,6 @@ import PosixIO
 import ShardPlanner
 import Testing
 
-@testable import ClusterCore
 @testable import ShardStorage
 
 /// Shard files as they are on disk.

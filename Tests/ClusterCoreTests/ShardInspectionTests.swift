@@ -4,7 +4,6 @@ import PosixIO
 import ShardPlanner
 import Testing
 
-@testable import ClusterCore
 @testable import ShardStorage
 
 /// What reading a shard file whole finds out.

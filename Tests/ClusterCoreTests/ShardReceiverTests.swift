@@ -4,7 +4,6 @@ import PosixIO
 import ShardPlanner
 import Testing
 
-@testable import ClusterCore
 @testable import ShardStorage
 
 /// Shards that one peer sends and another takes.

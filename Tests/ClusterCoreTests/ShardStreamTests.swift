@@ -7,6 +7,7 @@ import ShardPlanner
 import Testing
 
 @testable import ClusterCore
+@testable import PeerRuntime
 @testable import ShardStorage
 
 /// Writers, taps, streams and receivers, connected without a network.

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import ClusterCore
+@testable import PeerRuntime
 @testable import ReplicatedLog
 
 @Suite(.timeLimit(.minutes(1))) struct SharedQueryTests {

@@ -5,7 +5,7 @@ import PosixIO
 import ShardPlanner
 import Testing
 
-@testable import ClusterCore
+@testable import PeerRuntime
 
 /// What a peer's receipt proves, and what it does not.
 struct SignedReceiptTests {

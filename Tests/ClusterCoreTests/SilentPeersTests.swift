@@ -4,7 +4,6 @@ import Multiformats
 import NIOCore
 import Testing
 
-@testable import ClusterCore
 @testable import PeerTransport
 
 struct SilentPeersTests {

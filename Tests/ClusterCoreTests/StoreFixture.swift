@@ -6,7 +6,6 @@ import ShardPlanner
 import Spill
 import Synchronization
 
-@testable import ClusterCore
 @testable import ShardStorage
 
 /// A data directory with the threads and the shard store that work on it; gone with the last reference.

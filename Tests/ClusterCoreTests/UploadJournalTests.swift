@@ -2,7 +2,6 @@ import Glibc
 import PosixIO
 import Testing
 
-@testable import ClusterCore
 @testable import ShardStorage
 
 struct UploadJournalTests {

@@ -3,7 +3,6 @@ import Multiformats
 import SeededRandom
 import Testing
 
-@testable import ClusterCore
 @testable import EtcdSupervisor
 
 /// Who votes, one step after the other, over an etcd that is a list.

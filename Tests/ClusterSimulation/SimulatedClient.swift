@@ -1,4 +1,3 @@
-import ClusterCore
 import Multiformats
 import Pinset
 import ShardPlanner

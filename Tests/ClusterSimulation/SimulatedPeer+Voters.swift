@@ -1,4 +1,3 @@
-import ClusterCore
 import EtcdClient
 import EtcdSupervisor
 import Multiformats

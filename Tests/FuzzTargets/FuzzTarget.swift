@@ -1,10 +1,10 @@
-import ClusterCore
 import Foundation
 import Glibc
 import ImportPipeline
 import Importer
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 import PosixIO
 import SeededRandom

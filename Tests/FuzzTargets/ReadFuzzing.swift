@@ -1,9 +1,9 @@
-import ClusterCore
 import DatasetIndex
 import Importer
 import IngestAPI
 import Multiformats
 import NIOCore
+import ShardReading
 import Spill
 
 /// The parsers of the read path. Each may reject its input, but must not trap.

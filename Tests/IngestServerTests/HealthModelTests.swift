@@ -1,4 +1,3 @@
-import ClusterCore
 import IngestAPI
 import Multiformats
 import Testing

@@ -1,6 +1,6 @@
-import ClusterCore
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Testing
 
 @testable import IngestServer

@@ -3,8 +3,8 @@ import IngestAPI
 import Pinset
 import Testing
 
-@testable import ClusterCore
 @testable import IngestServer
+@testable import PeerRuntime
 
 /// How requests are taken apart.
 struct RequestTests {

@@ -1,7 +1,6 @@
 import Foundation
 import Testing
 
-@testable import ClusterCore
 @testable import ingestd
 
 /// `docs/configuration.md` is what the code says.

@@ -6,7 +6,7 @@ import Multiformats
 import NIOCore
 import Testing
 
-@testable import ClusterCore
+@testable import ShardReading
 @testable import ingestd
 
 @Suite(.serialized) struct FileWalkTests {

@@ -1,5 +1,6 @@
 import Logging
 import Multiformats
+import PeerRuntime
 import ShardStorage
 
 /// The parts of a peer that writing and committing shards uses.

@@ -1,4 +1,5 @@
 import DatasetIndex
+import PeerRuntime
 import Pinset
 import PosixIO
 import ShardPlanner

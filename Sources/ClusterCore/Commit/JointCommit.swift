@@ -1,3 +1,4 @@
+import PeerRuntime
 import Pinset
 
 /// Pins the roots of several sealed uploads with one command, so that all become visible or none.

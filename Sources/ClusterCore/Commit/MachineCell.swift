@@ -1,3 +1,4 @@
+import PeerRuntime
 import Pinset
 import Synchronization
 

@@ -1,5 +1,6 @@
 import DatasetIndex
 import Multiformats
+import ShardReading
 import Spill
 
 /// Which blocks of some shards are live, and where their copies are. Calls may block.

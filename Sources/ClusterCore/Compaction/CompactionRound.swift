@@ -1,9 +1,11 @@
 import DatasetIndex
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
 import PosixIO
 import ShardPlanner
+import ShardReading
 import ShardStorage
 
 /// Performs the actions of one round of a `CompactionMachine`. One task uses it.

@@ -1,7 +1,9 @@
 import AsyncSupport
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
+import ShardReading
 import Synchronization
 
 /// Reclaims the space of blocks that no version uses, in the background and on request.

@@ -1,5 +1,6 @@
 import Foundation
 import Multiformats
+import PeerRuntime
 import Pinset
 
 /// The result of one request to another peer's peer port.

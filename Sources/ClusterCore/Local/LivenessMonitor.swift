@@ -1,6 +1,7 @@
 import AsyncSupport
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 import PosixIO
 import ShardPlanner

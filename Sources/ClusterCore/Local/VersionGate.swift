@@ -1,4 +1,5 @@
 import Logging
+import PeerRuntime
 import Pinset
 
 /// Raises the cluster version once every member supports a higher one (RFC 0015).

@@ -1,3 +1,4 @@
+import PeerRuntime
 import Pinset
 
 /// The configuration of a `LocalPeer`.

@@ -1,4 +1,5 @@
 import Logging
+import PeerRuntime
 import ShardStorage
 import Synchronization
 

@@ -1,4 +1,5 @@
 import NIOCore
+import ShardReading
 
 /// Access to fragment files on any peer.
 protocol FragmentFiles: Sendable {

@@ -3,6 +3,7 @@ import Multiformats
 import Pinset
 import PosixIO
 import ShardPlanner
+import ShardReading
 
 /// Reads each row of a coded shard from exactly k fragments. A fragment that fails is replaced
 /// from that row on, and is tried again only if the others fail too.

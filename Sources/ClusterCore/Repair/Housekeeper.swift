@@ -1,5 +1,6 @@
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 
 /// Proposes the periodic commands: version activation, time correction, expiry and cleanup.

@@ -1,6 +1,8 @@
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
+import ShardReading
 
 /// Reads the shards of a root that was added again, so that its previous shards can be released.
 ///

@@ -1,9 +1,11 @@
 import ErasureCoding
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
 import PosixIO
 import ShardPlanner
+import ShardReading
 import ShardStorage
 
 /// Produces the files of a repair. Every new file passes through intake, which verifies it against

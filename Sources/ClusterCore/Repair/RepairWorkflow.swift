@@ -1,4 +1,5 @@
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
 import ShardStorage

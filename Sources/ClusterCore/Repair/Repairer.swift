@@ -1,7 +1,9 @@
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
+import ShardReading
 import ShardStorage
 import Synchronization
 

@@ -1,6 +1,7 @@
 import Foundation
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 import PosixIO
 import ShardStorage

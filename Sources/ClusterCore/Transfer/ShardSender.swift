@@ -1,6 +1,7 @@
 import Logging
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
 import ShardPlanner
 import ShardStorage

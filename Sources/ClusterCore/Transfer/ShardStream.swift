@@ -1,5 +1,6 @@
 import Multiformats
 import NIOCore
+import PeerRuntime
 import ShardStorage
 import Synchronization
 

@@ -1,4 +1,5 @@
 import AsyncSupport
+import PeerRuntime
 import Pinset
 import ShardStorage
 import Synchronization

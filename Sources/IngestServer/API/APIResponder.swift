@@ -6,6 +6,7 @@ import Logging
 import Multiformats
 import NIOCore
 import Pinset
+import ShardReading
 import Telemetry
 
 /// Takes a request through routing, access control and its handler, and turns errors into responses.

@@ -2,6 +2,8 @@ import ClusterCore
 import ImportPipeline
 import Logging
 import Multiformats
+import PeerRuntime
+import ShardReading
 import ShardStorage
 import Telemetry
 import UploadService

@@ -1,6 +1,6 @@
-import ClusterCore
 import Foundation
 import IngestAPI
+import PeerRuntime
 import Pinset
 import UploadService
 

@@ -1,5 +1,5 @@
-import ClusterCore
 import Logging
+import PeerRuntime
 import Pinset
 import UploadService
 

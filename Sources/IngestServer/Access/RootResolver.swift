@@ -1,6 +1,6 @@
-import ClusterCore
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 
 /// Resolves a CID, or a pin name to its newest version.

@@ -1,8 +1,8 @@
-import ClusterCore
 import HTTPTypes
 import Hummingbird
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 import UploadService
 

@@ -1,10 +1,10 @@
-import ClusterCore
 import HTTPTypes
 import Hummingbird
 import Importer
 import IngestAPI
 import Multiformats
 import Pinset
+import ShardReading
 import UploadService
 
 /// Translates the writes of ipfs-cluster-ctl into requests of the native API.

@@ -1,7 +1,7 @@
-import ClusterCore
 import Importer
 import Multiformats
 import NIOCore
+import ShardReading
 
 /// What a request's path names, with its verified top block.
 struct Content: Sendable {

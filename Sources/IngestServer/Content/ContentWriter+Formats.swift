@@ -1,8 +1,8 @@
-import ClusterCore
 import Importer
 import IngestAPI
 import Multiformats
 import NIOCore
+import ShardReading
 
 /// Files, CARs and directory listings, from verified blocks.
 extension ContentWriter {

@@ -1,8 +1,8 @@
-import ClusterCore
 import Importer
 import IngestAPI
 import Multiformats
 import NIOCore
+import ShardReading
 
 extension ContentWriter {
     /// Writes a file or directory tree as a tar archive with one top-level entry.

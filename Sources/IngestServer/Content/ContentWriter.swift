@@ -1,6 +1,6 @@
-import ClusterCore
 import Hummingbird
 import NIOCore
+import ShardReading
 import Telemetry
 
 /// Writes a response body. It joins small pieces and passes large ones on without copying them.

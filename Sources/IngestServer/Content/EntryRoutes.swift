@@ -1,4 +1,3 @@
-import ClusterCore
 import HTTPTypes
 import Hummingbird
 import Importer
@@ -6,6 +5,7 @@ import IngestAPI
 import Multiformats
 import NIOCore
 import Pinset
+import ShardReading
 
 /// Lists directories in pages, with the type and size of each entry, for file browsers.
 struct EntryRoutes: Sendable {

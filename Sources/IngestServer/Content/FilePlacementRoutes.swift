@@ -5,7 +5,9 @@ import Importer
 import IngestAPI
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
+import ShardReading
 
 /// Reports where the files of a root are stored, and which of them are unavailable.
 struct FilePlacementRoutes: Sendable {

@@ -1,8 +1,8 @@
-import ClusterCore
 import Importer
 import IngestAPI
 import Multiformats
 import NIOCore
+import ShardReading
 import Spill
 
 /// Writes the response of Kubo's `ls`: one document sorted by name, or one document per entry.

@@ -1,4 +1,3 @@
-import ClusterCore
 import HTTPTypes
 import Hummingbird
 import IngestAPI
@@ -6,6 +5,7 @@ import Multiformats
 import NIOCore
 import NIOSSL
 import Pinset
+import ShardReading
 
 /// Content routing of the Delegated Routing V1 HTTP API. Any peer serves every block of the cluster,
 /// so a peer names itself as the provider.

@@ -7,11 +7,13 @@ import IngestAPI
 import Multiformats
 import NIOCore
 import NIOHTTP1
+import PeerRuntime
 import PeerTransport
 import Pinset
 import PosixIO
 import ReplicatedLog
 import ShardPlanner
+import ShardReading
 import ShardStorage
 import UploadService
 

@@ -1,11 +1,11 @@
 import AsyncHTTPClient
-import ClusterCore
 import Foundation
 import IngestAPI
 import Multiformats
 import NIOCore
 import NIOHTTP1
 import NIOSSL
+import PeerRuntime
 import UploadService
 
 /// Runs the fetch queue against the configured gateways.

@@ -4,6 +4,7 @@ import Hummingbird
 import IngestAPI
 import Logging
 import NIOCore
+import ShardReading
 import Telemetry
 
 /// The read-only listener: content and providers by CID, without tokens.

@@ -1,4 +1,3 @@
-import ClusterCore
 import EtcdSupervisor
 import IngestAPI
 import Multiformats

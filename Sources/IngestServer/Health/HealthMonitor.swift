@@ -3,6 +3,7 @@ import ClusterCore
 import ErasureCoding
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 import ReplicatedLog
 import ShardPlanner

@@ -1,5 +1,6 @@
 import ClusterCore
 import Multiformats
+import PeerRuntime
 import Pinset
 import ReplicatedLog
 

@@ -5,10 +5,12 @@ import IngestAPI
 import Logging
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
 import PosixIO
 import ServiceLifecycle
 import ShardPlanner
+import ShardReading
 import ShardStorage
 
 /// Serves `PeerRequest`s. TLS proves that a caller knows the cluster secret, and its certificate

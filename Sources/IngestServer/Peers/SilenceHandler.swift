@@ -1,4 +1,3 @@
-import ClusterCore
 import NIOCore
 import PeerTransport
 

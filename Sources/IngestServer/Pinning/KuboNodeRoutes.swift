@@ -1,9 +1,9 @@
-import ClusterCore
 import Foundation
 import HTTPTypes
 import Hummingbird
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 
 /// The `id` and `repo/stat` commands of Kubo's RPC API.

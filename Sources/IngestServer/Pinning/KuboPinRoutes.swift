@@ -1,10 +1,10 @@
-import ClusterCore
 import HTTPTypes
 import Hummingbird
 import Importer
 import IngestAPI
 import Multiformats
 import Pinset
+import ShardReading
 import UploadService
 
 /// The `pin` commands of Kubo's RPC API.

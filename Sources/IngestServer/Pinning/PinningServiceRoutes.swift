@@ -1,4 +1,3 @@
-import ClusterCore
 import HTTPTypes
 import Hummingbird
 import IngestAPI

@@ -1,7 +1,7 @@
-import ClusterCore
 import HTTPTypes
 import Hummingbird
 import IngestAPI
+import PeerRuntime
 
 /// Lets a handler see everything that any peer has acknowledged.
 ///

@@ -2,6 +2,7 @@ import ClusterCore
 import Hummingbird
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
 

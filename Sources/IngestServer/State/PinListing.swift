@@ -1,8 +1,8 @@
-import ClusterCore
 import HTTPTypes
 import Hummingbird
 import IngestAPI
 import NIOCore
+import PeerRuntime
 import Pinset
 
 /// Lists pins as JSON lines, in slices so that the log never waits long.

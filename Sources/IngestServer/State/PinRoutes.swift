@@ -5,6 +5,7 @@ import Hummingbird
 import IngestAPI
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
 import UploadService

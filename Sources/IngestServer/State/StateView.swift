@@ -1,6 +1,7 @@
 import ClusterCore
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 
 /// Opens the view of the state that a query selects.

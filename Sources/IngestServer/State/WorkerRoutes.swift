@@ -1,7 +1,7 @@
-import ClusterCore
 import HTTPTypes
 import Hummingbird
 import IngestAPI
+import PeerRuntime
 import Pinset
 
 /// Lists the background workers of this peer.

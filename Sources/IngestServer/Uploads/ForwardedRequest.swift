@@ -1,6 +1,5 @@
 import AsyncAlgorithms
 import AsyncHTTPClient
-import ClusterCore
 import HTTPTypes
 import Hummingbird
 import NIOCore

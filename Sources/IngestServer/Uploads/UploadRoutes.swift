@@ -1,9 +1,9 @@
 import AsyncSupport
-import ClusterCore
 import HTTPTypes
 import Hummingbird
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
 import Telemetry

@@ -1,9 +1,9 @@
 import AsyncSupport
-import ClusterCore
 import ImportPipeline
 import IngestAPI
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
 import PosixIO
 import ShardPlanner

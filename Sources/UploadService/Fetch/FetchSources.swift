@@ -1,8 +1,9 @@
 import AsyncSupport
-import ClusterCore
 import IngestAPI
 import Multiformats
 import NIOCore
+import PeerRuntime
+import ShardReading
 
 /// Obtains each block of a fetch from this cluster or from the first gateway that has it.
 final class FetchSources {

@@ -1,8 +1,8 @@
 import AsyncSupport
-import ClusterCore
 import IngestAPI
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
 import ShardStorage

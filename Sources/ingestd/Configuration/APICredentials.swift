@@ -1,5 +1,4 @@
 import ArgumentParser
-import ClusterCore
 import Foundation
 import PeerTransport
 import PosixIO

@@ -1,7 +1,7 @@
-import ClusterCore
 import EtcdSupervisor
 import IngestAPI
 import NIOSSL
+import PeerRuntime
 import PeerTransport
 
 /// What makes a daemon one of several.

@@ -1,5 +1,5 @@
-import ClusterCore
 import IngestAPI
+import PeerRuntime
 import PeerTransport
 
 extension ClusterSecret {

@@ -1,6 +1,6 @@
-import ClusterCore
 import IngestServer
 import Logging
+import PeerRuntime
 import Pinset
 
 /// Why the daemon cannot be configured as asked.

@@ -1,4 +1,4 @@
-import ClusterCore
+import PeerRuntime
 
 extension Setting {
     /// The `timers` section.

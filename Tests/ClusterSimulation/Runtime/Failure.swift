@@ -1,4 +1,5 @@
 import ClusterCore
+import PeerRuntime
 import Pinset
 
 /// An error that a simulated process can handle.

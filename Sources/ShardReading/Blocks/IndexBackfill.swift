@@ -2,6 +2,7 @@ import AsyncSupport
 import DatasetIndex
 import Logging
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
 

@@ -3,6 +3,7 @@ import Importer
 import Logging
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
 import PosixIO
 

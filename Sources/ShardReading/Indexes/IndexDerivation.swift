@@ -2,6 +2,7 @@ import DatasetIndex
 import Importer
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
 import PosixIO
 import ShardPlanner

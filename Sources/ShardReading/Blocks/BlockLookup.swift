@@ -1,6 +1,7 @@
 import Importer
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
 import ShardPlanner
 

@@ -1,6 +1,7 @@
 import AsyncSupport
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
 import ShardStorage
 
