@@ -61,7 +61,7 @@ package struct LeafEncoder: Sendable {
         return try hasher.cid(version: version, codec: codec, prefix, chunk, suffix)
     }
 
-    /// The CIDs of several leaf blocks. With sha2-256, they are hashed two at a time.
+    /// The CIDs of several leaf blocks. With sha2-256, they are hashed in parallel lanes.
     package func cids(of blocks: [BatchSHA256.Parts], hasher: BlockHasher) throws -> [CID] {
         guard hasher.function == .sha2_256 else {
             return try blocks.map { try cid($0.prefix, $0.payload, $0.suffix, hasher: hasher) }

@@ -1,6 +1,6 @@
 import CSHA256
 
-/// SHA-256 of several messages, two at a time on processors with SHA-NI.
+/// SHA-256 of several messages, 16 at a time with AVX-512 and two at a time with SHA-NI.
 package enum BatchSHA256 {
     /// A message that is the concatenation of three buffers, such as a framed chunk.
     package typealias Parts = (
@@ -8,25 +8,25 @@ package enum BatchSHA256 {
         suffix: UnsafeRawBufferPointer
     )
 
+    package static var defaultFeatures: UInt32 { ingestd_sha256_default_features() }
+
+    /// The number of messages that a batch needs for full speed: 16 with AVX-512, otherwise 2.
+    package static let laneCount = max(2, ingestd_sha256_lanes_used(defaultFeatures, 16))
+
     package static func digests(of messages: [UnsafeRawBufferPointer]) -> [[UInt8]] {
         let empty = UnsafeRawBufferPointer(start: nil, count: 0)
         return digests(ofParts: messages.map { (empty, $0, empty) })
     }
 
-    package static func digests(ofParts messages: [Parts]) -> [[UInt8]] {
-        digests(ofParts: messages, using: ingestd_sha256_batch)
-    }
-
-    static func digests(
-        ofParts messages: [Parts],
-        using kernel: (UnsafePointer<ingestd_sha256_message>?, Int, UnsafeMutableRawPointer?) ->
-            Void
+    /// - Parameter features: The processor features to use; all must be available.
+    package static func digests(
+        ofParts messages: [Parts], features: UInt32 = defaultFeatures
     ) -> [[UInt8]] {
         let inputs = messages.map {
             ingestd_sha256_message(parts: (part($0.prefix), part($0.payload), part($0.suffix)))
         }
         return withUnsafeTemporaryAllocation(byteCount: 32 * inputs.count, alignment: 8) { output in
-            kernel(inputs, inputs.count, output.baseAddress)
+            ingestd_sha256_batch(features, inputs, inputs.count, output.baseAddress)
             return stride(from: 0, to: 32 * inputs.count, by: 32).map {
                 Array(output[$0..<$0 + 32])
             }

@@ -23,7 +23,18 @@ struct BatchSHA256Tests {
     }
 
     @Test func batchesOfAnySizeKeepTheirOrder() {
-        for count in 0...9 { compare((0..<count).map { (3, $0 * 2711 % 5000, 2) }) }
+        for count in 0...35 { compare((0..<count).map { (3, $0 * 2711 % 5000, 2) }) }
+    }
+
+    @Test func smallBatchesUseANarrowerKernel() {
+        let (sha, avx512) = (INGESTD_SHA256_SHA_NI, INGESTD_SHA256_AVX512)
+        func lanes(_ features: UInt32) -> [Int] {
+            [0, 1, 3, 8, 9, 40].map { ingestd_sha256_lanes_used(features, $0) }
+        }
+        #expect(lanes(sha | avx512) == [0, 1, 2, 2, 9, 16])
+        #expect(lanes(avx512) == [0, 1, 1, 8, 9, 16])
+        #expect(lanes(sha) == [0, 1, 2, 2, 2, 2])
+        #expect(lanes(0) == [0, 1, 1, 1, 1, 1])
     }
 
     private func compare(_ lengths: [(Int, Int, Int)]) {
@@ -42,10 +53,11 @@ struct BatchSHA256Tests {
                 expected.append(digest)
             }
             #expect(BatchSHA256.digests(ofParts: messages) == expected)
-            guard ingestd_sha256_can_interleave() else { return }
-            let interleaved = BatchSHA256.digests(
-                ofParts: messages, using: ingestd_sha256_interleaved)
-            #expect(interleaved == expected, "\(lengths)")
+            let available = ingestd_sha256_available_features()
+            for features in 0...available where features & ~available == 0 {
+                let digests = BatchSHA256.digests(ofParts: messages, features: features)
+                #expect(digests == expected, "features \(features), lengths \(lengths)")
+            }
         }
     }
 }
