@@ -13,6 +13,17 @@ package enum BatchSHA256 {
     /// The number of messages that a batch needs for full speed: 16 with AVX-512, otherwise 2.
     package static let laneCount = max(2, ingestd_sha256_lanes_used(defaultFeatures, 16))
 
+    package static let usualBatchByteCount = 2 << 20
+
+    /// How many bytes to hash together: 4 MiB if that fills more lanes, otherwise 2 MiB.
+    ///
+    /// Blocks above 512 KiB would need more memory than a stream has, so they use two lanes.
+    package static func batchByteCount(blockByteCount: Int, laneCount: Int = laneCount) -> Int {
+        let needsMore =
+            blockByteCount <= 512 << 10 && laneCount * blockByteCount > usualBatchByteCount
+        return needsMore ? 2 * usualBatchByteCount : usualBatchByteCount
+    }
+
     package static func digests(of messages: [UnsafeRawBufferPointer]) -> [[UInt8]] {
         let empty = UnsafeRawBufferPointer(start: nil, count: 0)
         return digests(ofParts: messages.map { (empty, $0, empty) })

@@ -14,8 +14,6 @@ extension CARReader.Section: VerifiableBlock {
 package struct BlockBatch<Block: VerifiableBlock> {
     /// Bounds the bookkeeping for tiny blocks.
     package static var maximumBlockCount: Int { 1024 }
-    /// Sixteen blocks of 256 KiB. A full batch exceeds this by less than its last block.
-    package static var maximumByteCount: Int { 4 << 20 }
     /// Enough work to justify a hand-off to another thread.
     private static var minimumByteCount: Int { 1 << 20 }
     /// Bounds the recursion that borrows the bytes of the blocks.
@@ -32,9 +30,15 @@ package struct BlockBatch<Block: VerifiableBlock> {
 
     package var isEmpty: Bool { blocks.isEmpty }
 
+    /// `BatchSHA256.batchByteCount` for the mean size of the blocks so far.
+    package var preferredByteCount: Int {
+        BatchSHA256.batchByteCount(
+            blockByteCount: byteCount / max(1, blocks.count), laneCount: laneCount)
+    }
+
     /// Whether a caller that collects blocks from a stream should verify them now.
     package var isFull: Bool {
-        blocks.count >= Self.maximumBlockCount || byteCount >= Self.maximumByteCount
+        blocks.count >= Self.maximumBlockCount || byteCount >= preferredByteCount
             || (blocks.count >= laneCount && byteCount >= Self.minimumByteCount)
     }
 

@@ -33,7 +33,8 @@ struct BlockBatchTests {
 
     @Test(arguments: [
         (laneCount: 16, blockByteCount: 256 << 10, blockCount: 16),
-        (laneCount: 16, blockByteCount: 1 << 20, blockCount: 4),
+        (laneCount: 16, blockByteCount: 1 << 20, blockCount: 2),
+        (laneCount: 16, blockByteCount: 400 << 10, blockCount: 11),
         (laneCount: 16, blockByteCount: 10, blockCount: 1024),
         (laneCount: 2, blockByteCount: 256 << 10, blockCount: 4),
         (laneCount: 2, blockByteCount: 1 << 20, blockCount: 2),
