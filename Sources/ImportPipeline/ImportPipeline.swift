@@ -23,6 +23,7 @@ package final class ImportPipeline {
     private let sink: any BlockSink
     private let finder: any ChunkBoundaryFinder
     private let leafEncoder: LeafEncoder
+    private let laneCount: Int
     private var importer: TreeImporter
     private let spool: OutputSpool
 
@@ -54,7 +55,8 @@ package final class ImportPipeline {
 
     package init(
         options: ImportOptions, sink: any BlockSink, scratch: any ScratchSpace,
-        workers: WorkerPool, slabs: SlabPool, isRecorded: Bool = false
+        workers: WorkerPool, slabs: SlabPool, isRecorded: Bool = false,
+        laneCount: Int = BatchSHA256.laneCount
     ) throws {
         self.options = options
         self.sink = sink
@@ -62,6 +64,7 @@ package final class ImportPipeline {
         self.slabs = slabs
         finder = options.chunker.makeBoundaryFinder()
         leafEncoder = LeafEncoder(options)
+        self.laneCount = options.hashFunction == .sha2_256 ? laneCount : 1
         let spool = OutputSpool(scratch: scratch)
         self.spool = spool
         records = isRecorded ? [] : nil
@@ -292,15 +295,14 @@ package final class ImportPipeline {
     }
 
     private func updateUsableEnd() {
+        let byteCount = SlabPool.usableByteCount(
+            maximumChunkByteCount: options.chunker.maximumChunkByteCount, laneCount: laneCount)
         guard case .size(let chunkByteCount) = options.chunker.kind else {
-            usableEnd = max(SlabPool.usualByteCount, 2 * options.chunker.maximumChunkByteCount)
-            usableEnd = min(usableEnd, current.buffer.byteCount)
+            usableEnd = byteCount
             return
         }
         // Whole chunks only: a chunk that straddled two slabs would be copied. Of large ones as many as the
         // slab holds: a slab that was just begun must have room for the next file whatever one run brought.
-        let isLarge = chunkByteCount > SlabPool.usualByteCount / 2
-        let byteCount = isLarge ? current.buffer.byteCount : SlabPool.usualByteCount
         let chunkCount = max(0, byteCount - pendingOffset) / chunkByteCount
         usableEnd = pendingOffset + chunkCount * chunkByteCount
     }
@@ -332,7 +334,8 @@ package final class ImportPipeline {
 
     private func submitCurrent() {
         inFlight.append(current)
-        current.submit(to: workers, encoder: leafEncoder, function: options.hashFunction)
+        current.submit(
+            to: workers, encoder: leafEncoder, function: options.hashFunction, laneCount: laneCount)
     }
 
     private func cutChunks(isFinal: Bool) throws {

@@ -66,8 +66,10 @@ package final class Slab: @unchecked Sendable {
     }
 
     /// Hands the chunks to a worker. Until `hashed()` has returned, nobody else may touch the slab.
-    func submit(to workers: WorkerPool, encoder: LeafEncoder, function: HashFunction) {
-        hashing = workers.start { [self] in try hashChunks(encoder, function) }
+    func submit(
+        to workers: WorkerPool, encoder: LeafEncoder, function: HashFunction, laneCount: Int
+    ) {
+        hashing = workers.start { [self] in try hashChunks(encoder, function, laneCount) }
     }
 
     /// Waits until the worker is done with the slab.
@@ -101,7 +103,9 @@ package final class Slab: @unchecked Sendable {
     /// Chunks that are hashed together, at most.
     private static let batchChunkCount = 64
 
-    private func hashChunks(_ encoder: LeafEncoder, _ function: HashFunction) throws {
+    private func hashChunks(_ encoder: LeafEncoder, _ function: HashFunction, _ laneCount: Int)
+        throws
+    {
         let hasher = try BlockHasher(function)
         let width = LeafEncoder.maximumFrameByteCount
         let frames = UnsafeMutableRawBufferPointer.allocate(
@@ -110,7 +114,7 @@ package final class Slab: @unchecked Sendable {
         cids.reserveCapacity(chunks.count)
         var filledEnd = 0
         while cids.count < chunks.count {
-            let batch = nextBatch()
+            let batch = nextBatch(laneCount: laneCount)
             if let last = batch.last, last.offset + last.byteCount > filledEnd {
                 filledEnd = max(
                     last.offset + last.byteCount, filledEnd + Self.smallestFillByteCount)
@@ -125,12 +129,12 @@ package final class Slab: @unchecked Sendable {
         }
     }
 
-    /// Large chunks that must be read first go in pairs, so that they are hashed while cached.
-    private func nextBatch() -> ArraySlice<Chunk> {
+    /// Large chunks that must be read first go one per lane, so that they are hashed while cached.
+    private func nextBatch(laneCount: Int) -> ArraySlice<Chunk> {
         let rest = chunks[cids.count...]
         guard !fills.isEmpty else { return rest.prefix(Self.batchChunkCount) }
         let pairCount = max(1, Self.smallestFillByteCount / max(1, chunks[cids.count].byteCount))
-        return rest.prefix(min(2 * pairCount, Self.batchChunkCount))
+        return rest.prefix(min(max(laneCount, 2 * pairCount), Self.batchChunkCount))
     }
 }
 

@@ -7,7 +7,6 @@ import PosixIO
 package struct VerifiedArchive {
     /// Bytes that have arrived and not been taken.
     private static let windowByteCount = 8 << 20
-    private static let batchByteCount = 256 << 10
 
     private struct Batch {
         let sections: [CARReader.Section]
@@ -19,8 +18,7 @@ package struct VerifiedArchive {
     private let workers: WorkerPool
     private let meter: ProgressMeter
     private var reader = CARReader()
-    private var collected: [CARReader.Section] = []
-    private var collectedByteCount = 0
+    private var collected = BlockBatch<CARReader.Section>()
     private var underWay: [Batch] = []
     private var waitingByteCount = 0
     private var isEnded = false
@@ -59,51 +57,22 @@ package struct VerifiedArchive {
             let events = try piece.withBytes { try reader.feed($0) }
             for case .section(let section) in events {
                 collected.append(section)
-                collectedByteCount += section.block.count + section.cid.byteCount
+                if collected.isFull { submit() }
             }
-            if collected.count >= 2, collectedByteCount >= Self.batchByteCount { submit() }
         }
     }
 
     private mutating func submit() {
-        let (sections, byteCount) = (collected, collectedByteCount)
-        (collected, collectedByteCount) = ([], 0)
+        let batch = collected
+        collected = BlockBatch()
+        // CIDs count too, so that the window also bounds an archive of empty blocks.
+        let byteCount = batch.blocks.reduce(batch.byteCount) { $0 + $1.cid.byteCount }
         waitingByteCount += byteCount
+        let verification: Completion<Void> = workers.start {
+            guard let corrupt = try batch.firstMismatch() else { return }
+            throw VerificationError.wrongBytes(corrupt.cid)
+        }
         underWay.append(
-            Batch(
-                sections: sections, byteCount: byteCount,
-                verification: workers.start { try Self.verify(sections) }))
-    }
-
-    /// Hashes SHA-256 blocks in pairs, which is faster than one after the other.
-    private static func verify(_ sections: [CARReader.Section]) throws {
-        let verifier = BlockVerifier()
-        var unpaired: CARReader.Section?
-        for section in sections {
-            if section.cid.hashFunction != .sha2_256 || section.cid.digestByteCount != 32 {
-                try verify(section, with: verifier)
-            } else if let first = unpaired.take() {
-                try verifyPair(first, section)
-            } else {
-                unpaired = section
-            }
-        }
-        if let unpaired { try verify(unpaired, with: verifier) }
-    }
-
-    private static func verify(_ section: CARReader.Section, with verifier: BlockVerifier) throws {
-        let isIntact = try section.block.withUnsafeBytes { try verifier.verify(section.cid, $0) }
-        guard isIntact else { throw VerificationError.wrongBytes(section.cid) }
-    }
-
-    private static func verifyPair(_ first: CARReader.Section, _ second: CARReader.Section) throws {
-        let digests = first.block.withUnsafeBytes { one in
-            second.block.withUnsafeBytes { BatchSHA256.digests(of: [one, $0]) }
-        }
-        for (cid, digest) in zip([first.cid, second.cid], digests) {
-            guard cid.withDigest({ $0.elementsEqual(digest) }) else {
-                throw VerificationError.wrongBytes(cid)
-            }
-        }
+            Batch(sections: batch.blocks, byteCount: byteCount, verification: verification))
     }
 }

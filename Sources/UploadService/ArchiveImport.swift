@@ -19,7 +19,7 @@ final class ArchiveImport {
     private let scratch: any ScratchSpace
     private var reader = CARReader()
     private var completeness: CARImport?
-    private var batch = SectionBatch()
+    private var batch = BlockBatch<CARReader.Section>()
     /// The previous batch, which is verified while `batch` fills.
     private var verifying: OneShot<[CARReader.Section], any Error>?
     /// Encoded `ArchiveRecord`s since the last checkpoint; `nil` when nobody wants them.
@@ -66,9 +66,16 @@ final class ArchiveImport {
     /// Starts verifying the current batch and stores the previous one.
     private func submitBatch() async throws {
         let (previous, full) = (verifying, batch)
-        batch = SectionBatch()
-        verifying = full.isEmpty ? nil : hashers.start { try full.verified() }
+        batch = BlockBatch()
+        verifying = full.isEmpty ? nil : hashers.start { try Self.verified(full) }
         for section in try await previous?.value() ?? [] { try await store(section) }
+    }
+
+    private static func verified(_ batch: BlockBatch<CARReader.Section>) throws -> [CARReader
+        .Section]
+    {
+        guard let corrupt = try batch.firstMismatch() else { return batch.blocks }
+        throw ArchiveContentError.wrongHash(corrupt.cid, offset: corrupt.offset)
     }
 
     private func drain() async throws {

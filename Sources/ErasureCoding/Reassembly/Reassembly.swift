@@ -52,20 +52,18 @@ package struct Reassembly {
     }
 
     private func decode(into output: FileDescriptor) throws {
-        let verifier = BlockVerifier()
         var reader = CARReader(blockLimit: CARReader.maximumSectionByteCount)
         var last: CID?
         for row in 0..<trailer.layout.rowCount {
             let bytes = try decode(row: row)
             let events = try bytes.withUnsafeBytes { try reader.feed($0) }
-            for case .section(let section) in events {
-                guard try section.block.withUnsafeBytes({ try verifier.verify(section.cid, $0) })
-                else {
-                    throw ReassemblyError.wrongContent(
-                        reason: "block \(section.cid) does not match its CID")
-                }
-                last = section.cid
+            var batch = BlockBatch<CARReader.Section>()
+            for case .section(let section) in events { batch.append(section) }
+            if let corrupt = try batch.firstMismatch() {
+                throw ReassemblyError.wrongContent(
+                    reason: "block \(corrupt.cid) does not match its CID")
             }
+            last = batch.blocks.last?.cid ?? last
             try output.writeAll(bytes, at: trailer.layout.shardRange(row: row).lowerBound)
         }
         try reader.finish()

@@ -15,7 +15,7 @@ package final class BlockStream {
         case separate(ByteBuffer)
     }
 
-    private static let batchByteCount = 2 << 20
+    private static let batchByteCount = BatchSHA256.usualBatchByteCount
     /// The batch size when there is no memory for read-ahead.
     private static let smallBatchByteCount = 256 << 10
     /// Counts the gaps that coalescing reads, and limits the number of tiny blocks in a batch.
@@ -31,6 +31,8 @@ package final class BlockStream {
     private var batches: [Batch] = []
     /// Grows with each batch consumed, so that a stalled client holds little.
     private var window = 6
+    /// The size of the last batch, as a multiple of `batchByteCount`. Larger batches are fewer.
+    private var scale = 1
     private var current: HeldBatch?
     private var last: LastBlock?
     private var isAbandoned = false
@@ -155,11 +157,11 @@ package final class BlockStream {
     private func startBatches() async throws {
         try Task.checkCancellation()
         let budget = dataset.reader.budget
-        // A batch of a coded shard is split among k peers, and small requests cost more CPU per byte.
-        let scale = min(dataset.hints.stripeWidth, Self.maximumBatchScale)
         while batches.count < window / scale {
             if planned.isEmpty { planned = try await planner.plan() }
             if planned.isEmpty { return }
+            scale = Self.batchScale(
+                for: planned.lazy.map(\.byteCount), stripeWidth: dataset.hints.stripeWidth)
             let full = nextBatch(reaching: scale * Self.batchByteCount)
             if let memory = budget.reserveAhead(full.byteCount) {
                 start(full.blockCount, memory: memory)
@@ -170,6 +172,17 @@ package final class BlockStream {
                 return
             }
         }
+    }
+
+    /// The size of the batch that begins with these blocks, as a multiple of `batchByteCount`.
+    static func batchScale(
+        for blockByteCounts: some Sequence<Int>, stripeWidth: Int,
+        laneCount: Int = BatchSHA256.laneCount
+    ) -> Int {
+        let hashed = BatchSHA256.batchByteCount(
+            blockByteCount: blockByteCounts.prefix(laneCount).max() ?? 0, laneCount: laneCount)
+        // A batch of a coded shard is split among k peers, and small requests cost more CPU per byte.
+        return min(max(stripeWidth, hashed / batchByteCount), maximumBatchScale)
     }
 
     private func nextBatch(reaching limit: Int) -> (blockCount: Int, byteCount: Int) {

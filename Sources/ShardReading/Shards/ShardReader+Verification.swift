@@ -27,7 +27,7 @@ extension ShardReader {
     typealias Check = @Sendable ([(number: Int, fetched: Fetched)]) throws -> [Bool]
     typealias Verified = Result<ByteBuffer, ReadFailure>
 
-    /// Reads blocks and verifies them against their CIDs. A batch of about 2 MiB is efficient.
+    /// Reads blocks and verifies them against their CIDs. A batch of 2 to 4 MiB is efficient.
     package func blocks(_ wanted: [LocatedBlock]) async throws -> [ByteBuffer] {
         try zip(wanted, await outcomes(of: wanted)).map { block, outcome in
             try outcome.mapError { $0.error(for: block.cid) }.get()
@@ -129,23 +129,23 @@ extension ShardReader {
             $0.fetched.cached?.isVerified($0.block.cid, at: $0.block.range) == true
         }
         let unknown = blocks.indices.filter { !verdicts[$0] }
-        let batched = unknown.filter { blocks[$0].block.cid.hashFunction == .sha2_256 }
-        let digests = batched.map { blocks[$0].fetched.bytes }.withReadableBytes {
-            BatchSHA256.digests(of: $0)
-        }
-        for (number, digest) in zip(batched, digests) {
-            verdicts[number] = blocks[number].block.cid.withDigest { $0.elementsEqual(digest) }
-        }
-        let verifier = BlockVerifier()
-        for number in unknown {
+        let batch = BlockBatch(
+            unknown.map { FetchedBlock(cid: blocks[$0].block.cid, bytes: blocks[$0].fetched.bytes) }
+        )
+        for (number, isIntact) in zip(unknown, try batch.verdicts()) {
             let (block, fetched) = blocks[number]
-            if block.cid.hashFunction != .sha2_256 {
-                verdicts[number] = try fetched.bytes.withUnsafeReadableBytes {
-                    try verifier.verify(block.cid, $0)
-                }
-            }
-            fetched.cached?.record(block.cid, at: block.range, isIntact: verdicts[number])
+            verdicts[number] = isIntact
+            fetched.cached?.record(block.cid, at: block.range, isIntact: isIntact)
         }
         return verdicts
+    }
+}
+
+private struct FetchedBlock: VerifiableBlock {
+    let cid: CID
+    let bytes: ByteBuffer
+
+    func withBytes<Value>(_ body: (UnsafeRawBufferPointer) -> Value) -> Value {
+        bytes.withUnsafeReadableBytes(body)
     }
 }

@@ -25,6 +25,8 @@ final class SegmentWriter {
     private let pool: SegmentPool
     private let workers: WorkerPool
     private var current: AlignedBuffer
+    /// The successor of `current`, if `reserveNextSegment` has chosen it.
+    private var next: AlignedBuffer?
     private var filledByteCount = 0
     /// Length of the file up to the start of `current`.
     private var writtenByteCount = 0
@@ -96,6 +98,16 @@ final class SegmentWriter {
             filledByteCount = rest.count
         }
         return rest
+    }
+
+    /// Takes the next segment early, so that the open one stays unchanged until the next is full too.
+    ///
+    /// - Returns: `false` if the open segment is the only one available.
+    func reserveNextSegment() async throws -> Bool {
+        guard next == nil else { return true }
+        if inFlight.count < Self.inFlightLimit { next = takeSpareUnlessOneIsWritten() }
+        if next == nil, !inFlight.isEmpty { next = try await settleOldest() }
+        return next != nil
     }
 
     /// Makes all durable that fills whole units of the alignment.
@@ -187,13 +199,22 @@ final class SegmentWriter {
 
     private func turnSegment() async throws {
         try await writeCurrent()
-        let mustWait = inFlight.count > Self.inFlightLimit
-        if !mustWait, !inFlight[0].completion.isDone, let spare = pool.takeSpare() {
-            spareCount += 1
-            current = spare
+        if next == nil, inFlight.count <= Self.inFlightLimit {
+            next = takeSpareUnlessOneIsWritten()
+        }
+        if let segment = next.take() {
+            current = segment
         } else {
             current = try await settleOldest()
         }
+    }
+
+    private func takeSpareUnlessOneIsWritten() -> AlignedBuffer? {
+        guard inFlight.first?.completion.isDone != true, let spare = pool.takeSpare() else {
+            return nil
+        }
+        spareCount += 1
+        return spare
     }
 
     /// Hands the open segment to a worker. `current` must be replaced before more is appended.

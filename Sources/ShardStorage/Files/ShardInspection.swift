@@ -11,11 +11,10 @@ import ShardPlanner
 ///
 /// `@unchecked Sendable`: one task at a time uses it.
 package final class ShardInspection: @unchecked Sendable {
-    /// Holds the largest section, or two blocks of 1 MiB.
-    private static let windowByteCount = SegmentPool.segmentByteCount
-
     private let file: ShardFile
     private let description: ShardDescription
+    /// Holds the largest section, or one batch of blocks with their section heads.
+    private let windowByteCount: Int
     private let reader: ShardFileReader
     private var order: ShardOrder
     private var entries = IndexDigest()
@@ -23,10 +22,16 @@ package final class ShardInspection: @unchecked Sendable {
 
     /// - Parameter description: What the state says of the shard.
     /// - Throws: `ShardFileError` where the file is damaged at first sight, and what keeps it from being read.
-    package init(_ file: ShardFile, _ description: ShardDescription) throws {
+    package init(
+        _ file: ShardFile, _ description: ShardDescription, laneCount: Int = BatchSHA256.laneCount
+    ) throws {
         self.file = file
         self.description = description
-        reader = file.makeReader().resized(to: min(file.byteCount, Self.windowByteCount))
+        let batchByteCount = BatchSHA256.batchByteCount(
+            blockByteCount: file.byteCount / max(1, description.blockCount), laneCount: laneCount)
+        windowByteCount = max(
+            SegmentPool.segmentByteCount, batchByteCount + SegmentWriter.alignment)
+        reader = file.makeReader().resized(to: min(file.byteCount, windowByteCount))
         order = ShardOrder(blockCount: description.blockCount)
         position = file.payloadRange.lowerBound
         guard file.byteCount == description.fileByteCount else {
@@ -58,7 +63,7 @@ package final class ShardInspection: @unchecked Sendable {
         guard position < end else { return 0 }
         let start = max(position, ShardFormat.firstSectionOffset)
         let window = try readingDisk {
-            try reader.read(start..<min(end, start + Self.windowByteCount))
+            try reader.read(start..<min(end, start + windowByteCount))
         }
         let previous = position
         do {
@@ -73,20 +78,20 @@ package final class ShardInspection: @unchecked Sendable {
 
     /// Verifies the complete sections in `window` and returns their total length.
     private func checkSections(in window: UnsafeRawBufferPointer, at start: Int) throws -> Int {
-        var sections = UnverifiedSections()
+        var sections = BlockBatch<BorrowedSection>()
         var rest = window
         var offset = UInt64(start - ShardFormat.payloadOffset)
         while let head = try ShardSectionHead.parse(rest, offset: offset) {
             let end = head.byteCount + head.blockByteCount
             guard end <= rest.count else { break }
             let block = UnsafeRawBufferPointer(rebasing: rest[head.byteCount..<end])
-            sections.append(head.cid, block, offset: offset)
+            sections.append(BorrowedSection(cid: head.cid, block: block, offset: offset))
             _ = try order.take(head.cid)
             head.cid.withDigest { entries.add(head.cid.hashFunction, $0, offset: offset) }
             rest = UnsafeRawBufferPointer(rebasing: rest[end...])
             offset += UInt64(end)
         }
-        guard sections.count > 0 else { throw ShardContentError.truncated(offset: offset) }
+        guard !sections.isEmpty else { throw ShardContentError.truncated(offset: offset) }
         try sections.verify()
         return window.count - rest.count
     }

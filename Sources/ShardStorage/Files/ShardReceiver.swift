@@ -5,7 +5,7 @@ import ShardPlanner
 
 /// Verifies an incoming shard and writes the same file that the sender has. One task uses it.
 ///
-/// Each block is copied once, into the writer's segment, and hashed there before the segment is written.
+/// Each block is copied once, into the writer's segment, and hashed there before the segment is reused.
 package final class ShardReceiver {
     /// Returns the current reservation, given the number of bytes that the file needs.
     package typealias ReservationLookup = @Sendable (_ neededByteCount: Int) async throws -> Int
@@ -17,29 +17,33 @@ package final class ShardReceiver {
         case finalFrame
     }
 
-    /// Bounds the bookkeeping for a segment of tiny blocks.
-    private static let batchLimit = 1024
+    private typealias Batch = BlockBatch<BorrowedSection>
 
     private let framing: ShardFraming
     private let writer: ShardWriter
     private let hashers: WorkerPool
+    private let laneCount: Int
     private let reservation: ReservationLookup?
     private var phase: Phase
     private var headerReader = CARReader()
     private var order: ShardOrder
-    private var unverified = UnverifiedSections()
+    private var unverified: Batch
+    /// Whether `unverified` begins in the previous segment.
+    private var spansTwoSegments = false
     /// The received part of a section head or of the final frame.
     private var partial: [UInt8] = []
 
     /// - Parameter reservation: Consulted when the file outgrows `writer.reservedByteCount`.
     package init(
         _ framing: ShardFraming, writer: ShardWriter, hashers: WorkerPool,
-        reservation: ReservationLookup? = nil
+        laneCount: Int = BatchSHA256.laneCount, reservation: ReservationLookup? = nil
     ) {
         self.framing = framing
         self.writer = writer
         self.hashers = hashers
+        self.laneCount = laneCount
         self.reservation = reservation
+        unverified = Batch(laneCount: laneCount)
         switch framing {
         case .archive(let shard, let blockCount):
             phase = .header(shard)
@@ -159,16 +163,30 @@ package final class ShardReceiver {
     private func beginSection(_ head: ShardSectionHead) async throws {
         let kind = try order.take(head.cid)
         try await reserve(ShardFormat.byteCount(of: head.cid, blockByteCount: head.blockByteCount))
-        if !writer.segmentFits(head) || unverified.count >= Self.batchLimit { try await verify() }
+        if unverified.blocks.count >= Batch.maximumBlockCount { try await verify() }
+        if !writer.segmentFits(head) { try await leaveSegment() }
         let start = offset
         let space = try await writer.allocateSection(head, isListNode: kind == .listNode)
-        unverified.append(head.cid, UnsafeRawBufferPointer(space), offset: start)
+        unverified.append(
+            BorrowedSection(cid: head.cid, block: UnsafeRawBufferPointer(space), offset: start))
         if !space.isEmpty { phase = .block(head, unfilled: space) }
+    }
+
+    /// Verifies the batch, unless it needs the blocks of one more segment to fill the lanes.
+    private func leaveSegment() async throws {
+        if !spansTwoSegments, unverified.preferredByteCount > SegmentPool.segmentByteCount,
+            try await writer.retainSegment()
+        {
+            spansTwoSegments = true
+        } else {
+            try await verify()
+        }
     }
 
     private func verify() async throws {
         let sections = unverified
-        unverified = UnverifiedSections()
+        unverified = Batch(laneCount: laneCount)
+        spansTwoSegments = false
         try await hashers.run { try sections.verify() }
     }
 

@@ -145,6 +145,11 @@ package final class ShardWriter {
         section.byteCount + section.blockByteCount <= segments.room
     }
 
+    /// Keeps the sections of the open segment valid until the next segment is full too.
+    ///
+    /// - Returns: `false` if no second segment is available.
+    func retainSegment() async throws -> Bool { try await segments.reserveNextSegment() }
+
     /// Appends a section head and returns contiguous space for its block, which the caller must fill
     /// before the next call. The space stays valid until a section does not fit into the segment.
     func allocateSection(

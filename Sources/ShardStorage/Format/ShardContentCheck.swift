@@ -7,7 +7,6 @@ import Pinset
 /// `@unchecked Sendable`: one task at a time uses it.
 package final class ShardContentCheck: @unchecked Sendable {
     private let shard: CID
-    private let verifier = BlockVerifier()
     private var reader = CARReader()
     private var order: ShardOrder
 
@@ -17,12 +16,12 @@ package final class ShardContentCheck: @unchecked Sendable {
     }
 
     package func feed(_ bytes: UnsafeRawBufferPointer) throws {
-        for case .section(let section) in try reader.feed(bytes) {
-            guard try section.block.withUnsafeBytes({ try verifier.verify(section.cid, $0) }) else {
-                throw ShardContentError.wrongHash(section.cid, offset: section.offset)
-            }
-            _ = try order.take(section.cid)
+        var batch = BlockBatch<CARReader.Section>()
+        for case .section(let section) in try reader.feed(bytes) { batch.append(section) }
+        if let corrupt = try batch.firstMismatch() {
+            throw ShardContentError.wrongHash(corrupt.cid, offset: corrupt.offset)
         }
+        for section in batch.blocks { _ = try order.take(section.cid) }
     }
 
     package func finish() throws {

@@ -1,0 +1,112 @@
+import Multiformats
+import NIOCore
+import Pinset
+import PosixIO
+import Spill
+import Testing
+
+@testable import ShardReading
+@testable import ShardStorage
+
+/// Intake, scrub and reads batch their blocks for the 16 lanes of AVX-512, whatever runs the tests.
+struct WideBatchTests {
+    private static let blockByteCount = 256 << 10
+
+    private let fixture: StoreFixture
+    private let blocks: [(cid: CID, bytes: [UInt8])]
+    private let shard: StagedShard
+    private let archive: [UInt8]
+
+    init() async throws {
+        fixture = try StoreFixture()
+        blocks = try (0..<43).map {
+            try StoreFixture.block([UInt8](repeating: $0, count: Self.blockByteCount))
+        }
+        shard = try await fixture.stage(blocks)
+        let payload = try shard.open().payloadRange
+        archive = try FileDescriptor(shard.path, for: .read)
+            .readAll(count: payload.count, at: payload.lowerBound)
+    }
+
+    @Test(arguments: [0, 1, 12])
+    func aReceiverWritesTheSendersFileWithAnyNumberOfSpareSegments(spareCount: Int) async throws {
+        let receiver = try await makeReceiver(laneCount: 16, spareCount: spareCount)
+        try await receiver.take(ByteBuffer(bytes: archive))
+        let received = try await receiver.finish()
+        let isIdentical =
+            try FileSystem.loadFile(received.path, byteLimit: 64 << 20)
+            == FileSystem.loadFile(shard.path, byteLimit: 64 << 20)
+        #expect(isIdentical)
+    }
+
+    /// A corrupt block is reported when its batch is complete, which reveals the batch's size.
+    @Test(arguments: [
+        (laneCount: 16, spareCount: 1, batchSize: 16), (laneCount: 16, spareCount: 0, batchSize: 8),
+        (laneCount: 2, spareCount: 1, batchSize: 8),
+    ])
+    func aReceiverVerifiesTwoSegmentsTogetherIfThatFillsTheLanes(
+        laneCount: Int, spareCount: Int, batchSize: Int
+    ) async throws {
+        let receiver = try await makeReceiver(laneCount: laneCount, spareCount: spareCount)
+        let corrupt = corruptArchive(block: 0)
+        let end = batchSize * Self.blockByteCount
+        try await receiver.take(ByteBuffer(bytes: corrupt[..<end]))
+        await #expect(throws: ShardContentError.self) {
+            try await receiver.take(ByteBuffer(bytes: corrupt[end..<end + Self.blockByteCount]))
+        }
+        await receiver.abandon()
+    }
+
+    @Test(arguments: [7, 8, 15, 16, 39, 42])
+    func aReceiverNamesACorruptBlockInEitherSegmentOfABatch(number: Int) async throws {
+        let receiver = try await makeReceiver(laneCount: 16, spareCount: 1)
+        let error = await #expect(throws: ShardContentError.self) {
+            try await receiver.take(ByteBuffer(bytes: corruptArchive(block: number)))
+            _ = try await receiver.finish()
+        }
+        await receiver.abandon()
+        guard case .wrongHash(let cid, _) = error else {
+            Issue.record("expected a wrong hash, got \(String(describing: error))")
+            return
+        }
+        #expect(cid == blocks[number].cid)
+    }
+
+    @Test(arguments: [(laneCount: 16, batchSize: 16), (laneCount: 2, batchSize: 8)])
+    func anInspectionReadsEnoughBlocksForTheLanes(laneCount: Int, batchSize: Int) throws {
+        let description = ShardDescription(
+            cid: shard.cid, blockCount: shard.blockCount, payloadByteCount: shard.payloadByteCount,
+            fileByteCount: shard.fileByteCount, depth: shard.depth)
+        let inspection = try ShardInspection(try shard.open(), description, laneCount: laneCount)
+        #expect(try inspection.advance() / Self.blockByteCount == batchSize)
+        while try inspection.advance() > 0 {}
+    }
+
+    @Test func aReadDoublesItsBatchOnlyIfThatFillsTheLanes() {
+        let leaves = [Int](repeating: Self.blockByteCount, count: 20)
+        #expect(BlockStream.batchScale(for: [100] + leaves, stripeWidth: 1, laneCount: 16) == 2)
+        #expect(BlockStream.batchScale(for: leaves, stripeWidth: 1, laneCount: 2) == 1)
+        #expect(BlockStream.batchScale(for: leaves, stripeWidth: 4, laneCount: 16) == 3)
+        #expect(
+            BlockStream.batchScale(for: [1 << 20, 1 << 20], stripeWidth: 1, laneCount: 16) == 1)
+        #expect(BlockStream.batchScale(for: [4096, 4096], stripeWidth: 1, laneCount: 16) == 1)
+    }
+
+    private func corruptArchive(block number: Int) -> [UInt8] {
+        var corrupt = archive
+        corrupt[number * Self.blockByteCount + Self.blockByteCount / 2] ^= 1
+        return corrupt
+    }
+
+    private func makeReceiver(laneCount: Int, spareCount: Int) async throws -> ShardReceiver {
+        let path = fixture.directory + "/received"
+        let writer = try await ShardWriter(
+            path: path, file: try FileDescriptor(path, for: .create),
+            pool: SegmentPool(spareCount: spareCount), workers: fixture.workers,
+            scratch: MemoryScratch())
+        writer.reservedByteCount = shard.fileByteCount
+        return ShardReceiver(
+            .archive(shard: shard.cid, blockCount: blocks.count), writer: writer,
+            hashers: fixture.workers, laneCount: laneCount)
+    }
+}
