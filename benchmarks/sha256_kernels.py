@@ -1,0 +1,88 @@
+#!/usr/bin/env python3
+"""Measures the CPU time of the SHA-256 kernels against libcrypto, alternating them on one thread.
+
+Compiles the kernels with `clang -O2`, so it needs no release build. Exits with 1 if a target is missed.
+"""
+
+import argparse
+import ctypes
+import os
+import pathlib
+import random
+import sys
+import tempfile
+import time
+
+from results import Series, Table
+from service import GIB, describe_commit, describe_machine, output, positive_integer
+
+SOURCES = pathlib.Path(__file__).resolve().parent.parent / "Sources/CSHA256"
+# The feature bits of CSHA256.h.
+LIBCRYPTO, SHA_NI, AVX512 = 0, 1, 2
+# Larger than the processor's caches.
+BLOCK_COUNT, BLOCK_SIZE, BATCH_SIZE = 1024, 256 << 10, 16
+# Section heads leave the blocks of a CAR unaligned.
+STRIDE = BLOCK_SIZE + 39
+# ingestd_sha256_message: three pairs of address and length.
+Message = ctypes.c_size_t * 6
+
+
+def load_kernels() -> ctypes.CDLL:
+    with tempfile.TemporaryDirectory() as directory:
+        path = f"{directory}/kernels.so"
+        output("clang", "-O2", "-shared", "-fPIC", f"-I{SOURCES}/include", *map(str, SOURCES.glob("*.c")),
+               "-lcrypto", "-o", path)
+        kernels = ctypes.CDLL(path)
+    kernels.ingestd_sha256_batch.argtypes = [ctypes.c_uint, ctypes.c_void_p, ctypes.c_size_t, ctypes.c_void_p]
+    return kernels
+
+
+def hash_blocks(kernels: ctypes.CDLL, features: int, address: int) -> tuple[float, bytes]:
+    """CPU seconds per GiB, and the digests."""
+    messages = (Message * BLOCK_COUNT)(*(Message(address + n * STRIDE, BLOCK_SIZE) for n in range(BLOCK_COUNT)))
+    digests = ctypes.create_string_buffer(32 * BLOCK_COUNT)
+    start = time.thread_time()
+    for first in range(0, BLOCK_COUNT, BATCH_SIZE):
+        kernels.ingestd_sha256_batch(
+            features, ctypes.byref(messages[first]), BATCH_SIZE, ctypes.byref(digests, 32 * first))
+    return (time.thread_time() - start) * GIB / (BLOCK_COUNT * BLOCK_SIZE), digests.raw
+
+
+def measure(table: Table, runs: int) -> None:
+    """Adds a row for each kernel."""
+    kernels = load_kernels()
+    available = kernels.ingestd_sha256_available_features()
+    data = ctypes.create_string_buffer(b"".join(random.randbytes(STRIDE) for _ in range(BLOCK_COUNT)))
+    costs = {features: Series() for features in (LIBCRYPTO, SHA_NI, AVX512) if features & available == features}
+    digests = set()
+    for _ in range(runs):
+        for features, series in costs.items():
+            cost, digest = hash_blocks(kernels, features, ctypes.addressof(data))
+            series.add(cost)
+            digests.add(digest)
+    if len(digests) != 1:
+        raise SystemExit("the kernels disagree with libcrypto; run Tests/SHA256Kernels/run")
+    for name, features, target in (("2 lanes with SHA-NI", SHA_NI, None), ("16 lanes with AVX-512", AVX512, 0.42)):
+        label = f"SHA-256 CPU / libcrypto, {name}"
+        if features not in costs:
+            table.add(label, "not available on this processor")
+            continue
+        ours, theirs = costs[features], costs[LIBCRYPTO]
+        ratio = ours.median / theirs.median
+        table.add_bounded(label, f"{ratio:.2f} = {ours.text('s/GiB')} / {theirs.text('s/GiB')}", ratio, target)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--runs", type=positive_integer, default=5, help="runs of each kernel (default: 5)")
+    parser.add_argument("--json", action="store_true", help="print the table as JSON")
+    options = parser.parse_args()
+    table = Table()
+    heading = f"Machine: {describe_machine('.')}. Commit: {describe_commit()}. Load: {os.getloadavg()[0]:.1f}."
+    measure(table, options.runs)
+    print(table.text(heading, options.json))
+    sys.exit(1 if table.is_missed else 0)
+
+
+if __name__ == "__main__":
+    main()
