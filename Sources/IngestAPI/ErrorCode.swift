@@ -54,6 +54,11 @@ package enum ErrorCode: String, CaseIterable, Sendable {
     case pinnedLonger = "pinned-longer"
     /// A partial CAR omits a block that its base cannot provide.
     case baseBlockMissing = "base-block-missing"
+    /// The dataset's newest version is not the one that `if-version` names.
+    case versionConflict = "version-conflict"
+    case versionTagged = "version-tagged"
+    /// A reference matches several datasets.
+    case ambiguousReference = "ambiguous-reference"
     case upgradeRequired = "upgrade-required"
     case protocolVersion = "protocol-version"
 
@@ -82,6 +87,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
             404
         case .methodNotAllowed: 405
         case .notAcceptable: 406
+        case .versionConflict, .versionTagged, .ambiguousReference: 409
         case .pathConflict, .conflict, .tooFewPeers, .offsetMismatch, .uploadComplete,
             .contentChanged, .pinnedLonger, .baseBlockMissing, .upgradeRequired:
             409
@@ -160,6 +166,9 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .uploadComplete: "The upload is complete"
         case .contentChanged: "The content changed during the upload"
         case .baseBlockMissing: "A block is in neither the upload nor its base"
+        case .versionConflict: "The dataset has a different newest version"
+        case .versionTagged: "The version is tagged"
+        case .ambiguousReference: "The reference matches several datasets"
         case .upgradeRequired: "A newer cluster version is required"
         case .pinnedLonger: "The root is already pinned with a longer lifetime"
         case .protocolVersion: "The protocol version is not supported"

@@ -13,7 +13,9 @@ extension Command {
     package var requiredVersion: Int {
         switch self {
         case .activateVersion(let version, _): max(2, version)
-        case .confirmLayout: 3
+        case .confirmLayout, .catalog: 3
+        case .openUpload(_, let options) where options.request != nil: 3
+        case .addToken(let token) where token.isRestricted || token.scopes.contains(.manage): 3
         case .beginRepair(_, let request) where request.cause != nil: 3
         case .updatePin, .releaseReplacedLayouts, .resetTime: 2
         case .commitUpload(_, let commit)

@@ -56,6 +56,8 @@ package enum Command: Equatable, Sendable {
     case restoreRoot(CID)
     /// Changes the options of a pin in place.
     case updatePin(CID, PinChange, by: PinCaller)
+    /// Addresses claims, datasets and owners by their IDs, where the commands above take a root.
+    indirect case catalog(CatalogCommand)
     /// Releases the earlier shard layouts of a root that its current layout has made redundant.
     case releaseReplacedLayouts(CID)
     /// The shards of a root's current layout have been read, so it may replace the earlier ones.

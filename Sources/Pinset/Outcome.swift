@@ -7,6 +7,7 @@ package enum Outcome: Equatable, Sendable {
     case reserved(ReservedShard)
     case sealed(SealedShard)
     case committed(CommittedUpload)
+    case claimed(ClaimResult)
     /// Roots that were unpinned: one, or several by expiry.
     case unpinned(UnpinnedRoots)
     /// How many were forgotten by a housekeeping command.

@@ -126,7 +126,10 @@ extension PinsetState {
 
     /// Whether `expirePins` at this time would remove a root.
     package func hasPins(expiringBy time: LogTime) -> Bool {
-        let deadlines = [rootIndex.expiries.first?.time, rootIndex.removalEnds.first?.time]
+        let deadlines = [
+            rootIndex.expiries.first?.time, rootIndex.removalEnds.first?.time,
+            catalog.deadlines.first?.time,
+        ]
         return deadlines.compactMap { $0 }.contains { $0 <= time }
     }
 
@@ -180,7 +183,7 @@ extension PinsetState {
             return false
         }
         let lost = pin.layouts.filter { leastStrength(of: $0, offline: offline) == 0 }
-        return lost.count < pin.layouts.count && lost.allSatisfy(\.hasOnlyReachableBlocks)
+        return lost.count < pin.layouts.count && lost.allSatisfy(\.isDispensable)
     }
 
     /// Whether a shard, fragment or index file belongs to a pinned or restorable root, or to the

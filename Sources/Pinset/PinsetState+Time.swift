@@ -9,6 +9,11 @@ extension PinsetState {
             pin.pinnedAt = time
             setPin(pin)
         }
+        for var claim in catalog.claims.values.filter({ $0.createdAt > time }) {
+            claim.createdAt = time
+            catalog.save(claim)
+            if let root = storedRoot(claim.root) { effects.changes.add(root) }
+        }
         for member in members {
             guard case .down(let since) = member.status, since > time else { continue }
             updatePeer(member.peer) { $0.status = .down(since: time) }

@@ -36,6 +36,8 @@ package struct PinsetState: Sendable {
     var indexes: [UploadID: IndexRecord] = [:]
     /// By their IDs.
     var tokens: [String: TokenRecord] = [:]
+    var owners = OwnerTable()
+    var catalog = Catalog()
     /// Number of the last drop.
     var lastGeneration = 0
     var requests: RequestMemory
@@ -189,6 +191,7 @@ package struct PinsetState: Sendable {
                 return .done
             case .addToken(let token): return try addToken(token)
             case .removeToken(let digest): return try removeToken(digest: digest)
+            case .catalog(let command): return try perform(command)
             }
         } catch {
             return .refused(error)

@@ -39,6 +39,7 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
     case baseUnavailable(UploadID)
     case shardNotReusable(CID)
     case compactionOutdated
+    case catalog(CatalogRefusal)
 
     package var description: String {
         switch self {
@@ -60,7 +61,8 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
         case .notPinned(let cid): "\(cid) is not a pinned root"
         case .badArgument(let reason): Self.displayText(ofStored: reason)
         case .lifetimeNeedsAdmin(let root):
-            "only an admin token can shorten the lifetime of \(root)"
+            "only an admin token, or its owner's token with the manage scope, can shorten the "
+                + "lifetime of \(root)"
         case .notSoleOwner(let root):
             "this token is not the sole owner of \(root), so it can only add replicas or "
                 + "extend the lifetime; use an admin token for other changes"
@@ -76,6 +78,7 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
             "shard \(shard) is lost or not part of the base; repeat the upload to store its blocks"
         case .compactionOutdated:
             "a pin or upload that uses the compacted shards has changed; run the compaction again"
+        case .catalog(let refusal): refusal.description
         default: shardDescription
         }
     }

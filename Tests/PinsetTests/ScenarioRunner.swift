@@ -186,6 +186,7 @@ struct ScenarioRunner {
                 "unpinned \(roots.rootCount), dropped \(roots.droppedShardCount) shards of "
                     + "\(roots.droppedByteCount) bytes"
             ]
+        case .claimed(let result): ["claim \(result.claim.rawValue)"]
         case .forgotten(let count): ["forgot \(count)"]
         case .refused(let refusal): ["refused: \(refusal)"]
         }

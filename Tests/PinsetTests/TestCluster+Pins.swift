@@ -22,6 +22,7 @@ struct TestAdd {
     var lifetime: Int?
     var shards = ["s"]
     var hasUnreachableBlocks = false
+    var request: ClaimRequest?
 }
 
 extension TestCluster {
@@ -45,6 +46,7 @@ extension TestCluster {
         metadata[PinMetadata.ownerKey] = add.caller.token
         options.metadata = PinMetadata(metadata)
         options.lifetime = add.lifetime
+        options.request = add.request
         run(.openUpload(id, options))
         for (number, name) in add.shards.enumerated() {
             run(.reserveShard(id, number: number, byteCount: 100))

@@ -45,7 +45,7 @@ struct WireTests {
         let text = lines.joined(separator: "\n") + "\n"
         #expect(try golden("snapshot.ndjson", text) == text)
         // The sample is in cluster version 1.
-        for table in StateTable.allCases where table != .detached && table != .index {
+        for table in StateTable.allCases where table.rawValue < StateTable.detached.rawValue {
             #expect(text.contains("{\"table\":\"\(table.name)\""), "no row of \(table)")
         }
     }

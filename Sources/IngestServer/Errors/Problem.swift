@@ -133,6 +133,7 @@ struct Problem: Error, Sendable {
             self.init(isPassing ? .unavailable : .tooFewPeers, "\(refusal)")
         case .noSpace, .tooLittleRoom, .noSpaceToExtend: self.init(.noSpace, "\(refusal)")
         case .lifetimeNeedsAdmin, .notSoleOwner: self.init(.forbidden, "\(refusal)")
+        case .catalog(let cause): self.init(cause.code, "\(refusal)")
         case .tooFewEligiblePeers, .tooFewHosts: self.init(.tooFewPeers, "\(refusal)")
         case .shardNotReusable: self.init(.baseBlockMissing, "\(refusal)")
         case .notPinned, .baseUnavailable: self.init(.pinNotFound, "\(refusal)")
@@ -193,5 +194,19 @@ struct Problem: Error, Sendable {
             message.unicodeScalars.prefix(1000).map {
                 $0.isASCII && $0.value >= 0x20 && $0.value != 0x7F ? Character($0) : "?"
             })
+    }
+}
+
+extension CatalogRefusal {
+    fileprivate var code: ErrorCode {
+        switch self {
+        case .versionConflict: .versionConflict
+        case .tagged: .versionTagged
+        case .claimChanged, .numberUnavailable, .tagExists, .tooManyTags, .nameTaken: .conflict
+        case .invalidTag, .needsName, .tooLong, .restrictedAdmin: .badParameter
+        case .unknownTag: .pinNotFound
+        case .unknownToken: .notFound
+        case .needsManageScope: .forbidden
+        }
     }
 }

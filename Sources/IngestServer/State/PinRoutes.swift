@@ -115,7 +115,7 @@ struct PinRoutes: Sendable {
         if change.erasure != nil { try ErasureCodec.checkAvailable() }
         let root = try await driver.read(.linearizable) { $0.root(cid)?.root ?? cid }
         try await owners.withinQuotas(requestedBy: call.caller) {
-            $0.charges(ofUpdating: root, with: change)
+            $0.charges(ofUpdating: root, with: change, by: call.caller)
         } perform: {
             try await driver.perform(.updatePin(root, change, by: call.caller))
         }

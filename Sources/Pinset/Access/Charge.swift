@@ -36,9 +36,14 @@ extension Charge {
     /// The record of a pin or an open upload.
     package init(recordOf options: UploadOptions) {
         let texts =
-            [options.name] + options.origins
+            [options.name, options.request?.message ?? ""] + options.origins
             + options.metadata.entries.flatMap { [$0.key, $0.value] }
         self.init(overheadByteCount: texts.reduce(Self.itemByteCount) { $0 + $1.utf8.count })
+    }
+
+    init(recordOf claim: Claim) {
+        self.init(recordOf: claim.options)
+        overheadByteCount += claim.version?.message.utf8.count ?? 0
     }
 
     init(shardCount: Int, payloadByteCount: Int, fileByteCount: Int) {

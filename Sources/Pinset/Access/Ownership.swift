@@ -1,24 +1,63 @@
-// The rules for who owns uploads, pins and fetches. An owner is currently the ID of a token.
+// The rules for what a token may do with datasets, pins, uploads and fetches.
 
 extension UploadOptions {
-    /// `nil` without access control.
-    package var owner: String? { metadata[PinMetadata.ownerKey] }
+    /// An owner ID; `nil` without access control.
+    package var owner: String? {
+        get { metadata[PinMetadata.ownerKey] }
+        set {
+            guard newValue != owner else { return }
+            let entry = newValue.map { [PinMetadata.Entry(key: PinMetadata.ownerKey, value: $0)] }
+            metadata = PinMetadata(metadata.withoutOwner.entries + (entry ?? []))
+        }
+    }
 }
 
 extension TokenRecord {
-    /// The owner of what this token creates, and the holder of its quota.
-    package var owner: String { id }
-
     package var isAdmin: Bool { scopes.contains(.admin) }
 
-    /// Whether the token may see what other owners have stored.
-    package var mayListAllPins: Bool { isAdmin || scopes.contains(.read) }
+    /// Whether the token is limited to datasets with certain names.
+    package var isRestricted: Bool { !datasets.isEmpty }
+
+    /// Whether the token may see everything that any owner has stored.
+    package var mayListAllPins: Bool { (isAdmin || scopes.contains(.read)) && !isRestricted }
+
+    /// Whether the token's restriction admits a name. It never admits a plain pin.
+    package func admits(name: String) -> Bool {
+        !isRestricted || !name.isEmpty && datasets.contains { $0.matches(name) }
+    }
+
+    /// Whether the token may see a dataset, or a plain pin if the name is empty.
+    package func maySee(name: String, owner: String?) -> Bool {
+        (isAdmin || scopes.contains(.read) || owner == self.owner) && admits(name: name)
+    }
+
+    /// Whether the token may see the claim or upload that has these options.
+    package func maySee(_ options: UploadOptions) -> Bool {
+        maySee(name: options.name, owner: options.owner)
+    }
+
+    /// Whether the token may add versions and tags to a dataset, restore it and change its policy.
+    package func mayChange(name: String, owner: String?) -> Bool {
+        isAdmin
+            || !scopes.isDisjoint(with: [.ingest, .manage]) && owner == self.owner
+                && admits(name: name)
+    }
+
+    /// Whether the token may remove, prune or untag a dataset, or shorten the life of its versions.
+    package func mayRemove(name: String, owner: String?) -> Bool {
+        isAdmin || scopes.contains(.manage) && mayChange(name: name, owner: owner)
+    }
 
     /// Whether the token may see the name, metadata and progress of what `owner` has created.
     package func maySee(ownedBy owner: String?) -> Bool { mayListAllPins || owner == self.owner }
 
     /// Whether the token may continue or abort an upload or a fetch of `owner`.
     package func mayControl(ownedBy owner: String?) -> Bool { isAdmin || owner == self.owner }
+
+    /// Whether the token is neither revoked nor expired.
+    package func isValid(at time: LogTime) -> Bool {
+        removedAt == nil && end.map { $0 > time } ?? true
+    }
 }
 
 extension PinsetState {

@@ -43,6 +43,7 @@ extension PinsetState {
 
     /// What restoring a removed root adds, by owner.
     package func charges(ofRestoring cid: CID) -> [String: Charge] {
+        if hasClaims { return charges(ofRestoring: Claim.lastRemoved(among: claims(on: cid))) }
         guard roots[cid] == nil, let upload = removals(of: cid).last,
             let root = removedRoots[upload]?.record
         else { return [:] }
@@ -58,15 +59,69 @@ extension PinsetState {
         return charges
     }
 
+    /// What restoring removed claims adds, by owner.
+    package func charges(ofRestoring claims: [Claim]) -> [String: Charge] {
+        var charges: [String: Charge] = [:]
+        for case (let owner?, let own) in Dictionary(grouping: claims, by: \.owner) {
+            let ids = Set(own.map(\.id))
+            let layouts = Set(own.map(\.root)).compactMap(storedRoot).flatMap { root in
+                root.layouts.filter { layout in
+                    let isCharged = layout.claims?.owners.contains(owner) == true
+                    return !isCharged
+                        && (layout.upload == root.upload
+                            || !ids.isDisjoint(with: layout.claims?.keepers ?? []))
+                }
+            }
+            charges[owner] = own.reduce(charge(of: layouts, for: owner)) {
+                $0 + Charge(recordOf: $1)
+            }
+        }
+        return charges
+    }
+
+    /// What a claim on a root that is already pinned adds to the charge of its owner.
+    package func charges(ofClaiming cid: CID, with options: UploadOptions) -> [String: Charge] {
+        guard let owner = options.owner, let root = roots[cid],
+            repeatedClaim(on: cid, by: options) == nil
+        else { return [:] }
+        let layouts = root.owners.contains(owner) ? [] : [root.layout]
+        return [owner: charge(of: layouts, for: owner) + Charge(recordOf: options)]
+    }
+
+    /// What an update adds to the records of claims, by owner.
+    package func charges(ofUpdating claims: [Claim], with change: PinChange) -> [String: Charge] {
+        claims.reduce(into: [:]) { charges, claim in
+            charges.merge(growth(of: claim.options, by: change), uniquingKeysWith: +)
+        }
+    }
+
     /// What an update adds to a pin's record, by owner. Empty for an update that the state refuses.
-    package func charges(ofUpdating cid: CID, with change: PinChange) -> [String: Charge] {
-        guard let pin = roots[cid], let owner = pin.owner,
-            let options = try? change.applied(to: pin.options, in: self)
+    package func charges(
+        ofUpdating cid: CID, with change: PinChange, by caller: PinCaller
+    ) -> [String: Charge] {
+        guard var options = roots[cid]?.options else { return [:] }
+        guard hasClaims else { return growth(of: options, by: change) }
+        let own = claims(on: cid, updatedBy: caller)
+        guard own.isEmpty else { return charges(ofUpdating: own, with: change) }
+        (options.name, options.origins, options.metadata) = ("", [], PinMetadata())
+        options.owner = caller.token
+        return charges(ofClaiming: cid, with: options)
+    }
+
+    private func growth(of current: UploadOptions, by change: PinChange) -> [String: Charge] {
+        guard let owner = current.owner, let options = try? change.applied(to: current, in: self)
         else { return [:] }
         let growth =
             Charge(recordOf: options).overheadByteCount
-            - Charge(recordOf: pin.options).overheadByteCount
+            - Charge(recordOf: current).overheadByteCount
         return [owner: Charge(overheadByteCount: max(0, growth))]
+    }
+
+    private func charge(of layouts: [ShardLayout], for owner: String) -> Charge {
+        let cids = layouts.flatMap { shardCIDs(ofUpload: $0.upload) }
+        return layouts.reduce(charge(ofShards: cids, for: owner)) {
+            $0 + Charge(overheadByteCount: overhead(ofLayout: $1.upload))
+        }
     }
 
     /// Must follow every change to a pinned root or to one of its indexes.
@@ -75,16 +130,20 @@ extension PinsetState {
     }
 
     private func overheads(of root: RootRecord) -> [PinOverheads.Item] {
-        let record = root.owner.map { [($0, Charge(recordOf: root.options).overheadByteCount)] }
-        return (record ?? []) + chargedLayouts(of: root).map { ($0, overhead(ofLayout: $1)) }
+        let records: [(owner: String?, charge: Charge)] =
+            hasClaims
+            ? claims(on: root.root).filter(\.isLive).map { ($0.owner, Charge(recordOf: $0)) }
+            : [(root.owner, Charge(recordOf: root.options))]
+        return records.compactMap { item in item.owner.map { ($0, item.charge.overheadByteCount) } }
+            + chargedLayouts(of: root).map { ($0, overhead(ofLayout: $1)) }
     }
 
     private func chargedLayouts(of root: RootRecord) -> [(owner: String, layout: UploadID)] {
-        root.layouts.compactMap { layout in
-            guard case .pin(_, let owner?) = root.manifestOwner(of: layout, isPinned: true) else {
-                return nil
+        root.layouts.flatMap { layout -> [(owner: String, layout: UploadID)] in
+            guard case .pin(_, let owners) = root.manifestOwner(of: layout, isPinned: true) else {
+                return []
             }
-            return (owner, layout.upload)
+            return owners.map { ($0, layout.upload) }
         }
     }
 

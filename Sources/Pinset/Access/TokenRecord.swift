@@ -3,6 +3,8 @@ import Multiformats
 /// What a token may be good for.
 package enum AccessScope: String, CaseIterable, Sendable {
     case read, ingest, metrics
+    /// Pruning, removing and untagging the owner's datasets, and setting their retention.
+    case manage
     /// Everything.
     case admin
 }
@@ -19,6 +21,10 @@ package struct TokenRecord: Equatable, Sendable {
     package internal(set) var removedAt: LogTime?
     /// Bytes of what may be stored with it; `nil` for no limit.
     package var quotaByteCount: Int?
+    /// Restricts the token to datasets whose names match one of these; empty for no restriction.
+    package var datasets: [NamePattern] = []
+    /// The ID of the owner of what the token creates. Derived from the owners, not saved.
+    package var owner: String
 
     /// - Parameter text: The token itself.
     package init(
@@ -26,6 +32,7 @@ package struct TokenRecord: Equatable, Sendable {
         quotaByteCount: Int? = nil
     ) {
         digest = Self.digest(of: text)
+        owner = Self.id(ofDigest: digest)
         self.name = name
         self.scopes = scopes
         self.end = end
@@ -38,6 +45,7 @@ package struct TokenRecord: Equatable, Sendable {
     ) {
         self.removedAt = removedAt
         self.digest = digest
+        owner = Self.id(ofDigest: digest)
         self.name = name
         self.scopes = scopes
         self.end = end
@@ -55,20 +63,32 @@ package struct TokenRecord: Equatable, Sendable {
     /// Tells tokens apart without giving them away: 8 hexadecimal digits.
     package var id: String { Self.id(ofDigest: digest) }
 
+    fileprivate func checkRestriction() throws(Refusal) {
+        if isRestricted, isAdmin { throw .catalog(.restrictedAdmin) }
+        let byteCount = datasets.reduce(0) { $0 + $1.text.utf8.count + 1 }
+        guard byteCount <= NamePattern.byteLimit else {
+            throw .catalog(
+                .tooLong(
+                    field: "list of dataset patterns", byteCount: byteCount,
+                    limit: NamePattern.byteLimit))
+        }
+    }
+
     static func id(ofDigest digest: [UInt8]) -> String { Hexadecimal.text(digest.prefix(4)) }
 }
 
 /// Tokens that are good on all peers.
 extension PinsetState {
     static let tokenLimit = 1000
-    private static let tokenNameByteLimit = 255
+    static let tokenNameByteLimit = 255
 
     mutating func addToken(_ token: TokenRecord) throws(Refusal) -> Outcome {
         guard token.name.utf8.count <= Self.tokenNameByteLimit, !token.scopes.isEmpty else {
             throw .badArgument(
                 "a token has a scope, and a name of at most \(Self.tokenNameByteLimit) bytes")
         }
-        guard tokens[token.id] == nil else {
+        try token.checkRestriction()
+        guard tokens[token.id] == nil, owners.byToken[token.id] == nil else {
             throw .badArgument("there is a token \(token.id) already; make another one")
         }
         if tokens.count >= Self.tokenLimit {
@@ -79,7 +99,12 @@ extension PinsetState {
             tokens[former.id] = nil
             dirty.tokens.append(former.digest)
         }
-        tokens[token.id] = token
+        var added = token
+        added.owner = token.id
+        // The new token must not count among the owner's valid ones yet.
+        if hasClaims { assignOwner(of: added) }
+        added.owner = ownerID(ofToken: token.id)
+        tokens[token.id] = added
         dirty.tokens.append(token.digest)
         return .done
     }

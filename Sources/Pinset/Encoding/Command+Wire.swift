@@ -41,6 +41,7 @@ extension Command {
         case attachIndex = 40
         case discardIndex = 41
         case confirmLayout = 42
+        case catalog = 43
         case confirmDropped = 48
         case markDamaged = 49
         case markWhole = 50
@@ -105,6 +106,7 @@ extension Command {
         case .confirmLayout:
             self = .confirmLayout(try fields.take("root"), layout: try fields.take("layout"))
         case .releaseShards: self = .releaseShards
+        case .catalog: self = .catalog(try fields.take("command"))
         case .switchLayouts:
             self = .switchLayouts(
                 try fields.take("switches"), retiring: try fields.take("retiring"))
@@ -203,6 +205,9 @@ extension Command {
             fields.put("root", root)
             fields.put("layout", layout)
         case .releaseShards: number = .releaseShards
+        case .catalog(let command):
+            number = .catalog
+            fields.put("command", command)
         case .switchLayouts(let switches, let retiring):
             number = .switchLayouts
             fields.put("switches", switches)

@@ -18,6 +18,7 @@ extension Outcome: WireValue {
                 roots.droppedByteCount.wire,
             ])
         case .forgotten(let count): .array([5.wire, count.wire])
+        case .claimed(let result): .array([7.wire, result.wire])
         case .refused(let refusal): .array([6.wire] + refusal.wireItems)
         }
     }
@@ -57,6 +58,7 @@ extension Outcome: WireValue {
                     droppedByteCount: try arguments.take()))
         case 5: self = .forgotten(count: try arguments.take())
         case 6: self = .refused(try Refusal(from: &arguments))
+        case 7: self = .claimed(try arguments.take())
         default: throw .unknownTag(what: "outcome", tag: kind)
         }
         try arguments.finish()

@@ -64,6 +64,7 @@ extension TokenRecord {
         fields.put("end", optional: end)
         fields.put("removed", optional: removedAt)
         fields.put("quota", optional: quotaByteCount)
+        fields.put("datasets", nonEmpty: datasets.map(\.text))
     }
 
     init(digest: [UInt8], from fields: inout FieldReader) throws(WireError) {
@@ -81,6 +82,7 @@ extension TokenRecord {
         self.init(
             digest: digest, name: name, scopes: scopes, end: end, removedAt: removedAt,
             quotaByteCount: quota)
+        datasets = (try fields.takeOptional("datasets") ?? [String]()).map(NamePattern.init)
     }
 }
 
@@ -92,6 +94,7 @@ extension UploadRecord {
         fields.put("openedIndex", openedIndex)
         fields.put("renewals", renewals)
         fields.put("endedIndex", optional: endedIndex)
+        fields.put("result", optional: result)
         switch phase {
         case .open: break
         case .committed(let root, let at):
@@ -113,6 +116,7 @@ extension UploadRecord {
         openedIndex = try fields.take("openedIndex")
         renewals = try fields.takeCount("renewals")
         endedIndex = try fields.takeOptional("endedIndex")
+        result = try fields.takeOptional("result")
         if let completedAt: LogTime = try fields.takeOptional("completedAt") {
             phase = .completed(at: completedAt)
         } else if let endedAt: LogTime = try fields.takeOptional("endedAt") {
@@ -266,6 +270,8 @@ extension RootRecord {
         fields.put("live", optional: liveByteCount)
         fields.put("retained", optional: retained.isEmpty ? nil : retained)
         fields.put("files", optional: fileCount)
+        fields.put("summary", optional: summary)
+        fields.put("claims", optional: layoutClaims)
         return fields.wire
     }
 
@@ -288,6 +294,8 @@ extension RootRecord {
         liveByteCount = try fields.takeOptional("live")
         retained = try fields.takeOptional("retained") ?? []
         fileCount = try fields.takeOptional("files")
+        summary = try fields.takeOptional("summary")
+        layoutClaims = try fields.takeOptional("claims")
         try fields.finish()
     }
 }
@@ -359,6 +367,7 @@ extension ShardLayout: WireValue {
         fields.put("onlyReachable", hasOnlyReachableBlocks)
         fields.put("charged", optional: chargedToken)
         fields.put("live", optional: liveByteCount)
+        fields.put("claims", optional: claims)
         return fields.wire
     }
 
@@ -372,6 +381,7 @@ extension ShardLayout: WireValue {
         hasOnlyReachableBlocks = try fields.take("onlyReachable")
         chargedToken = try fields.takeOptional("charged")
         liveByteCount = try fields.takeOptional("live")
+        claims = try fields.takeOptional("claims")
         try fields.finish()
     }
 }

@@ -31,6 +31,7 @@ extension Refusal {
         case .baseUnavailable(let base): [34.wire, base.wire]
         case .shardNotReusable(let shard): [35.wire, shard.wire]
         case .compactionOutdated: [36.wire]
+        case .catalog(let refusal): [37.wire, refusal.wire]
         default: shardWireItems
         }
     }
@@ -91,6 +92,7 @@ extension Refusal {
         case 34: self = .baseUnavailable(try arguments.take())
         case 35: self = .shardNotReusable(try arguments.take())
         case 36: self = .compactionOutdated
+        case 37: self = .catalog(try arguments.take())
         default: throw .badValue(what: "refusal")
         }
     }

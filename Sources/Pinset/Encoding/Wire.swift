@@ -122,6 +122,13 @@ struct ArgumentReader {
         return try V(wire: items[position])
     }
 
+    /// Reads a value that is written as null when it is absent.
+    mutating func takeNullable<V: WireValue>() throws(WireError) -> V? {
+        guard position < items.count, items[position].isNull else { return try take() as V }
+        position += 1
+        return nil
+    }
+
     func finish() throws(WireError) {
         guard position == items.count else {
             throw .unknownField(what: what, field: String(position))

@@ -85,14 +85,18 @@ extension PinsetState {
     private func census(
         _ samples: [ShardSample], of root: RootRecord, offline: Set<PeerID>
     ) -> ShardCensus {
-        let (healthy, demand) = (replicaRange(of: root), PlacementDemand(root.options.policy))
+        let healthy = replicaRange(of: root)
+        let policies = root.claimPolicies.isEmpty ? [root.options.policy] : root.claimPolicies
         return samples.reduce(into: ShardCensus()) { census, sample in
             census.add(
                 sample.count, online: strength(of: sample.shard, offline: offline),
                 stored: strength(of: sample.shard), healthy: healthy
             ) {
-                isMisplaced(
-                    sample.shard, for: demand, minimum: healthy.lowerBound, offline: offline)
+                policies.contains { policy in
+                    isMisplaced(
+                        sample.shard, for: PlacementDemand(policy), minimum: healthy.lowerBound,
+                        offline: offline)
+                }
             }
         }
     }

@@ -11,7 +11,7 @@ extension PinsetState {
     package func checkInvariants() -> [String] {
         [
             memberFindings(), shardFindings(), uploadFindings(), rootFindings(), dropFindings(),
-            fragmentFindings(), placementFindings(),
+            fragmentFindings(), placementFindings(), catalogFindings(),
         ].flatMap { $0 }
     }
 

@@ -13,6 +13,7 @@ extension PinsetState {
         appliedIndex = max(index, backup?.appliedIndex ?? index)
         clusterVersion = max(version, backup?.clusterVersion ?? version)
         tokens = backup?.tokens ?? [:]
+        owners = backup?.owners ?? OwnerTable()
         modes = backup?.modes ?? []
     }
 
@@ -29,6 +30,10 @@ extension PinsetState {
             uploads[id] = upload
             openUploads.remove(id)
             endedUploads.append(id)
+        }
+        guard !hasClaims else {
+            adopt([pin])
+            return
         }
         setPin(pin.record)
         if let end = pin.removedUntil { _ = try removeRoot(root, until: end) }

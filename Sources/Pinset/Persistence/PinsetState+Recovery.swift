@@ -50,7 +50,14 @@ extension PinsetState {
     ///
     /// - Returns: The affected roots, ascending.
     package mutating func discardDeadlines(elapsedAt time: LogTime) -> [CID] {
-        var revived: Set<CID> = []
+        let due = catalog.deadlines.prefix { $0.time <= time }.compactMap { claim($0.key) }
+        restore(due)
+        for var claim in due.compactMap({ claim($0.id) }) {
+            if claim.options.expireAt.map({ $0 <= time }) == true { claim.options.expireAt = nil }
+            catalog.save(claim)
+        }
+        settle(due)
+        var revived = Set(due.map(\.root))
         // Of several removals of one root, the last is restored.
         for removal in Array(rootIndex.removalEnds.prefix { $0.time <= time }).reversed() {
             guard let root = removedRoots[removal.key]?.record.root, roots[root] == nil,

@@ -50,6 +50,9 @@ extension PinsetState {
                 detached.insert(id)
             case .index:
                 indexes[try RowKey.decodeUpload(row.key)] = try IndexRecord(rowValue: value)
+            case .claim: catalog.save(try Claim(wire: value))
+            case .dataset: catalog.save(try Dataset(wire: value))
+            case .owner: owners.save(try OwnerRecord(wire: value))
             case .request:
                 let index = try RowKey.decodeRequest(row.key)
                 requestEntries.append(try RequestMemory.Entry(index, rowValue: value))
@@ -61,7 +64,7 @@ extension PinsetState {
         entries = [:]
         try restoreFragments()
         try restoreDerived()
-        dirty = DirtyRows()
+        forgetChanges()
     }
 
     private mutating func restoreHeader(
@@ -96,6 +99,7 @@ extension PinsetState {
         requests = RequestMemory(
             limit: limit, forgottenThrough: try fields.take("forgottenThrough"),
             entries: requestEntries)
+        catalog.lastID = max(catalog.lastID, try fields.takeSerial("lastID") ?? 0)
         modes = Set(try fields.takeOptional("modes") ?? [])
         try fields.finish()
     }
@@ -134,7 +138,9 @@ extension PinsetState {
     private mutating func restoreLayouts(of root: RootRecord, isPinned: Bool) throws(WireError) {
         for layout in root.layouts {
             let owner = root.manifestOwner(of: layout, isPinned: isPinned)
-            try restore(Manifest(policy: root.options.policy, owner: owner), of: layout.upload)
+            var manifest = Manifest(policy: root.options.policy, owner: owner)
+            manifest.claimPolicies = root.claimPolicies
+            try restore(manifest, of: layout.upload)
         }
     }
 
@@ -161,6 +167,7 @@ extension PinsetState {
     private mutating func restoreDerived() throws(WireError) {
         sortedPeers = peers.keys.sorted()
         updateSites()
+        for (token, owner) in owners.byToken { tokens[token]?.owner = owner }
         for root in roots.values { addToIndexes(root) }
         for removed in removedRoots.values { rootIndex.insert(removed) }
         endedUploads = uploads.values.filter { !$0.isOpen }.sorted {

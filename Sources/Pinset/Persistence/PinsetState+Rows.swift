@@ -6,7 +6,7 @@ extension PinsetState {
     /// What changed since the last call, in order of table and key. The owner saves it in one
     /// transaction before it tells anyone an outcome.
     package mutating func drainChanges() -> [RowChange] {
-        defer { dirty = DirtyRows() }
+        defer { forgetChanges() }
         var changes: [RowChange] = []
         if dirty.header { changes.append(.upsert(headerRow)) }
         append(.peer, dirty.peers, RowKey.peer, { peers[$0]?.rowValue }, to: &changes)
@@ -25,7 +25,18 @@ extension PinsetState {
         append(.token, dirty.tokens, { $0 }, { token(digest: $0)?.rowValue }, to: &changes)
         append(.detached, dirty.detached, RowKey.upload, { manifests[$0]?.rowValue }, to: &changes)
         append(.index, dirty.indexes, RowKey.upload, { indexes[$0]?.rowValue }, to: &changes)
+        append(
+            .claim, catalog.dirtyClaims, RowKey.claim, { catalog.claims[$0]?.wire }, to: &changes)
+        append(
+            .dataset, catalog.dirtyDatasets, RowKey.dataset, { catalog.datasets[$0]?.wire },
+            to: &changes)
+        append(.owner, owners.dirty, RowKey.owner, { owners.records[$0]?.wire }, to: &changes)
         return changes
+    }
+
+    mutating func forgetChanges() {
+        dirty = DirtyRows()
+        (catalog.dirtyClaims, catalog.dirtyDatasets, owners.dirty) = ([], [], [])
     }
 
     /// Hands every row to `body`, in order of table and key, without building them all first.
@@ -60,6 +71,11 @@ extension PinsetState {
         try emit(.token, digests, { $0 }, { token(digest: $0)?.rowValue }, body)
         try emit(.detached, detached.sorted(), RowKey.upload, { manifests[$0]?.rowValue }, body)
         try emit(.index, indexes.keys.sorted(), RowKey.upload, { indexes[$0]?.rowValue }, body)
+        try emit(.claim, catalog.claims.keys.sorted(), RowKey.claim, { claim($0)?.wire }, body)
+        try emit(
+            .dataset, catalog.datasets.keys.sorted(), RowKey.dataset, { dataset($0)?.wire }, body)
+        let ownerIDs = owners.records.keys.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
+        try emit(.owner, ownerIDs, RowKey.owner, { owner($0)?.wire }, body)
     }
 
     /// SHA-256 over all rows in order: equal states, equal digests, in every process.
@@ -87,6 +103,7 @@ extension PinsetState {
         // Absent from what programs wrote that knew of none.
         fields.put(
             "modes", optional: modes.isEmpty ? nil : modes.sorted { $0.rawValue < $1.rawValue })
+        fields.put("lastID", optional: catalog.lastID == 0 ? nil : catalog.lastID)
         return StateRow(table: .header, key: RowKey.header, value: fields.wire.encoded)
     }
 

@@ -22,6 +22,11 @@ package enum StateTable: UInt8, CaseIterable, Sendable {
     case detached = 10
     /// Key: upload ID of the indexed layout.
     case index = 11
+    /// Key: the ID, as eight bytes.
+    case claim = 12
+    case dataset = 13
+    /// Key: the ID, as UTF-8.
+    case owner = 14
 
     /// The name in snapshots.
     package var name: String { String(describing: self) }
@@ -85,6 +90,12 @@ enum RowKey {
     static func cid(_ cid: CID) -> [UInt8] { cid.bytes }
 
     static func drop(_ key: DropKey) -> [UInt8] { key.peer.publicKey + key.shard.bytes }
+
+    static func claim(_ id: ClaimID) -> [UInt8] { BigEndian.bytes(UInt64(id.rawValue)) }
+
+    static func dataset(_ id: DatasetID) -> [UInt8] { BigEndian.bytes(UInt64(id.rawValue)) }
+
+    static func owner(_ id: String) -> [UInt8] { Array(id.utf8) }
 
     static func request(_ logIndex: LogIndex) -> [UInt8] { BigEndian.bytes(logIndex.rawValue) }
 

@@ -3,7 +3,7 @@ import ShardPlanner
 
 /// The author of an add or update. Without access control every caller is an admin.
 package struct PinCaller: Equatable, Sendable {
-    /// The ID of the caller's token.
+    /// The caller's owner ID.
     package var token: String?
     package var isAdmin: Bool
 
@@ -31,6 +31,8 @@ package struct AddIntent: Equatable, Sendable {
         self.setsReplicationMax = setsReplicationMax
         self.hasOnlyReachableBlocks = hasOnlyReachableBlocks
     }
+
+    var setsRedundancy: Bool { setsReplicationMin || setsReplicationMax }
 }
 
 /// The options that an add or update specifies; `nil` keeps the pin's value.
@@ -59,6 +61,40 @@ package struct PinChange: Equatable, Sendable {
 
     package init() {}
 
+    /// The part of an add's options that the caller specified and is allowed to apply.
+    ///
+    /// - Parameters:
+    ///   - intent: `nil` for a version 1 command, whose factors can only add redundancy.
+    ///   - mayReplace: Otherwise the add can only increase the redundancy and the lifetime.
+    init(
+        adding options: UploadOptions, to current: UploadOptions, intent: AddIntent?,
+        mayReplace: Bool
+    ) {
+        var factors = options.policy.redundancy
+        if !mayReplace || intent == nil {
+            factors = factors.stricter(than: current.policy.redundancy)
+        }
+        switch factors {
+        case .replicas(let minimum, let maximum):
+            if intent?.setsReplicationMin != false { replicationMin = minimum }
+            if intent?.setsReplicationMax != false { replicationMax = maximum }
+        case .erasure(let scheme, let minimum):
+            if intent?.setsRedundancy != false { (erasure, minimumFragments) = (scheme, minimum) }
+        }
+        expiry = UploadOptions.later(current.expireAt, options.expireAt).map { .at($0) } ?? .never
+        guard mayReplace else { return }
+        name = options.name.isEmpty ? nil : options.name
+        allocations = options.policy.userAllocations.isEmpty ? nil : options.policy.userAllocations
+        origins = options.origins.isEmpty ? nil : options.origins
+        metadata = options.metadata
+    }
+
+    package var setsRedundancy: Bool {
+        replicationMin != nil || replicationMax != nil || erasure != nil || minimumFragments != nil
+    }
+
+    var setsMetadata: Bool { !metadata.entries.isEmpty || !removedMetadataKeys.isEmpty }
+
     /// The options with this change applied, regardless of permissions.
     func applied(to current: UploadOptions, in state: PinsetState) throws(Refusal) -> UploadOptions
     {
@@ -77,7 +113,7 @@ package struct PinChange: Equatable, Sendable {
     }
 
     /// An omitted factor moves only as far as the specified one forces it to.
-    private func policy(
+    package func policy(
         replacing current: AllocationPolicy, peerCount: Int
     ) throws(Refusal) -> AllocationPolicy {
         let keepsForm = replicationMin == nil && replicationMax == nil
@@ -127,7 +163,7 @@ package struct PinChange: Equatable, Sendable {
     }
 
     /// - Parameter countsOwner: Whether the owner entry counts against the limit.
-    private func mergedMetadata(_ current: PinMetadata, countsOwner: Bool) throws(Refusal)
+    func mergedMetadata(_ current: PinMetadata, countsOwner: Bool) throws(Refusal)
         -> PinMetadata
     {
         var values = current.dictionary
@@ -142,5 +178,28 @@ package struct PinChange: Equatable, Sendable {
                     + "\(Self.metadataByteLimit); remove entries with `ingest-cli pin update`")
         }
         return PinMetadata(values)
+    }
+}
+
+extension PinsetState {
+    /// Checks a change by a caller that may only add redundancy or lifetime.
+    func checkOnlyStrengthens(_ pin: RootRecord, to new: UploadOptions) throws(Refusal) {
+        let (old, redundancy) = (pin.options, new.policy.redundancy)
+        guard UploadOptions.later(old.expireAt, new.expireAt) == new.expireAt else {
+            throw .lifetimeNeedsAdmin(pin.root)
+        }
+        guard new.name == old.name, new.metadata == old.metadata, new.origins == old.origins,
+            new.policy.userAllocations == old.policy.userAllocations,
+            redundancy.stricter(than: old.policy.redundancy) == redundancy
+        else { throw .notSoleOwner(pin.root) }
+    }
+
+    func checkIsSatisfiable(_ policy: AllocationPolicy) throws(Refusal) {
+        try checkHosts(for: policy)
+        let allowed = policy.userAllocations
+        let count = allowed.isEmpty ? peers.count : allowed.count { peers[$0] != nil }
+        guard policy.replicationMin <= count else {
+            throw .tooFewEligiblePeers(found: count, required: policy.replicationMin)
+        }
     }
 }

@@ -35,7 +35,9 @@ extension PinsetState {
     ///
     /// - Parameter verified: A layout whose shards have just been read or written.
     mutating func store(_ record: RootRecord, verified: UploadID? = nil) {
-        let pin = settled(record, verified: verified)
+        var pin = settled(record, verified: verified)
+        // Charges depend on which layout is the current one.
+        if hasClaims, pin.layouts != record.layouts { pin.summarize(claims(on: pin.root)) }
         let previous = roots[pin.root]
         setPin(pin)
         let candidates = Set(record.uploads + (previous?.uploads ?? []))
@@ -48,7 +50,9 @@ extension PinsetState {
         effects.changes.add(root)
         let policy = root.options.policy
         for layout in root.layouts {
-            assign(layout.upload, to: root.manifestOwner(of: layout, isPinned: isPinned), policy)
+            assign(
+                layout.upload, to: root.manifestOwner(of: layout, isPinned: isPinned), policy,
+                claimPolicies: root.claimPolicies)
             if let index = indexes[layout.upload] {
                 assign(index.upload, to: .layout(layout.upload), policy.forIndex)
             }

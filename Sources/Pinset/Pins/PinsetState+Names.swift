@@ -1,59 +1,86 @@
 import Multiformats
 
-/// Lookup of pins by name and owner. Pins that share both are versions of one dataset.
+/// Lists roots by name and owner, for the routes that show one pin per root.
 extension PinsetState {
     /// Selects pins that were added without a token, wherever an owner is expected.
     package static let noOwner = "none"
 
-    /// Pinned roots with this name and owner, newest first; `nil` matches all.
+    /// The pinned roots that have a claim with this name and owner; `nil` matches all. Each root
+    /// appears once, as its newest such claim describes it, and the newest comes first.
     ///
-    /// - Parameter owner: A token ID, the name of a cluster token, or `noOwner`.
-    package func versions(named name: String?, owner: String?) -> [RootRecord] {
-        versions(named: name, owner: owner, after: nil, limit: .max)
-    }
-
-    func versions(
-        named name: String?, owner: String?, after newer: RootRecord?, limit: Int
+    /// - Parameters:
+    ///   - owner: See `ownerIDs(matching:)`.
+    ///   - token: Omits the claims that it may not see.
+    package func versions(
+        named name: String?, owner: String?, seenBy token: TokenRecord? = nil
     ) -> [RootRecord] {
-        let owners = owner.map { ownerIDs($0) }
-        let lists: [SortedSet<VersionKey>] =
-            if let name {
-                [rootIndex.byName[name] ?? SortedSet()]
-            } else {
-                owners?.compactMap { rootIndex.byOwner[$0] } ?? Array(rootIndex.byOwner.values)
-            }
-        var found: [RootRecord] = []
-        for list in lists {
-            let start = found.count
-            for key in list.elements(after: newer.map(VersionKey.init)) {
-                guard found.count - start < limit else { break }
-                guard let root = roots[key.root] else { continue }
-                if owners?.contains(root.owner ?? Self.noOwner) != false { found.append(root) }
-            }
+        versions(named: name, owner: owner, seenBy: token, from: nil, limit: .max)
+    }
+
+    /// A page of `versions`. It begins with `first`, or at the start if that root is not selected.
+    func versions(
+        named name: String?, owner: String?, seenBy token: TokenRecord?, from first: CID?,
+        limit: Int
+    ) -> [RootRecord] {
+        let owners = owner.map(ownerIDs)
+        let isSelected = selection(name: name, owners: owners, token: token)
+        guard hasClaims else {
+            let start = first.flatMap { roots[$0] }.flatMap { isSelected($0.options) ? $0 : nil }
+            let rest = unclaimedVersions(
+                named: name, owners: owners, after: start,
+                limit: token?.isRestricted == true ? .max : limit)
+            let found = (start.map { [$0] } ?? []) + rest.filter { isSelected($0.options) }
+            return Array(found.prefix(limit))
         }
-        return Array(found.sorted { $0.isNewer(than: $1) }.prefix(limit))
+        func newest(on root: CID) -> Claim? {
+            Claim.displayed(among: claims(on: root).filter { $0.isLive && isSelected($0.options) })
+        }
+        let lists: [SortedSet<ClaimKey>] =
+            if let name, !name.isEmpty {
+                datasets(named: name).filter { owners?.contains($0.owner ?? Self.noOwner) != false }
+                    .compactMap { catalog.liveVersions[$0.id] }
+            } else {
+                owners?.compactMap { catalog.liveByOwner[$0] } ?? Array(catalog.liveByOwner.values)
+            }
+        let start = first.flatMap(newest).map(ClaimKey.init)
+        var found: [Claim] = []
+        for list in lists {
+            let keys = list.elements { key in start.map { key < $0 } ?? false }
+            let listed = keys.lazy.compactMap { self.claim($0.id) }
+            found += listed.filter { newest(on: $0.root)?.id == $0.id }.prefix(limit)
+        }
+        return found.sorted { $0.isNewer(than: $1) }.prefix(limit).compactMap { record(of: $0) }
     }
 
-    /// Like `versions`, for removed roots that can still be restored.
-    package func removedVersions(named name: String?, owner: String?) -> [RootRecord] {
-        removedRoots.values.map(\.record).filter { matches($0, name: name, owner: owner) }
-            .sorted { $0.isNewer(than: $1) }
+    /// Like `versions`, for each removed claim that can still be restored.
+    package func removedVersions(
+        named name: String?, owner: String?, seenBy token: TokenRecord? = nil
+    ) -> [RootRecord] {
+        removedRecords(named: name, owner: owner, seenBy: token).map(\.record)
     }
 
-    func matches(_ root: RootRecord, name: String?, owner: String?) -> Bool {
-        guard name == nil || root.options.name == name else { return false }
-        return owner.map { ownerIDs($0).contains(root.owner ?? Self.noOwner) } ?? true
+    /// Newest first.
+    func removedRecords(named name: String?, owner: String?, seenBy token: TokenRecord?)
+        -> [RemovedRoot]
+    {
+        let isSelected = selection(name: name, owners: owner.map(ownerIDs), token: token)
+        guard hasClaims else {
+            return removedRoots.values.filter { isSelected($0.record.options) }
+                .sorted { $0.record.isNewer(than: $1.record) }
+        }
+        return removedClaims.filter { isSelected($0.options) }.compactMap { claim in
+            guard let record = record(of: claim, withOwnPolicy: true), let end = claim.deadline
+            else { return nil }
+            return RemovedRoot(record: record, end: end)
+        }
     }
 
-    private func ownerIDs(_ owner: String) -> Set<String> {
-        let named = tokens[owner] == nil ? tokens.values.filter { $0.name == owner } : []
-        return Set(named.map(\.id) + [owner])
-    }
-}
-
-extension RootRecord {
-    /// Orders versions by their latest add. Version 1 recorded only its time, not its log index.
-    package func isNewer(than other: RootRecord) -> Bool {
-        VersionKey(self) < VersionKey(other)
+    private func selection(
+        name: String?, owners: Set<String>?, token: TokenRecord?
+    ) -> (UploadOptions) -> Bool {
+        {
+            (name == nil || $0.name == name) && owners?.contains($0.owner ?? Self.noOwner) != false
+                && token?.maySee($0) != false
+        }
     }
 }

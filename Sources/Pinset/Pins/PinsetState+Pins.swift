@@ -8,17 +8,19 @@ extension PinsetState {
     /// - Parameters:
     ///   - name: Selects as in `versions(named:owner:)`. A selection is listed newest first.
     ///   - owner: Likewise.
+    ///   - token: Omits what it may not see.
     ///   - after: The last pin already seen; it need not exist any more.
     ///   - limit: At least 1.
     package func pins(
         of types: Set<PinType> = Set(PinType.allCases), named name: String? = nil,
-        owner: String? = nil, after: PinCursor? = nil, limit: Int = .max
+        owner: String? = nil, seenBy token: TokenRecord? = nil, after: PinCursor? = nil,
+        limit: Int = .max
     ) -> PinPage {
         precondition(limit >= 1, "a page has room for a pin")
         var page = PinPage(pins: [], next: nil)
         var last: PinCursor?
         guard !types.subtracting([.pin]).isEmpty else { return page }
-        for root in listedRoots(named: name, owner: owner, from: after?.root) {
+        for root in listedRoots(named: name, owner: owner, seenBy: token, from: after?.root) {
             let cid = root.root
             var position = after.map { $0.root == cid ? $0.position + 1 : 0 } ?? 0
             while position < root.shardCount + 2 {
@@ -38,19 +40,25 @@ extension PinsetState {
     }
 
     private func listedRoots(
-        named name: String?, owner: String?, from first: CID?
-    ) -> some Sequence<RootRecord> {
-        func successor(of cid: CID?, _ root: RootRecord?) -> RootRecord? {
-            if name == nil, owner == nil { return roots(after: cid, limit: 1).first }
-            // If the cursor's root is gone, repeat entries rather than skip some.
-            return versions(named: name, owner: owner, after: root, limit: 1).first
+        named name: String?, owner: String?, seenBy token: TokenRecord?, from first: CID?
+    ) -> AnyIterator<RootRecord> {
+        guard name != nil || owner != nil else {
+            var cids = rootIndex.all.elements { cid in first.map { cid < $0 } ?? false }
+            return AnyIterator {
+                while let cid = cids.next() {
+                    if let root = self.root(cid, seenBy: token) { return root }
+                }
+                return nil
+            }
         }
-        var start: RootRecord? = first.flatMap { roots[$0] }
-        if let root = start, !matches(root, name: name, owner: owner) { start = nil }
-        var next = start ?? successor(of: first, nil)
-        return AnyIterator<RootRecord> {
-            guard let current = next else { return nil }
-            next = successor(of: current.root, current)
+        // If the cursor's root is gone, repeat entries rather than skip some.
+        func page(from cid: CID?) -> ArraySlice<RootRecord> {
+            versions(named: name, owner: owner, seenBy: token, from: cid, limit: 64)[...]
+        }
+        var pending = page(from: first)
+        return AnyIterator {
+            guard let current = pending.popFirst() else { return nil }
+            if pending.isEmpty { pending = page(from: current.root).dropFirst() }
             return current
         }
     }
@@ -72,14 +80,24 @@ extension PinsetState {
         return found
     }
 
-    /// Meta pins of the roots that can be brought back, which expire when that ends.
-    package var removedPins: [PinRecord] {
-        allRemovedRoots.map { removed in
-            var pin = pin(of: removed.record, at: 0)
-            pin.expireAt = removed.end
-            return pin
-        }
+    /// Meta pins of the claims that can be restored, which expire when that ends.
+    package var removedPins: [PinRecord] { removedPins(named: nil, owner: nil) }
+
+    /// The parameters are those of `versions`. The pins whose undo window ends first come first.
+    package func removedPins(
+        named name: String?, owner: String?, seenBy token: TokenRecord? = nil
+    ) -> [PinRecord] {
+        removedRecords(named: name, owner: owner, seenBy: token)
+            .sorted { ($0.end, $0.record.upload) < ($1.end, $1.record.upload) }
+            .map { removed in
+                var pin = pin(of: removed.record, at: 0)
+                pin.expireAt = removed.end
+                return pin
+            }
     }
+
+    /// The meta pin that a record amounts to.
+    package func pin(of root: RootRecord) -> PinRecord { pin(of: root, at: 0) }
 
     /// The visible root with this CID, whichever version of it is asked for.
     package func root(_ cid: CID) -> RootRecord? {

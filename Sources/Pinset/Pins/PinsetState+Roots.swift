@@ -4,46 +4,28 @@ import ShardPlanner
 /// Visible roots and their ends.
 extension PinsetState {
     mutating func unpin(_ root: CID) throws(Refusal) -> Outcome {
-        if roots[root] != nil { return .unpinned(remove([root])) }
-        let removed = removals(of: root)
-        guard !removed.isEmpty else { throw .notPinned(root) }
-        return .unpinned(drop(removed))
+        .unpinned(try hasClaims ? deleteClaims(on: root) : unpinUnclaimed(root))
     }
 
     mutating func expirePins(at time: LogTime) -> Outcome {
-        let expired = rootIndex.expiries.prefix { $0.time <= time }.map(\.key).sorted()
-        let removed = rootIndex.removalEnds.prefix { $0.time <= time }.map(\.key).sorted()
-        let (first, second) = (remove(expired), drop(removed))
-        return .unpinned(
-            UnpinnedRoots(
-                rootCount: first.rootCount + second.rootCount,
-                droppedShardCount: first.droppedShardCount + second.droppedShardCount,
-                droppedByteCount: first.droppedByteCount + second.droppedByteCount))
+        .unpinned(hasClaims ? expireClaims(at: time) : expireUnclaimedPins(at: time))
     }
 
     mutating func removeRoot(_ cid: CID, until end: LogTime) throws(Refusal) -> Outcome {
-        guard let root = take(cid) else { throw .notPinned(cid) }
-        insertRemoved(RemovedRoot(record: root, end: end))
+        try hasClaims ? removeClaims(on: cid, until: end) : removeUnclaimedRoot(cid, until: end)
         return .done
     }
 
     mutating func restoreRoot(_ cid: CID) throws(Refusal) -> Outcome {
-        let removals = removals(of: cid)
-        if var pin = roots[cid], let pinned = pin.options.expireAt {
-            // It was added again meanwhile, maybe for less time than it was pinned for.
-            let end = removals.reduce(pinned) { end, upload in
-                UploadOptions.later(end, removedRoots[upload]?.record.options.expireAt)
-            }
-            pin.options.expireAt = end
-            setPin(pin)
-        }
-        guard roots[cid] == nil else { return .done }
-        guard let upload = removals.last,
-            var root = takeRemoved(upload)?.record
-        else { throw .notPinned(cid) }
-        // An end that has passed would take it away again at once.
-        if let end = root.options.expireAt, end <= logTime { root.options.expireAt = nil }
-        setPin(root)
+        try hasClaims ? restoreClaims(on: cid) : restoreUnclaimedRoot(cid)
+        return .done
+    }
+
+    mutating func updatePin(
+        _ cid: CID, _ change: PinChange, by caller: PinCaller
+    ) throws(Refusal) -> Outcome {
+        guard hasClaims else { return try updateUnclaimedPin(cid, change, by: caller) }
+        try updateClaims(on: cid, change, by: caller)
         return .done
     }
 
@@ -66,7 +48,7 @@ extension PinsetState {
     }
 
     /// Makes a root invisible.
-    private mutating func take(_ cid: CID) -> RootRecord? {
+    mutating func take(_ cid: CID) -> RootRecord? {
         guard let root = roots.removeValue(forKey: cid) else { return nil }
         dirty.roots.append(cid)
         effects.changes.add(root)
@@ -89,15 +71,7 @@ extension PinsetState {
         return removed
     }
 
-    private mutating func remove(_ ended: [CID]) -> UnpinnedRoots {
-        release(ended.compactMap { take($0) })
-    }
-
-    private mutating func drop(_ removed: [UploadID]) -> UnpinnedRoots {
-        release(removed.compactMap { takeRemoved($0)?.record })
-    }
-
-    private mutating func release(_ records: [RootRecord]) -> UnpinnedRoots {
+    mutating func release(_ records: [RootRecord]) -> UnpinnedRoots {
         var removed = UnpinnedRoots(
             rootCount: records.count, droppedShardCount: 0, droppedByteCount: 0)
         for upload in records.flatMap(\.uploads) {

@@ -83,7 +83,7 @@ extension PinsetState {
 
     /// Whether releasing a retained layout costs no block, and no replica that the pin asks for.
     private func isReplaceable(_ layout: ShardLayout, in pin: RootRecord) -> Bool {
-        guard layout.hasOnlyReachableBlocks else { return false }
+        guard layout.isDispensable else { return false }
         let held = samples(ofUpload: layout.upload).map { strength(of: $0.shard) }.max()
         let needed = min(held ?? 0, pin.options.policy.redundancy.targetStrength)
         return leastStrength(of: pin.layout) >= max(1, needed)
@@ -95,5 +95,48 @@ extension PinsetState {
             Set(shardCIDs(ofUpload: layout.upload)), Set(shardCIDs(ofUpload: old.upload))
         )
         return released.isSubset(of: kept) ? [] : Array(kept.subtracting(released))
+    }
+}
+
+extension RootRecord {
+    /// Adds the layout of another upload and retains all others that have different shards.
+    ///
+    /// - Parameters:
+    ///   - keepsEqualShards: Layouts with the same shards stay too, because they list more blocks.
+    ///   - existing: One of those, which takes the place of the new layout.
+    mutating func addLayout(
+        of added: RootRecord, asCurrent: Bool, keepsEqualShards: Bool = false,
+        coveredBy existing: ShardLayout? = nil
+    ) {
+        var new = added.layout
+        var layouts = self.layouts
+        if !new.hasOnlyReachableBlocks, added.owner != owner { new.chargedToken = added.owner }
+        for index in layouts.indices
+        where !keepsEqualShards && layouts[index].hasSameBlocks(as: new) {
+            // A layout that reuses shards does not prove that they hold no extra CAR blocks.
+            let old = layouts[index]
+            new.hasOnlyReachableBlocks =
+                old.isExact || new.isExact
+                || old.hasOnlyReachableBlocks && new.hasOnlyReachableBlocks
+            if old.liveByteCount == nil { new.liveByteCount = nil }
+            layouts[index].hasOnlyReachableBlocks = new.hasOnlyReachableBlocks
+            new.chargedToken = layouts[index].chargedToken
+        }
+        let isReplaced = { (layout: ShardLayout) in
+            keepsEqualShards ? layout == existing : layout.clusterDAG == added.clusterDAG
+        }
+        let keepers = ([new] + layouts.filter(isReplaced)).flatMap { $0.claims?.keepers ?? [] }
+        new = existing ?? new
+        new.claims?.keepers = keepers
+        layouts.removeAll(where: isReplaced)
+        if asCurrent {
+            options.shardLimitByteCount = added.options.shardLimitByteCount
+            contentByteCount = added.contentByteCount
+            fileCount = added.fileCount ?? fileCount
+        }
+        layouts.insert(new, at: asCurrent || new.clusterDAG == clusterDAG ? 0 : layouts.count)
+        layout = layouts.removeFirst()
+        retained = layouts
+        if upload == added.upload { options.coordinator = added.options.coordinator }
     }
 }

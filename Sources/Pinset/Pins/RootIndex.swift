@@ -4,7 +4,7 @@ import ShardPlanner
 /// Orders and counters over the pinned and restorable roots. Derived from them, never saved.
 struct RootIndex: Sendable {
     private(set) var all = SortedSet<CID>()
-    /// Omits unnamed roots.
+    /// These two serve cluster versions 1 and 2. `byName` omits unnamed roots.
     private(set) var byName: [String: SortedSet<VersionKey>] = [:]
     private(set) var byOwner: [String: SortedSet<VersionKey>] = [:]
     private(set) var byTime = SortedSet<PinTimeKey>()
@@ -23,15 +23,17 @@ struct RootIndex: Sendable {
 
     mutating func insert(_ pin: RootRecord, shardCount count: Int) {
         all.insert(pin.root)
-        let (key, name) = (VersionKey(pin), pin.options.name)
-        if !name.isEmpty { byName[name, default: SortedSet()].insert(key) }
-        byOwner[pin.owner ?? PinsetState.noOwner, default: SortedSet()].insert(key)
+        if pin.summary == nil {
+            let (key, name) = (VersionKey(pin), pin.options.name)
+            if !name.isEmpty { byName[name, default: SortedSet()].insert(key) }
+            byOwner[pin.owner ?? PinsetState.noOwner, default: SortedSet()].insert(key)
+        }
         byTime.insert(PinTimeKey(pin))
-        if let owner = pin.owner {
+        for owner in pin.owners {
             byOwnerAndTime[owner, default: SortedSet()].insert(PinTimeKey(pin))
         }
         if let time = pin.options.expireAt { expiries.insert(Deadline(time: time, key: pin.root)) }
-        if pin.retained.contains(where: \.hasOnlyReachableBlocks) {
+        if pin.retained.contains(where: \.isDispensable) {
             withReplaceableLayouts.insert(pin.root)
         }
         if pin.options.policy.replicationMax == 1 { singleReplicaCount += 1 }
@@ -44,7 +46,7 @@ struct RootIndex: Sendable {
         byName.remove(VersionKey(pin), under: pin.options.name)
         byOwner.remove(VersionKey(pin), under: pin.owner ?? PinsetState.noOwner)
         byTime.remove(PinTimeKey(pin))
-        if let owner = pin.owner { byOwnerAndTime.remove(PinTimeKey(pin), under: owner) }
+        for owner in pin.owners { byOwnerAndTime.remove(PinTimeKey(pin), under: owner) }
         if let time = pin.options.expireAt { expiries.remove(Deadline(time: time, key: pin.root)) }
         withReplaceableLayouts.remove(pin.root)
         if pin.options.policy.replicationMax == 1 { singleReplicaCount -= 1 }

@@ -2,6 +2,9 @@ import Multiformats
 import ShardPlanner
 
 /// A visible root. Its shards are the entries of the upload that committed it.
+///
+/// From cluster version 3 on, its options are derived from its claims: the name, owner and metadata
+/// of `Claim.displayed`, the latest expiry and the strongest redundancy.
 package struct RootRecord: Equatable, Sendable {
     package var root: CID
     package var options: UploadOptions
@@ -19,7 +22,7 @@ package struct RootRecord: Equatable, Sendable {
 
     /// The latest add by the owner or an admin.
     package var addedIndex: LogIndex?
-    /// A token other than the owner has added the root.
+    /// Another owner relies on the root, or a version of it is tagged.
     package var isShared = false
     /// The root has been added under more than one name.
     package var hasOtherNames = false
@@ -33,7 +36,15 @@ package struct RootRecord: Equatable, Sendable {
     /// The number of files, if the coordinator counted them.
     package var fileCount: Int?
 
-    /// The ID of the token that first added the root.
+    /// Both are set from cluster version 3 on.
+    var summary: ClaimSummary?
+    var layoutClaims: LayoutClaims?
+
+    var claimPolicies: [AllocationPolicy] { summary?.policies ?? [] }
+
+    /// The owners of all live claims.
+    package var owners: [String] { summary?.owners ?? owner.map { [$0] } ?? [] }
+
     package var owner: String? { options.owner }
 }
 

@@ -16,6 +16,11 @@ package struct ShardLayout: Equatable, Sendable {
     /// The bytes of the blocks that the root needs, if the layout reuses shards. Those may also hold
     /// dead blocks of other versions, which do not affect `hasOnlyReachableBlocks`.
     package var liveByteCount: Int?
+    /// Replaces `chargedToken` from cluster version 3 on.
+    var claims: LayoutClaims?
+
+    /// Whether no claim needs a block of this layout that another layout lacks.
+    var isDispensable: Bool { hasOnlyReachableBlocks || claims?.keepers.isEmpty == true }
 
     /// Whether the layout is known to hold neither extra CAR blocks nor dead blocks.
     var isExact: Bool { hasOnlyReachableBlocks && liveByteCount == nil }
@@ -27,6 +32,14 @@ package struct ShardLayout: Equatable, Sendable {
         return (isExact || other.isExact)
             && blockCount == other.blockCount && payloadByteCount == other.payloadByteCount
     }
+}
+
+/// The claims that depend on one layout.
+struct LayoutClaims: Equatable, Sendable {
+    /// The claims whose CARs brought the layout's unreachable blocks, ascending.
+    var keepers: [ClaimID]
+    /// The owners whose quotas the layout counts against, ascending.
+    var owners: [String] = []
 }
 
 /// Identifies one layout of a root.
@@ -48,7 +61,7 @@ extension RootRecord {
                 upload: upload, clusterDAG: clusterDAG, shardCount: shardCount,
                 blockCount: blockCount, payloadByteCount: payloadByteCount,
                 hasOnlyReachableBlocks: hasOnlyReachableBlocks, chargedToken: chargedToken,
-                liveByteCount: liveByteCount)
+                liveByteCount: liveByteCount, claims: layoutClaims)
         }
         set {
             upload = newValue.upload
@@ -59,6 +72,7 @@ extension RootRecord {
             hasOnlyReachableBlocks = newValue.hasOnlyReachableBlocks
             chargedToken = newValue.chargedToken
             liveByteCount = newValue.liveByteCount
+            layoutClaims = newValue.claims
         }
     }
 
@@ -70,6 +84,6 @@ extension RootRecord {
 
     /// The layouts that stay until the pin is removed, the current one first.
     var permanentLayouts: [ShardLayout] {
-        [layout] + retained.filter { !$0.hasOnlyReachableBlocks }
+        [layout] + retained.filter { !$0.isDispensable }
     }
 }

@@ -29,7 +29,7 @@ extension PinsetState {
         var demands: [PlacementDemand] = []
         for use in uses {
             guard let manifest = manifests[use.upload], manifest.owner.wantsRepair else { continue }
-            PlacementDemand(manifest.policy).merge(into: &demands)
+            for policy in manifest.policies { PlacementDemand(policy).merge(into: &demands) }
         }
         return demands
     }

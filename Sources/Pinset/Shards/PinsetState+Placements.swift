@@ -80,9 +80,9 @@ extension PinsetState {
             if manifest.owner.wantsRepair { result.wantsRepair = true }
             if manifest.owner.isCommitted { result.isCommitted = true }
             if case .upload = manifest.owner { result.isInOpenUpload = true }
-            if case .pin(_, let token) = manifest.owner {
+            if case .pin(_, let owners) = manifest.owner {
                 result.isPinned = true
-                if let token { result.chargedTokens.insert(token) }
+                result.chargedTokens.formUnion(owners)
             }
             guard let root = manifest.root else { continue }
             if let previousRoot, previousRoot != root { result.isShared = true }

@@ -22,7 +22,7 @@ extension PinsetState {
     }
 
     func strictestRedundancy(of shard: ShardRecord) -> Redundancy {
-        let policies = shard.uses.compactMap { manifests[$0.upload]?.policy }
+        let policies = shard.uses.flatMap { manifests[$0.upload]?.policies ?? [] }
         let strictest = policies.reduce(Redundancy.replicas(min: 1, max: 1)) {
             $1.redundancy.stricter(than: $0)
         }
@@ -46,13 +46,19 @@ extension PinsetState {
     }
 
     /// Changes the owner and the policy of a manifest.
-    mutating func assign(_ id: UploadID, to owner: Manifest.Owner, _ policy: AllocationPolicy) {
-        guard let old = manifests[id], old.owner != owner || old.policy != policy else { return }
+    mutating func assign(
+        _ id: UploadID, to owner: Manifest.Owner, _ policy: AllocationPolicy,
+        claimPolicies: [AllocationPolicy] = []
+    ) {
+        guard let old = manifests[id] else { return }
+        let keepsPolicies = old.policy == policy && old.claimPolicies == claimPolicies
+        if keepsPolicies, old.owner == owner { return }
         manifests[id]?.owner = owner
         manifests[id]?.policy = policy
+        manifests[id]?.claimPolicies = claimPolicies
         for case .sealed(let cid) in old.entries {
             ungroup(cid)
-            if old.policy != policy { updateRedundancy(of: cid) }
+            if !keepsPolicies { updateRedundancy(of: cid) }
         }
     }
 

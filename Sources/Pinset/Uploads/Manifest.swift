@@ -16,7 +16,7 @@ struct Manifest: Equatable, Sendable {
     /// What keeps the shards.
     enum Owner: Equatable, Sendable {
         case upload(wantsRepair: Bool)
-        case pin(CID, chargedToken: String?)
+        case pin(CID, chargedOwners: [String])
         case removedPin(CID)
         /// The manifest is the index of this layout or open upload.
         case layout(UploadID)
@@ -36,6 +36,8 @@ struct Manifest: Equatable, Sendable {
     }
 
     var policy: AllocationPolicy
+    /// The policies of the root's claims, if they differ. `policy` then combines them.
+    var claimPolicies: [AllocationPolicy] = []
     var owner: Owner
     let isIndex: Bool
     /// The block bytes of the sealed shards.
@@ -65,6 +67,9 @@ struct Manifest: Equatable, Sendable {
         }
     }
 
+    /// Every policy that the shards must satisfy.
+    var policies: [AllocationPolicy] { claimPolicies.isEmpty ? [policy] : claimPolicies }
+
     var sealedCount: Int { entries.count - reservedNumbers.count }
 
     var reservations: [Reservation] {
@@ -92,7 +97,9 @@ struct Manifest: Equatable, Sendable {
 extension RootRecord {
     func manifestOwner(of layout: ShardLayout, isPinned: Bool) -> Manifest.Owner {
         guard isPinned else { return .removedPin(root) }
+        if let claims = layout.claims { return .pin(root, chargedOwners: claims.owners) }
         let isPermanent = layout.upload == upload || !layout.hasOnlyReachableBlocks
-        return .pin(root, chargedToken: isPermanent ? layout.chargedToken ?? owner : nil)
+        let token = isPermanent ? layout.chargedToken ?? owner : nil
+        return .pin(root, chargedOwners: token.map { [$0] } ?? [])
     }
 }

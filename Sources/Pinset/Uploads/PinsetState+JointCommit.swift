@@ -24,11 +24,12 @@ extension PinsetState {
             throw .badArgument(
                 "a command commits 1 to \(Self.jointCommitLimit) uploads with distinct roots")
         }
+        let names = commits.compactMap { uploads[$0.upload]?.options.name }.filter { !$0.isEmpty }
+        if hasClaims, let name = names.first, Set(names).count < names.count {
+            throw .catalog(.nameTaken(name))
+        }
         // Uploads that end in one command end in the order of their IDs, as after a restart.
-        let ordered = commits.sorted { $0.upload < $1.upload }
-        var pins: [RootRecord] = []
-        for item in ordered { pins.append(try resultingPin(item.upload, item.commit)) }
-        for (item, pin) in zip(ordered, pins) { finishCommit(item.upload, item.commit, as: pin) }
+        try commitAll(commits.sorted { $0.upload < $1.upload })
         return .done
     }
 }

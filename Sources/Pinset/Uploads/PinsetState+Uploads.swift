@@ -19,10 +19,13 @@ extension PinsetState {
         if case .repair = options.purpose { throw .wrongPurpose(of: id) }
         if let base = options.base, !canBeBase(base) { throw .baseUnavailable(base) }
         try checkHosts(for: options.policy)
+        try checkRequest(of: options)
         if let expected = options.expectedByteCount, expected >= 1 {
             try checkRoomForUpload(expected, options.policy)
         }
-        insertUpload(id, options)
+        var owned = options
+        owned.owner = options.owner.map(currentOwner)
+        insertUpload(id, owned)
         return .done
     }
 
@@ -35,35 +38,26 @@ extension PinsetState {
     }
 
     mutating func commitUpload(_ id: UploadID, _ commit: UploadCommit) throws(Refusal) -> Outcome {
-        let pin = try resultingPin(id, commit)
         let isReplacement = roots[commit.root] != nil
-        finishCommit(id, commit, as: pin)
+        try commitAll([RootCommit(upload: id, commit: commit)])
         return .committed(CommittedUpload(root: commit.root, replaced: isReplacement))
     }
 
-    /// Validates a commit and combines it with an existing pin of its root.
-    func resultingPin(_ id: UploadID, _ commit: UploadCommit) throws(Refusal) -> RootRecord {
-        var pin = try rootRecord(id, commit)
-        let previous = roots[commit.root]
-        if clusterVersion >= 2 {
-            pin.addedIndex = appliedIndex
-            if let previous { pin = try merging(pin, into: previous, intent: commit.intent) }
-            if clusterVersion >= 3, let previous, previous.options.policy != pin.options.policy {
-                try checkIsSatisfiable(pin.options.policy)
+    /// Commits uploads with distinct roots and names, or none if one is refused.
+    mutating func commitAll(_ commits: [RootCommit]) throws(Refusal) {
+        guard hasClaims else {
+            var pins: [RootRecord] = []
+            for item in commits { pins.append(try resultingPin(item.upload, item.commit)) }
+            for (item, pin) in zip(commits, pins) {
+                finishCommit(item.upload, item.commit, as: pin)
             }
-        } else if let previous {
-            // Version 1 replaces everything but a later expiry.
-            pin.options.expireAt = UploadOptions.later(
-                previous.options.expireAt, pin.options.expireAt)
+            return
         }
-        return pin
-    }
-
-    mutating func finishCommit(_ id: UploadID, _ commit: UploadCommit, as pin: RootRecord) {
-        truncate(id, to: commit.shardCount)
-        end(id, .committed(root: commit.root, at: logTime))
-        store(pin, verified: uploads[id]?.options.base == nil ? id : nil)
-        if !pin.uploads.contains(id) { _ = releaseManifest(id) }
+        // A plan contains the next free IDs, so it is made again after the commits before it.
+        for item in commits.dropFirst() { _ = try planCommit(item.upload, item.commit) }
+        for item in commits {
+            finishCommit(item.upload, item.commit, as: try planCommit(item.upload, item.commit))
+        }
     }
 
     /// Validates a commit and returns the pin that it creates if the root is new.

@@ -14,7 +14,7 @@ package struct PinMetadata: Equatable, Sendable {
         package let value: String
     }
 
-    /// The entry with the ID of an upload's token, which makes that token the owner of a new pin.
+    /// The entry with the ID of the owner.
     package static let ownerKey = "token"
 
     package let entries: [Entry]
@@ -29,6 +29,15 @@ package struct PinMetadata: Equatable, Sendable {
     }
 
     package subscript(key: String) -> String? { entries.first { $0.key == key }?.value }
+
+    package var withoutOwner: PinMetadata {
+        PinMetadata(entries.filter { $0.key != Self.ownerKey })
+    }
+
+    /// The size of all keys and values.
+    package var byteCount: Int {
+        entries.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
+    }
 
     /// The entries without their order.
     package var dictionary: [String: String] {
@@ -71,6 +80,8 @@ package struct UploadOptions: Equatable, Sendable {
     package var purpose = UploadPurpose.content
     /// The layout whose shards the upload may reuse. It is kept until the upload ends.
     package var base: UploadID?
+    /// `nil` before cluster version 3, and once the upload has become a claim.
+    package var request: ClaimRequest?
 
     package init(
         name: String, policy: AllocationPolicy, shardLimitByteCount: Int?, coordinator: PeerID,
@@ -94,6 +105,7 @@ package struct UploadOptions: Equatable, Sendable {
     package func pinned(at start: LogTime) -> UploadOptions {
         var options = self
         options.base = nil
+        options.request = nil
         guard let lifetime else { return options }
         options.lifetime = nil
         let (end, isNever) = start.millisecondsSinceEpoch.addingReportingOverflow(UInt64(lifetime))
@@ -127,6 +139,8 @@ package struct UploadRecord: Equatable, Sendable {
     package var phase: Phase = .open
     /// The command that ended it; `nil` while it is open.
     package var endedIndex: LogIndex?
+    /// Set by the commit, from cluster version 3 on.
+    package var result: ClaimResult?
 
     package var isOpen: Bool { phase == .open }
 

@@ -1,0 +1,122 @@
+/// A dataset, as `GET /catalog` lists it.
+package struct CatalogEntry: Equatable, Sendable, Codable {
+    /// What new versions inherit, and which versions are kept. An absent option has the default.
+    package struct Policy: Equatable, Sendable, Codable {
+        package var redundancy: RedundancyDocument?
+        /// Peer IDs; empty allows all peers.
+        package var allocations: [String] = []
+        /// 0 stands for a single shard of any size.
+        package var shardSize: UInt64?
+        package var metadata: [String: String] = [:]
+        package var retention: RetentionDocument?
+
+        private enum CodingKeys: String, CodingKey {
+            case redundancy, allocations, metadata, retention
+            case shardSize = "shard_size"
+        }
+
+        package init() {}
+    }
+
+    package var name: String
+    /// The owner's ID and name; absent without access control.
+    package var owner: String?
+    package var ownerName: String?
+    package var created: WallTime
+    package var policy = Policy()
+    /// The numbers of live and of restorable versions.
+    package var versions = 0
+    package var removedVersions = 0
+    /// The version that each tag is on.
+    package var tags: [String: Int] = [:]
+    /// Absent if no version is live.
+    package var latest: CatalogVersion?
+
+    private enum CodingKeys: String, CodingKey {
+        case name, owner, created, policy, versions, tags, latest
+        case ownerName = "owner_name"
+        case removedVersions = "removed_versions"
+    }
+
+    package init(name: String, created: WallTime) {
+        self.name = name
+        self.created = created
+    }
+}
+
+/// The retention rules of a dataset. A count of 0 turns a rule off.
+package struct RetentionDocument: Equatable, Sendable, Codable {
+    package var keepLast = 0
+    package var keepDaily = 0
+    package var keepWeekly = 0
+    package var keepMonthly = 0
+
+    private enum CodingKeys: String, CodingKey {
+        case keepLast = "keep_last"
+        case keepDaily = "keep_daily"
+        case keepWeekly = "keep_weekly"
+        case keepMonthly = "keep_monthly"
+    }
+
+    package init() {}
+}
+
+/// One version of a dataset.
+package struct CatalogVersion: Equatable, Sendable, Codable {
+    package var version: Int
+    /// The root with this version's name, owner, time, expiry, redundancy and health.
+    package var pin: DatasetDocument
+    /// The ID of the token that added the version.
+    package var author: String?
+    package var message = ""
+    package var tags: [String] = []
+    package var metadata: [String: String] = [:]
+    /// Versions with the same value come from one `add`.
+    package var batch: String?
+    /// The options that determined the CIDs, as a query string, if they are known.
+    package var cidOptions: String?
+    /// The end of a removed version's undo window.
+    package var removedUntil: WallTime?
+    /// Whether `prune` keeps the version, and why. Absent in other responses.
+    package var kept: Bool?
+    package var reasons: [String]?
+
+    private enum CodingKeys: String, CodingKey {
+        case version, pin, author, message, tags, metadata, batch, kept, reasons
+        case cidOptions = "cid_options"
+        case removedUntil = "removed_until"
+    }
+
+    package init(version: Int, pin: DatasetDocument) {
+        self.version = version
+        self.pin = pin
+    }
+}
+
+/// What a reference means, as `GET /resolve` reports it.
+package struct ResolutionDocument: Equatable, Sendable, Codable {
+    package var root: String
+    /// Below the root, without a leading slash.
+    package var path = ""
+    /// Absent for a CID.
+    package var name: String?
+    package var owner: String?
+    /// Absent for a CID, and before cluster version 3.
+    package var version: Int?
+
+    package init(root: String) { self.root = root }
+}
+
+/// The version that an upload resulted in.
+package struct AddedVersion: Equatable, Sendable, Codable {
+    package var name: String
+    package var version: Int
+    /// False if the root already was the newest version.
+    package var created: Bool
+
+    package init(name: String, version: Int, created: Bool) {
+        self.name = name
+        self.version = version
+        self.created = created
+    }
+}

@@ -1,0 +1,111 @@
+import Multiformats
+
+/// The tables of claims and datasets, with their indexes. It applies no rules.
+struct Catalog: Sendable {
+    private(set) var claims: [ClaimID: Claim] = [:]
+    private(set) var datasets: [DatasetID: Dataset] = [:]
+    /// The last number that a claim or a dataset received.
+    var lastID = 0
+    /// Keys of the rows that have changed since they were last saved.
+    var dirtyClaims: Set<ClaimID> = []
+    var dirtyDatasets: Set<DatasetID> = []
+
+    // Derived from the tables, never saved.
+    private(set) var claimsOfRoot: [CID: [ClaimID]] = [:]
+    private(set) var liveVersions: [DatasetID: SortedSet<ClaimKey>] = [:]
+    private(set) var removedVersions: [DatasetID: SortedSet<ClaimKey>] = [:]
+    private(set) var liveByOwner: [String: SortedSet<ClaimKey>] = [:]
+    private(set) var removed = SortedSet<ClaimKey>()
+    private(set) var tags: [DatasetID: [String: ClaimID]] = [:]
+    private(set) var deadlines = SortedSet<Deadline<ClaimID>>()
+    private(set) var datasetsByName: [String: SortedSet<DatasetID>] = [:]
+    private(set) var datasetOrder = SortedSet<DatasetCursor>()
+    private(set) var datasetsByOwner: [String: SortedSet<DatasetCursor>] = [:]
+    /// Datasets without a live or restorable version.
+    private(set) var emptyDatasets = SortedSet<DatasetID>()
+    private(set) var datasetsWithRetention = SortedSet<DatasetID>()
+
+    mutating func save(_ claim: Claim) {
+        delete(claim.id)
+        let key = ClaimKey(claim)
+        claims[claim.id] = claim
+        lastID = max(lastID, claim.id.rawValue)
+        claimsOfRoot[claim.root, default: []].append(claim.id)
+        if claim.isLive {
+            liveByOwner[claim.owner ?? PinsetState.noOwner, default: SortedSet()].insert(key)
+        } else {
+            removed.insert(key)
+        }
+        if let time = claim.deadline { deadlines.insert(Deadline(time: time, key: claim.id)) }
+        guard let version = claim.version else { return }
+        if claim.isLive {
+            liveVersions[version.dataset, default: SortedSet()].insert(key)
+        } else {
+            removedVersions[version.dataset, default: SortedSet()].insert(key)
+        }
+        for tag in version.tags { tags[version.dataset, default: [:]][tag] = claim.id }
+        emptyDatasets.remove(version.dataset)
+    }
+
+    mutating func delete(_ id: ClaimID) {
+        dirtyClaims.insert(id)
+        guard let claim = claims.removeValue(forKey: id) else { return }
+        let key = ClaimKey(claim)
+        claimsOfRoot[claim.root]?.removeAll { $0 == id }
+        if claimsOfRoot[claim.root] == [] { claimsOfRoot[claim.root] = nil }
+        liveByOwner.remove(key, under: claim.owner ?? PinsetState.noOwner)
+        removed.remove(key)
+        if let time = claim.deadline { deadlines.remove(Deadline(time: time, key: id)) }
+        guard let version = claim.version else { return }
+        liveVersions.remove(key, under: version.dataset)
+        removedVersions.remove(key, under: version.dataset)
+        for tag in version.tags { tags[version.dataset]?[tag] = nil }
+        if tags[version.dataset]?.isEmpty == true { tags[version.dataset] = nil }
+        if isEmpty(version.dataset) { emptyDatasets.insert(version.dataset) }
+    }
+
+    mutating func save(_ dataset: Dataset) {
+        delete(dataset.id)
+        let key = DatasetCursor(dataset)
+        datasets[dataset.id] = dataset
+        lastID = max(lastID, dataset.id.rawValue)
+        datasetsByName[dataset.name, default: SortedSet()].insert(dataset.id)
+        datasetOrder.insert(key)
+        datasetsByOwner[key.owner, default: SortedSet()].insert(key)
+        if isEmpty(dataset.id) { emptyDatasets.insert(dataset.id) }
+        if !dataset.policy.retention.isEmpty { datasetsWithRetention.insert(dataset.id) }
+    }
+
+    mutating func delete(_ id: DatasetID) {
+        dirtyDatasets.insert(id)
+        guard let dataset = datasets.removeValue(forKey: id) else { return }
+        let key = DatasetCursor(dataset)
+        datasetsByName.remove(id, under: dataset.name)
+        datasetOrder.remove(key)
+        datasetsByOwner.remove(key, under: key.owner)
+        emptyDatasets.remove(id)
+        datasetsWithRetention.remove(id)
+    }
+
+    func isEmpty(_ id: DatasetID) -> Bool { liveVersions[id] == nil && removedVersions[id] == nil }
+}
+
+/// A position in the list of datasets, which is ordered by name and then by owner.
+package struct DatasetCursor: Comparable, Sendable {
+    package let name: String
+    /// An owner ID, or `PinsetState.noOwner`.
+    package let owner: String
+
+    package init(name: String, owner: String) {
+        self.name = name
+        self.owner = owner
+    }
+
+    package init(_ dataset: Dataset) {
+        self.init(name: dataset.name, owner: dataset.owner ?? PinsetState.noOwner)
+    }
+
+    package static func < (left: Self, right: Self) -> Bool {
+        (left.name, left.owner) < (right.name, right.owner)
+    }
+}

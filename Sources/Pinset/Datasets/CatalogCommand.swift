@@ -1,0 +1,66 @@
+import Multiformats
+
+/// The commands on claims, datasets and owners. All need cluster version 3.
+///
+/// The proposer checks the caller's permissions; `TokenRecord` has the rules.
+package enum CatalogCommand: Equatable, Sendable {
+    /// Adds a root that is already stored, as a commit with these options would.
+    case claimRoot(CID, UploadOptions, AddIntent)
+    /// Changes live claims. A new name makes a claim the newest version of that dataset.
+    case updateClaims([ClaimID], PinChange, mayRemove: Bool)
+    /// Removes claims restorably, or deletes them if `until` is `nil`. Refused if one is tagged, or
+    /// if one of `keeping` is no longer live.
+    case removeClaims([ClaimID], until: LogTime?, keeping: [ClaimID])
+    case restoreClaims([ClaimID])
+    /// Tags a version and makes it permanent.
+    case addTag(ClaimID, String)
+    case removeTag(DatasetID, String)
+    /// Changes the policy and applies it to all versions.
+    case changeDataset(DatasetID, DatasetChange)
+    case renameDataset(DatasetID, String)
+    case transferDataset(DatasetID, owner: String?)
+    /// Removes all versions. The dataset is deleted with the last of them.
+    case removeDataset(DatasetID, until: LogTime?)
+    /// Makes a token from a token file, and what it has stored, part of the owner with this name.
+    case registerOwner(name: String, token: String)
+    /// Adds a successor with the same owner to a token, which then expires at `until` at the latest.
+    case rotateToken(id: String, successor: TokenRecord, until: LogTime)
+}
+
+extension PinsetState {
+    mutating func perform(_ command: CatalogCommand) throws(Refusal) -> Outcome {
+        switch command {
+        case .claimRoot(let root, let options, let intent):
+            return .claimed(try claimRoot(root, options, intent: intent))
+        case .updateClaims(let ids, let change, let mayRemove):
+            try update(try existingClaims(ids), change, mayRemove: mayRemove)
+        case .removeClaims(let ids, let end, let kept):
+            guard kept.allSatisfy({ claim($0)?.isLive == true }) else {
+                throw .catalog(.claimChanged)
+            }
+            return .unpinned(try remove(try existingClaims(ids), until: end))
+        case .restoreClaims(let ids): restore(try existingClaims(ids))
+        case .addTag(let id, let tag): try addTag(tag, to: id)
+        case .removeTag(let id, let tag): try removeTag(tag, from: id)
+        case .changeDataset(let id, let change): try changeDataset(id, change)
+        case .renameDataset(let id, let name):
+            let dataset = try existingDataset(id)
+            try move(dataset, toName: name, owner: dataset.owner)
+        case .transferDataset(let id, let owner):
+            let dataset = try existingDataset(id)
+            try move(dataset, toName: dataset.name, owner: owner.map(currentOwner))
+        case .removeDataset(let id, let end): return .unpinned(try removeDataset(id, until: end))
+        case .registerOwner(let name, let token): try registerOwner(named: name, token: token)
+        case .rotateToken(let id, let successor, let end):
+            try rotateToken(id, successor: successor, until: end)
+        }
+        return .done
+    }
+
+    private func existingClaims(_ ids: [ClaimID]) throws(Refusal) -> [Claim] {
+        let distinct = Set(ids).sorted()
+        let found = distinct.compactMap(claim)
+        guard found.count == distinct.count else { throw .catalog(.claimChanged) }
+        return found
+    }
+}

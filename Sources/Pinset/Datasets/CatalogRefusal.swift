@@ -1,0 +1,60 @@
+/// Why a command on claims, datasets or owners changed nothing.
+package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
+    /// A claim or dataset that the proposer had read is gone or removed.
+    case claimChanged
+    /// 0 stands for no version.
+    case versionConflict(dataset: String, expected: Int, newest: Int)
+    case numberUnavailable(Int)
+    case tagged(reference: String, tag: String)
+    case tagExists(tag: String, reference: String)
+    case invalidTag(String)
+    case unknownTag(String)
+    case tooManyTags(reference: String)
+    case nameTaken(String)
+    /// The request makes sense only for a dataset, but has no name.
+    case needsName
+    case tooLong(field: String, byteCount: Int, limit: Int)
+    /// The change could delete data, which the caller may not do.
+    case needsManageScope(reference: String)
+    case unknownToken(String)
+    case restrictedAdmin
+
+    package var description: String {
+        switch self {
+        case .claimChanged:
+            "the version or dataset was removed concurrently; check it and repeat the command"
+        case .versionConflict(let dataset, let expected, let newest):
+            "dataset '\(dataset)' has "
+                + (newest == 0 ? "no version" : "version \(newest) as its newest")
+                + ", but the add expected " + (expected == 0 ? "none" : "version \(expected)")
+                + "; review the difference and add again"
+        case .numberUnavailable(let number):
+            "version number \(number) is out of range or has been used; omit it to get the next one"
+        case .tagged(let reference, let tag):
+            "\(reference) has the tag '\(tag)', so it cannot be removed, moved or given an expiry; "
+                + "remove the tag with `ingest-cli dataset untag` first"
+        case .tagExists(let tag, let reference):
+            "the tag '\(tag)' is already on \(reference); choose another tag, or untag that version"
+        case .invalidTag(let tag):
+            "\(tag.debugDescription) is not a valid tag; use up to \(VersionTag.byteLimit) letters, "
+                + "digits, '.', '_' and '-', but neither a number nor '\(VersionTag.latest)'"
+        case .unknownTag(let tag):
+            "no version has the tag \(tag.debugDescription); `ingest-cli versions` lists the tags"
+        case .tooManyTags(let reference):
+            "\(reference) has \(VersionTag.countLimit) tags, which is the limit; remove one first"
+        case .nameTaken(let name):
+            "the owner already has a dataset '\(name)' with live or restorable versions; choose "
+                + "another name, or rename or delete that dataset"
+        case .needsName: "this applies only to a version of a dataset; specify a name"
+        case .tooLong(let field, let byteCount, let limit):
+            "the \(field) has \(byteCount) bytes, but the limit is \(limit); shorten it"
+        case .needsManageScope(let reference):
+            "this change can shorten the lifetime of \(reference); use a token with the manage or "
+                + "admin scope"
+        case .unknownToken(let id):
+            "there is no valid token \(id); `ingest-cli tokens ls` lists them"
+        case .restrictedAdmin:
+            "an admin token cannot be restricted to datasets; use the scopes read, ingest and manage"
+        }
+    }
+}

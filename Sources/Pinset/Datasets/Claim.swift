@@ -1,0 +1,86 @@
+import Multiformats
+
+/// Identifies a claim. Claims and datasets are numbered from one counter.
+package struct ClaimID: Hashable, Comparable, Sendable {
+    package let rawValue: Int
+
+    package init(rawValue: Int) { self.rawValue = rawValue }
+
+    package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
+}
+
+/// A reason to store a root: a version of a dataset, or an owner's plain pin (RFC 0024).
+package struct Claim: Equatable, Sendable {
+    /// What makes a claim a version.
+    package struct Version: Equatable, Sendable {
+        package var dataset: DatasetID
+        package var number: Int
+        package var message = ""
+        /// Ascending.
+        package var tags: [String] = []
+        /// See `ClaimRequest`.
+        package var batch: String?
+        package var cidOptions: String?
+    }
+
+    /// The undo window of a removed claim.
+    package struct Removal: Equatable, Sendable {
+        package var until: LogTime
+        /// Orders removals. The claims that one command removed have the same index.
+        package var index: LogIndex
+    }
+
+    package var id: ClaimID
+    package var root: CID
+    /// The name is the dataset's, and empty for a plain pin. The metadata has the owner entry.
+    package var options: UploadOptions
+    package var createdAt: LogTime
+    /// The ID of the token that created the claim.
+    package var author: String?
+    /// Orders the claims of all datasets. It never falls as a dataset's version numbers rise.
+    package var rank: Int
+    /// `nil` for a plain pin.
+    package var version: Version?
+    package var removal: Removal?
+    /// Before cluster version 3, the root was also added under another name or token, which was not
+    /// recorded. Retention keeps such a version.
+    package var wasShared = false
+
+    package var owner: String? { options.owner }
+    package var isLive: Bool { removal == nil }
+    package var isTagged: Bool { version?.tags.isEmpty == false }
+
+    /// `NAME@7` for a version, and the root for a plain pin.
+    package var reference: String {
+        version.map { "\(options.name)@\($0.number)" } ?? root.description
+    }
+
+    /// When the claim is deleted: at its expiry, or at the end of its undo window.
+    package var deadline: LogTime? { removal?.until ?? options.expireAt }
+
+    package func isNewer(than other: Claim) -> Bool { ClaimKey(self) < ClaimKey(other) }
+}
+
+/// The claim that an add or `claimRoot` resulted in.
+package struct ClaimResult: Equatable, Sendable {
+    package var claim: ClaimID
+    /// False if the add repeated the newest version or the owner's plain pin.
+    package var isNew: Bool
+}
+
+/// Sorts the newest claim first.
+struct ClaimKey: Comparable, Sendable {
+    let rank: Int
+    let number: Int
+    let id: ClaimID
+
+    init(_ claim: Claim) {
+        rank = claim.rank
+        number = claim.version?.number ?? 0
+        id = claim.id
+    }
+
+    static func < (left: Self, right: Self) -> Bool {
+        (left.rank, left.number, left.id) > (right.rank, right.number, right.id)
+    }
+}

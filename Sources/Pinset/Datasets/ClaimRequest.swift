@@ -1,0 +1,40 @@
+/// What an add says about its claim in addition to the pin options. Needs cluster version 3.
+package struct ClaimRequest: Equatable, Sendable {
+    package static let messageByteLimit = 4096
+    package static let batchByteLimit = 64
+    package static let cidOptionsByteLimit = 512
+    /// Leaves numbers for later versions, and keeps them exact in JSON.
+    package static let numberLimit = 1 << 40
+
+    /// The ID of the requesting token.
+    package var author: String?
+    package var message = ""
+    /// The add fails unless this is the number of the newest version; 0 requires that there is none.
+    package var expectedVersion: Int?
+    /// Versions with the same value come from one command and count as one for retention.
+    package var batch: String?
+    /// The options that determined the CIDs, as a canonical query string.
+    package var cidOptions: String?
+    /// The number and time of a version that is copied from another cluster.
+    package var number: Int?
+    package var createdAt: LogTime?
+    /// The request specified the shard size, which therefore becomes the dataset's.
+    package var setsShardLimit = false
+    /// The allocations come from the dataset's policy, not from the request.
+    package var inheritsAllocations = false
+
+    package init() {}
+
+    func validate() throws(Refusal) {
+        for (field, text, limit) in [
+            ("message", message, Self.messageByteLimit),
+            ("batch", batch ?? "", Self.batchByteLimit),
+            ("cid-options", cidOptions ?? "", Self.cidOptionsByteLimit),
+        ] where text.utf8.count > limit {
+            throw .catalog(.tooLong(field: field, byteCount: text.utf8.count, limit: limit))
+        }
+        if let number, !(1...Self.numberLimit).contains(number) {
+            throw .catalog(.numberUnavailable(number))
+        }
+    }
+}

@@ -1,0 +1,181 @@
+import Multiformats
+import ShardPlanner
+
+/// The rows that an add writes, validated but not yet saved.
+struct PlannedClaim {
+    var claim: Claim
+    var dataset: Dataset?
+    var isNew: Bool
+}
+
+/// Turns an add into a new version, a new plain pin, or a change to the claim that it repeats.
+extension PinsetState {
+    /// The claim that an add of this root with these options would change instead of creating one.
+    package func repeatedClaim(on root: CID, by options: UploadOptions) -> Claim? {
+        let owner = options.owner.map(currentOwner)
+        guard !options.name.isEmpty else {
+            return claims(on: root).first { $0.isLive && $0.version == nil && $0.owner == owner }
+        }
+        guard let id = dataset(named: options.name, owner: owner)?.id else { return nil }
+        let selector = options.request?.number.map(VersionSelector.number) ?? .latest
+        guard let claim = version(selector, of: id), claim.root == root else { return nil }
+        // Retention keeps a batch as a whole, so each of its roots needs a version in it.
+        let batch = options.request?.batch
+        return batch == nil || batch == claim.version?.batch ? claim : nil
+    }
+
+    /// Checks the conditions of an add that do not depend on its root.
+    package func checkRequest(of options: UploadOptions) throws(Refusal) {
+        guard let request = options.request else { return }
+        try request.validate()
+        guard !options.name.isEmpty else {
+            if request.expectedVersion == nil, request.number == nil, request.message.isEmpty {
+                return
+            }
+            throw .catalog(.needsName)
+        }
+        guard let expected = request.expectedVersion else { return }
+        let dataset = dataset(named: options.name, owner: options.owner.map(currentOwner))
+        let newest = dataset.flatMap { version(.latest, of: $0.id) }?.version?.number ?? 0
+        guard newest == expected else {
+            throw .catalog(
+                .versionConflict(dataset: options.name, expected: expected, newest: newest))
+        }
+    }
+
+    mutating func claimRoot(
+        _ cid: CID, _ options: UploadOptions, intent: AddIntent
+    ) throws(Refusal) -> ClaimResult {
+        guard roots[cid] != nil else { throw .notPinned(cid) }
+        let plan = try planClaim(on: cid, options, intent: intent)
+        if plan.isNew { try checkIsSatisfiable(plan.claim.options.policy) }
+        let result = save(plan)
+        updateRoot(cid)
+        return result
+    }
+
+    /// - Parameter intent: `nil` for a version 1 command, whose factors can only add redundancy.
+    func planClaim(
+        on root: CID, _ given: UploadOptions, intent: AddIntent?
+    ) throws(Refusal) -> PlannedClaim {
+        try checkRequest(of: given)
+        let request = given.request ?? ClaimRequest()
+        var options = given.pinned(at: logTime)
+        options.owner = given.owner.map(currentOwner)
+        options.purpose = .content
+        options.expectedByteCount = nil
+        var plan: PlannedClaim
+        if let claim = repeatedClaim(on: root, by: given) {
+            plan = try planRepetition(of: claim, adding: options, request, intent: intent)
+        } else {
+            let id = ClaimID(rawValue: catalog.lastID + 1)
+            let claim = Claim(
+                id: id, root: root, options: options,
+                createdAt: min(request.createdAt ?? logTime, logTime), author: request.author,
+                rank: id.rawValue)
+            plan = PlannedClaim(claim: claim, isNew: true)
+            if !options.name.isEmpty {
+                plan = try planVersion(claim, number: request.number)
+                plan.claim.version?.message = request.message
+                plan.claim.version?.batch = request.batch
+                plan.claim.version?.cidOptions = request.cidOptions
+                try inheritPolicy(&plan, request, intent: intent)
+            }
+        }
+        if isNewest(plan.claim) {
+            plan.dataset?.policy.adopt(plan.claim.options, request, intent: intent, given: options)
+        }
+        return plan
+    }
+
+    /// Makes a claim a version of the dataset that its options name, creating that if necessary.
+    func planVersion(_ original: Claim, number requested: Int?) throws(Refusal) -> PlannedClaim {
+        var claim = original
+        var dataset =
+            dataset(named: claim.options.name, owner: claim.owner)
+            ?? Dataset(
+                id: DatasetID(rawValue: catalog.lastID + 2), name: claim.options.name,
+                owner: claim.owner, createdAt: claim.createdAt)
+        let number = requested ?? dataset.lastNumber + 1
+        guard dataset.use(number: number) else { throw .catalog(.numberUnavailable(number)) }
+        dataset.isRemoved = false
+        claim.options.name = dataset.name
+        claim.version = Claim.Version(dataset: dataset.id, number: number)
+        claim.rank = catalog.lastID + 1
+        if number < dataset.lastNumber {
+            let later = allVersions(of: dataset.id).filter { $0.version?.number ?? 0 > number }
+            claim.rank = later.map(\.rank).min() ?? claim.rank
+        }
+        return PlannedClaim(claim: claim, dataset: dataset, isNew: true)
+    }
+
+    @discardableResult
+    mutating func save(_ plan: PlannedClaim) -> ClaimResult {
+        if let dataset = plan.dataset, dataset != catalog.datasets[dataset.id] {
+            // The record on disk of the version that was the newest no longer needs the dataset.
+            noteChange(of: dataset.id)
+            catalog.save(dataset)
+        }
+        catalog.save(plan.claim)
+        catalog.lastID = max(catalog.lastID, plan.claim.rank)
+        return ClaimResult(claim: plan.claim.id, isNew: plan.isNew)
+    }
+
+    /// Whether no live version of the claim's dataset has a higher number.
+    func isNewest(_ claim: Claim) -> Bool {
+        guard let own = claim.version else { return false }
+        return version(.latest, of: own.dataset)?.version?.number ?? 0 <= own.number
+    }
+
+    private func planRepetition(
+        of claim: Claim, adding options: UploadOptions, _ request: ClaimRequest, intent: AddIntent?
+    ) throws(Refusal) -> PlannedClaim {
+        var change = PinChange(adding: options, to: claim.options, intent: intent, mayReplace: true)
+        change.name = nil
+        if request.inheritsAllocations { change.allocations = nil }
+        var merged = claim
+        merged.options = try change.applied(to: claim.options, in: self)
+        if merged.options.policy != claim.options.policy {
+            try checkIsSatisfiable(merged.options.policy)
+        }
+        if request.setsShardLimit {
+            merged.options.shardLimitByteCount = options.shardLimitByteCount
+        }
+        return PlannedClaim(claim: merged, dataset: dataset(of: claim), isNew: false)
+    }
+
+    /// The upload was placed with the policy that its dataset had when it opened. This applies the
+    /// current one, so that `dataset set` also covers uploads in progress.
+    private func inheritPolicy(
+        _ plan: inout PlannedClaim, _ request: ClaimRequest, intent: AddIntent?
+    ) throws(Refusal) {
+        guard let inherited = plan.dataset?.policy else { return }
+        let given = plan.claim.options
+        var (redundancy, allocations) = (given.policy.redundancy, given.policy.userAllocations)
+        if intent?.setsRedundancy != true { redundancy = inherited.redundancy ?? redundancy }
+        if request.inheritsAllocations || allocations.isEmpty {
+            allocations = inherited.allocations
+        }
+        plan.claim.options.policy = given.policy.with(redundancy, on: allocations)
+        // Inherited entries must not make an add fail, so they are dropped if they do not fit.
+        let own = given.metadata.dictionary
+        let merged = PinMetadata(inherited.metadata.dictionary.merging(own) { $1 })
+        if merged.withoutOwner.byteCount <= PinChange.metadataByteLimit {
+            plan.claim.options.metadata = merged
+        }
+    }
+}
+
+extension DatasetPolicy {
+    /// Takes over the options that an add specified, from the claim that resulted from them.
+    fileprivate mutating func adopt(
+        _ result: UploadOptions, _ request: ClaimRequest, intent: AddIntent?, given: UploadOptions
+    ) {
+        if intent?.setsRedundancy == true { redundancy = result.policy.redundancy }
+        if !request.inheritsAllocations, !given.policy.userAllocations.isEmpty {
+            allocations = result.policy.userAllocations
+        }
+        if request.setsShardLimit { shardLimitByteCount = result.shardLimitByteCount ?? 0 }
+        if !given.metadata.withoutOwner.entries.isEmpty { metadata = result.metadata.withoutOwner }
+    }
+}

@@ -1,0 +1,140 @@
+import Multiformats
+import ShardPlanner
+
+/// The commands that change a dataset as a whole, and its tags.
+extension PinsetState {
+    /// Datasets without a version keep their numbering and policy, up to this many.
+    package static let emptyDatasetLimit = 10_000
+    /// A name has at most 255 code points.
+    static let nameByteLimit = 4 * 255
+
+    func existingDataset(_ id: DatasetID) throws(Refusal) -> Dataset {
+        guard let dataset = dataset(id) else { throw .catalog(.claimChanged) }
+        return dataset
+    }
+
+    mutating func changeDataset(_ id: DatasetID, _ change: DatasetChange) throws(Refusal) {
+        var dataset = try existingDataset(id)
+        let versions = allVersions(of: id)
+        var pin = change.pin
+        (pin.name, pin.expiry, pin.origins) = (nil, nil, nil)
+        for peer in pin.allocations ?? [] { try checkMember(peer) }
+        let fallback = version(.latest, of: id)?.options.policy ?? .replicas(upTo: 1, on: [])
+        let policy = try pin.policy(
+            replacing: fallback.with(
+                dataset.policy.redundancy ?? fallback.redundancy, on: dataset.policy.allocations),
+            peerCount: peers.count)
+        if pin.setsRedundancy || pin.allocations != nil { try checkIsSatisfiable(policy) }
+        if pin.setsRedundancy { dataset.policy.redundancy = policy.redundancy }
+        dataset.policy.allocations = policy.userAllocations
+        dataset.policy.metadata = try pin.mergedMetadata(
+            dataset.policy.metadata, countsOwner: false)
+        if let limit = change.shardLimitByteCount { dataset.policy.shardLimitByteCount = limit }
+        if let retention = change.retention { dataset.policy.retention = retention }
+
+        var changed: [Claim] = []
+        for original in versions {
+            var claim = original
+            let own = claim.options.policy
+            claim.options.policy = own.with(
+                pin.setsRedundancy ? policy.redundancy : own.redundancy,
+                on: pin.allocations ?? own.userAllocations)
+            if claim.options.policy != own { try checkIsSatisfiable(claim.options.policy) }
+            claim.options.metadata = try pin.mergedMetadata(
+                claim.options.metadata, countsOwner: false)
+            if claim != original { changed.append(claim) }
+        }
+        catalog.save(dataset)
+        for claim in changed { catalog.save(claim) }
+        noteChange(of: id)
+        settle(changed)
+    }
+
+    /// Renames or transfers a dataset. An empty dataset with that name and owner is deleted.
+    mutating func move(_ original: Dataset, toName name: String, owner: String?) throws(Refusal) {
+        guard !name.isEmpty else { throw .catalog(.needsName) }
+        if let other = dataset(named: name, owner: owner), other.id != original.id {
+            guard catalog.isEmpty(other.id) else { throw .catalog(.nameTaken(name)) }
+            catalog.delete(other.id)
+        }
+        relabel(original, name: name, owner: owner)
+    }
+
+    /// The name must be free for the owner.
+    mutating func relabel(_ original: Dataset, name: String, owner: String?) {
+        var dataset = original
+        (dataset.name, dataset.owner) = (name, owner)
+        catalog.save(dataset)
+        let versions = allVersions(of: dataset.id)
+        for var claim in versions {
+            claim.options.name = name
+            claim.options.owner = owner
+            catalog.save(claim)
+        }
+        settle(versions)
+    }
+
+    mutating func removeDataset(
+        _ id: DatasetID, until end: LogTime?
+    ) throws(Refusal) -> UnpinnedRoots {
+        var dataset = try existingDataset(id)
+        let released = try remove(allVersions(of: id), until: end)
+        dataset.isRemoved = true
+        if catalog.isEmpty(id) { catalog.delete(id) } else { catalog.save(dataset) }
+        return released
+    }
+
+    mutating func addTag(_ tag: String, to id: ClaimID) throws(Refusal) {
+        guard VersionTag.isValid(tag) else {
+            throw .catalog(.invalidTag(String(tag.unicodeScalars.prefix(2 * VersionTag.byteLimit))))
+        }
+        guard var claim = claim(id), claim.isLive else { throw .catalog(.claimChanged) }
+        guard let own = claim.version else { throw .catalog(.needsName) }
+        if let holder = version(.tag(tag), of: own.dataset) {
+            if holder.id == id { return }
+            throw .catalog(.tagExists(tag: tag, reference: holder.reference))
+        }
+        guard own.tags.count < VersionTag.countLimit else {
+            throw .catalog(.tooManyTags(reference: claim.reference))
+        }
+        claim.version?.tags = (own.tags + [tag]).sorted()
+        claim.options.expireAt = nil
+        catalog.save(claim)
+        settle([claim])
+    }
+
+    mutating func removeTag(_ tag: String, from id: DatasetID) throws(Refusal) {
+        guard var claim = version(.tag(tag), of: id) else {
+            throw .catalog(.unknownTag(String(tag.unicodeScalars.prefix(2 * VersionTag.byteLimit))))
+        }
+        claim.version?.tags.removeAll { $0 == tag }
+        catalog.save(claim)
+        settle([claim])
+    }
+
+    /// Must follow every change to claims: updates their roots and deletes unneeded datasets.
+    ///
+    /// - Parameter claims: As they were before the change.
+    /// - Returns: What was released with the roots that lost their last claim.
+    @discardableResult
+    mutating func settle(_ claims: [Claim]) -> UnpinnedRoots {
+        for id in Set(claims.compactMap(\.version?.dataset)).sorted() {
+            if dataset(id)?.isRemoved == true, catalog.isEmpty(id) { catalog.delete(id) }
+            noteChange(of: id)
+        }
+        while catalog.emptyDatasets.count > Self.emptyDatasetLimit,
+            let oldest = catalog.emptyDatasets.first
+        {
+            catalog.delete(oldest)
+        }
+        return release(Set(claims.map(\.root)).sorted().compactMap { updateRoot($0) })
+    }
+
+    /// Reports a dataset's change as one of its newest version, whose root record describes it.
+    mutating func noteChange(of id: DatasetID) {
+        guard let claim = version(.latest, of: id, in: .pinnedOrRemoved),
+            let record = storedRoot(claim.root)
+        else { return }
+        effects.changes.add(record)
+    }
+}

@@ -1,0 +1,175 @@
+import Multiformats
+
+/// What a reference means: a root, and a path below it.
+package struct Resolution: Equatable, Sendable {
+    package var root: CID
+    /// The dataset's name; `nil` if the reference is a CID.
+    package var name: String?
+    package var owner: String?
+    /// `nil` for a CID, and before cluster version 3.
+    package var claim: Claim?
+    /// Without a leading slash; empty for the root itself.
+    package var path = ""
+}
+
+/// Why a reference means no root.
+package enum ReferenceError: Error, Equatable, Sendable {
+    /// No dataset that the caller may see has this name.
+    case unknown
+    /// The dataset exists, but has no such version. The selector is `latest` if it has none at all.
+    case unknownVersion(name: String, VersionSelector)
+    /// Owner IDs or `PinsetState.noOwner`, ascending. None of them is the caller.
+    case severalOwners(name: String, owners: [String])
+    /// Numbers and tags need cluster version 3.
+    case needsVersion3(name: String)
+}
+
+/// The one place that turns `CID`, `NAME`, `NAME@7`, `NAME@TAG` and `NAME@latest`, each with an
+/// optional `/path`, into a root (RFC 0024).
+extension PinsetState {
+    private struct Reading {
+        var name: String
+        /// `nil` for a bare name.
+        var selector: VersionSelector?
+        var path: String
+        var owners: [String?]
+    }
+
+    /// Resolves a reference for a caller. It does not check whether the caller may read a CID.
+    ///
+    /// - Parameters:
+    ///   - owner: Restricts names to this owner, given as for `ownerIDs(matching:)`.
+    ///   - token: `nil` without access control.
+    /// - Returns: One meaning, or several if more than one prefix of a path is a dataset's name.
+    ///   Those are ordered by the length of the name, and the caller must not pick one by position.
+    package func resolve(
+        _ reference: String, owner: String? = nil, for token: TokenRecord?,
+        allowingPath: Bool = false, in scope: VersionScope = .pinned
+    ) throws(ReferenceError) -> [Resolution] {
+        let splits = Self.splits(of: reference, allowingPath: allowingPath)
+        // Text that is no CID is a name.
+        if let first = splits.first, let cid = try? CID(first.head) {
+            return [Resolution(root: cid, path: first.path)]
+        }
+        var readings = splits.compactMap { reading($0, owner: owner, for: token, in: scope) }
+        let caller = token?.owner
+        if readings.contains(where: { $0.owners.contains(caller) }) {
+            readings.removeAll { !$0.owners.contains(caller) }
+            for index in readings.indices { readings[index].owners = [caller] }
+        }
+        if readings.contains(where: { $0.selector != nil }) {
+            readings.removeAll { $0.selector == nil }
+        }
+        var (found, failure) = ([Resolution](), ReferenceError.unknown)
+        for reading in readings {
+            do {
+                found.append(try resolve(reading, in: scope))
+            } catch {
+                if case .severalOwners = error { throw error }
+                failure = error
+            }
+        }
+        if found.isEmpty { throw failure }
+        return found
+    }
+
+    /// The dataset with exactly this name that a caller means, even if it has no version.
+    package func resolveDataset(
+        _ name: String, owner: String? = nil, for token: TokenRecord?
+    ) throws(ReferenceError) -> Dataset {
+        let selected = owner.map(ownerIDs)
+        let all = datasets(named: name).filter {
+            selected?.contains($0.owner ?? Self.noOwner) != false
+                && token?.maySee(name: name, owner: $0.owner) != false
+        }
+        let stored = all.filter { !catalog.isEmpty($0.id) }
+        let candidates = stored.isEmpty ? all : stored
+        if let own = candidates.first(where: { $0.owner == token?.owner }) { return own }
+        guard candidates.count <= 1 else {
+            throw .severalOwners(name: name, owners: Self.sortedIDs(candidates.map(\.owner)))
+        }
+        guard let dataset = candidates.first else { throw .unknown }
+        return dataset
+    }
+
+    private func resolve(
+        _ reading: Reading, in scope: VersionScope
+    ) throws(ReferenceError) -> Resolution {
+        let (name, selector) = (reading.name, reading.selector ?? .latest)
+        guard reading.owners.count == 1, let owner = reading.owners.first else {
+            throw .severalOwners(name: name, owners: Self.sortedIDs(reading.owners))
+        }
+        guard hasClaims else {
+            guard selector == .latest else { throw .needsVersion3(name: name) }
+            let pins = unclaimedVersions(named: name, in: scope)
+            guard let pin = pins.first(where: { $0.owner == owner }) else { throw .unknown }
+            return Resolution(root: pin.root, name: name, owner: owner, path: reading.path)
+        }
+        guard let dataset = dataset(named: name, owner: owner),
+            let claim = version(selector, of: dataset.id, in: scope)
+        else { throw .unknownVersion(name: name, selector) }
+        return Resolution(
+            root: claim.root, name: name, owner: owner, claim: claim, path: reading.path)
+    }
+
+    /// An exact name wins over `NAME@VERSION`, unless only the latter is the caller's own.
+    private func reading(
+        _ split: (head: String, path: String), owner: String?, for token: TokenRecord?,
+        in scope: VersionScope
+    ) -> Reading? {
+        func make(_ name: String, _ selector: VersionSelector?) -> Reading? {
+            let selected = owner.map(ownerIDs)
+            let owners = owners(ofName: name, for: token, in: scope).filter {
+                selected?.contains($0 ?? Self.noOwner) != false
+                    && token?.maySee(name: name, owner: $0) != false
+            }
+            return owners.isEmpty
+                ? nil : Reading(name: name, selector: selector, path: split.path, owners: owners)
+        }
+        var readings = [make(split.head, nil)]
+        let bytes = split.head.utf8
+        if let at = bytes.lastIndex(of: UInt8(ascii: "@")),
+            let selector = VersionSelector(
+                String(decoding: bytes[at...].dropFirst(), as: UTF8.self))
+        {
+            readings.append(make(String(decoding: bytes[..<at], as: UTF8.self), selector))
+        }
+        let found = readings.compactMap(\.self)
+        return found.first { $0.owners.contains(token?.owner) } ?? found.first
+    }
+
+    /// The caller's removed dataset counts, so that its name does not fall to another owner.
+    private func owners(
+        ofName name: String, for token: TokenRecord?, in scope: VersionScope
+    ) -> [String?] {
+        guard hasClaims else {
+            return Array(Set(unclaimedVersions(named: name, in: scope).map(\.owner)))
+        }
+        return datasets(named: name).filter {
+            let count = versionCount(of: $0.id)
+            return count.live > 0
+                || count.removed > 0 && (scope != .pinned || $0.owner == token?.owner)
+        }.map(\.owner)
+    }
+
+    /// The ways to split a reference at a slash, shortest head first.
+    private static func splits(
+        of reference: String, allowingPath: Bool
+    ) -> [(head: String, path: String)] {
+        guard allowingPath else { return [(reference, "")] }
+        let bytes = Array(reference.utf8)
+        // Only a CID can be longer than a name with a tag.
+        let limit = nameByteLimit + 1 + VersionTag.byteLimit
+        let ends = bytes.indices.filter { bytes[$0] == UInt8(ascii: "/") } + [bytes.count]
+        return ends.filter { $0 <= limit || $0 == ends[0] }.map { end in
+            (
+                String(decoding: bytes[..<end], as: UTF8.self),
+                String(decoding: bytes[end...].dropFirst(), as: UTF8.self)
+            )
+        }
+    }
+
+    private static func sortedIDs(_ owners: [String?]) -> [String] {
+        owners.map { $0 ?? noOwner }.sorted()
+    }
+}

@@ -1,0 +1,128 @@
+import Multiformats
+
+/// How many versions of a dataset to keep. A count of 0 turns a rule off.
+package struct Retention: Equatable, Sendable {
+    package var last = 0
+    /// Keep the newest version of this many days, weeks or months that have one. Periods are in
+    /// UTC, and weeks begin on Monday.
+    package var daily = 0
+    package var weekly = 0
+    package var monthly = 0
+
+    package init(last: Int = 0, daily: Int = 0, weekly: Int = 0, monthly: Int = 0) {
+        self.last = last
+        self.daily = daily
+        self.weekly = weekly
+        self.monthly = monthly
+    }
+
+    /// Without a rule, every version is kept.
+    package var isEmpty: Bool { self == Retention() }
+}
+
+/// Why retention keeps a version. The raw values appear in the API.
+package enum RetentionReason: String, CaseIterable, Sendable {
+    case last, daily, weekly, monthly, tagged
+    case newestPermanent = "newest-permanent"
+    case newestWithFiles = "newest-with-files"
+    case newestAvailable = "newest-available"
+    /// See `Claim.wasShared`.
+    case shared
+    /// Another root of the same add is kept.
+    case sameAdd = "same-add"
+}
+
+/// What retention decides for one version.
+package struct RetentionVerdict: Equatable, Sendable {
+    package let claim: Claim
+    /// Empty if the version is to be removed.
+    package var reasons: [RetentionReason]
+
+    package var isKept: Bool { !reasons.isEmpty }
+}
+
+extension PinsetState {
+    /// Decides for each live version, newest first. No command depends on it.
+    ///
+    /// - Parameters:
+    ///   - retention: Must have a rule.
+    ///   - offline: Peers whose files cannot be read; by default `downPeers`.
+    package func retentionVerdicts(
+        for id: DatasetID, _ retention: Retention, offline: Set<PeerID>? = nil
+    ) -> [RetentionVerdict] {
+        precondition(!retention.isEmpty, "without a rule there is nothing to decide")
+        let versions = versions(of: id)
+        var reasons = versions.map { claim -> [RetentionReason] in
+            claim.isTagged ? [.tagged] : claim.wasShared ? [.shared] : []
+        }
+        let adds = Self.adds(of: versions)
+        for (reason, count, period) in retention.rules {
+            var seen: Set<Int> = []
+            for add in adds where seen.count < count {
+                guard seen.insert(period(versions[add[0]])).inserted else { continue }
+                for index in add { reasons[index].append(reason) }
+            }
+        }
+        let isPermanent = { (claim: Claim) in claim.options.expireAt == nil }
+        let safeguards: [(RetentionReason, (Claim) -> Bool)] = [
+            (.newestPermanent, isPermanent),
+            (.newestWithFiles, hasFiles),
+            (.newestPermanent, { isPermanent($0) && hasFiles($0) }),
+            (.newestAvailable, { health(ofRoot: $0.root, offline: offline) != .unavailable }),
+        ]
+        for (reason, applies) in safeguards {
+            guard let index = versions.firstIndex(where: applies), reasons[index].isEmpty else {
+                continue
+            }
+            reasons[index] = [reason]
+        }
+        for add in adds where add.contains(where: { !reasons[$0].isEmpty }) {
+            for index in add where reasons[index].isEmpty { reasons[index] = [.sameAdd] }
+        }
+        return zip(versions, reasons).map(RetentionVerdict.init)
+    }
+
+    private func hasFiles(_ claim: Claim) -> Bool {
+        roots[claim.root].map { ($0.fileCount ?? $0.contentByteCount) > 0 } ?? false
+    }
+
+    /// The positions of the versions that each add created.
+    private static func adds(of versions: [Claim]) -> [[Int]] {
+        var (adds, batches) = ([[Int]](), [String: Int]())
+        for (index, claim) in versions.enumerated() {
+            if let add = claim.version?.batch.flatMap({ batches[$0] }) {
+                adds[add].append(index)
+                continue
+            }
+            if let batch = claim.version?.batch { batches[batch] = adds.count }
+            adds.append([index])
+        }
+        return adds
+    }
+}
+
+extension Retention {
+    /// Each rule keeps the newest add of `count` periods.
+    fileprivate var rules: [(RetentionReason, count: Int, period: (Claim) -> Int)] {
+        [
+            (.last, last, { $0.id.rawValue }),
+            (.daily, daily, { $0.createdAt.day }),
+            // Day 0 was a Thursday.
+            (.weekly, weekly, { ($0.createdAt.day + 3) / 7 }),
+            (.monthly, monthly, { $0.createdAt.month }),
+        ]
+    }
+}
+
+extension LogTime {
+    fileprivate var day: Int { Int(millisecondsSinceEpoch / 86_400_000) }
+
+    /// Months since March of the year 0 in the Gregorian calendar.
+    fileprivate var month: Int {
+        // Years that begin in March have the leap day at their end, and 400 of them have 146,097 days.
+        let (cycle, day) = (self.day + 719_468).quotientAndRemainder(dividingBy: 146_097)
+        let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365
+        let dayOfYear = day - (365 * year + year / 4 - year / 100)
+        return (cycle * 400 + year) * 12 + (5 * dayOfYear + 2) / 153
+    }
+}

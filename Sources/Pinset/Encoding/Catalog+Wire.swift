@@ -1,0 +1,262 @@
+import Multiformats
+import ShardPlanner
+
+// The rows of claims, datasets and owners, and their parts.
+
+extension ClaimID: WireValue {
+    var wire: CBOR { rawValue.wire }
+
+    init(wire: CBOR) throws(WireError) { rawValue = try Int(serial: wire) }
+}
+
+extension DatasetID: WireValue {
+    var wire: CBOR { rawValue.wire }
+
+    init(wire: CBOR) throws(WireError) { rawValue = try Int(serial: wire) }
+}
+
+extension Int {
+    /// A number from 0 up that can be incremented without overflow.
+    init(serial wire: CBOR) throws(WireError) {
+        self = try Int(wire: wire)
+        guard (0..<1 << 62).contains(self) else { throw .badValue(what: "a serial number") }
+    }
+}
+
+extension FieldReader {
+    mutating func takeSerial(_ key: String) throws(WireError) -> Int? {
+        (try takeOptional(key) as ClaimID?)?.rawValue
+    }
+}
+
+extension FieldWriter {
+    /// Writes the field only if it is not empty.
+    mutating func put(_ key: String, nonEmpty value: some WireValue & Collection) {
+        if !value.isEmpty { put(key, value) }
+    }
+}
+
+extension Claim: WireValue {
+    var wire: CBOR {
+        var fields = FieldWriter()
+        fields.put("id", id)
+        fields.put("root", root)
+        fields.put("options", options)
+        fields.put("createdAt", createdAt)
+        fields.put("author", optional: author)
+        fields.put("rank", rank)
+        fields.put("version", optional: version)
+        fields.put("removedUntil", optional: removal?.until)
+        fields.put("removalIndex", optional: removal?.index)
+        fields.put("shared", flag: wasShared)
+        return fields.wire
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var fields = try FieldReader(wire, "claim")
+        id = try fields.take("id")
+        root = try fields.take("root")
+        options = try fields.take("options")
+        createdAt = try fields.take("createdAt")
+        author = try fields.takeOptional("author")
+        rank = try fields.takeCount("rank")
+        version = try fields.takeOptional("version")
+        if let end: LogTime = try fields.takeOptional("removedUntil") {
+            removal = Removal(until: end, index: try fields.take("removalIndex"))
+        }
+        wasShared = try fields.takeOptional("shared") ?? false
+        try fields.finish()
+    }
+}
+
+extension Claim.Version: WireValue {
+    var wire: CBOR {
+        var fields = FieldWriter()
+        fields.put("dataset", dataset)
+        fields.put("number", number)
+        fields.put("message", nonEmpty: message)
+        fields.put("tags", nonEmpty: tags)
+        fields.put("batch", optional: batch)
+        fields.put("cidOptions", optional: cidOptions)
+        return fields.wire
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var fields = try FieldReader(wire, "version")
+        dataset = try fields.take("dataset")
+        number = try fields.takeCount("number")
+        message = try fields.takeOptional("message") ?? ""
+        tags = try fields.takeOptional("tags") ?? []
+        batch = try fields.takeOptional("batch")
+        cidOptions = try fields.takeOptional("cidOptions")
+        try fields.finish()
+    }
+}
+
+extension ClaimResult: WireValue {
+    var wire: CBOR { .array([claim.wire, isNew.wire]) }
+
+    init(wire: CBOR) throws(WireError) {
+        var arguments = ArgumentReader(wire.arrayValue ?? [], "claim result")
+        claim = try arguments.take()
+        isNew = try arguments.take()
+        try arguments.finish()
+    }
+}
+
+extension ClaimRequest: WireValue {
+    var wire: CBOR {
+        var fields = FieldWriter()
+        fields.put("author", optional: author)
+        fields.put("message", nonEmpty: message)
+        fields.put("ifVersion", optional: expectedVersion)
+        fields.put("batch", optional: batch)
+        fields.put("cidOptions", optional: cidOptions)
+        fields.put("number", optional: number)
+        fields.put("createdAt", optional: createdAt)
+        fields.put("setsShardLimit", flag: setsShardLimit)
+        fields.put("inheritsAllocations", flag: inheritsAllocations)
+        return fields.wire
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var fields = try FieldReader(wire, "claim request")
+        author = try fields.takeOptional("author")
+        message = try fields.takeOptional("message") ?? ""
+        expectedVersion = try fields.takeOptional("ifVersion")
+        batch = try fields.takeOptional("batch")
+        cidOptions = try fields.takeOptional("cidOptions")
+        number = try fields.takeOptional("number")
+        createdAt = try fields.takeOptional("createdAt")
+        setsShardLimit = try fields.takeOptional("setsShardLimit") ?? false
+        inheritsAllocations = try fields.takeOptional("inheritsAllocations") ?? false
+        try fields.finish()
+    }
+}
+
+extension Dataset: WireValue {
+    var wire: CBOR {
+        var fields = FieldWriter()
+        fields.put("id", id)
+        fields.put("name", name)
+        fields.put("owner", optional: owner)
+        fields.put("createdAt", createdAt)
+        fields.put("policy", policy)
+        fields.put("lastNumber", lastNumber)
+        fields.put("gaps", nonEmpty: gaps.map { [$0.lowerBound, $0.upperBound] })
+        fields.put("removed", flag: isRemoved)
+        return fields.wire
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var fields = try FieldReader(wire, "dataset")
+        id = try fields.take("id")
+        name = try fields.take("name")
+        owner = try fields.takeOptional("owner")
+        createdAt = try fields.take("createdAt")
+        policy = try fields.take("policy")
+        lastNumber = try fields.takeSerial("lastNumber") ?? 0
+        for bounds: [Int] in try fields.takeOptional("gaps") ?? [[Int]]() {
+            guard bounds.count == 2, 1 <= bounds[0], bounds[0] <= bounds[1], bounds[1] < lastNumber
+            else { throw .badValue(what: "dataset.gaps") }
+            gaps.append(bounds[0]...bounds[1])
+        }
+        isRemoved = try fields.takeOptional("removed") ?? false
+        try fields.finish()
+    }
+}
+
+extension DatasetPolicy: WireValue {
+    var wire: CBOR {
+        var fields = FieldWriter()
+        let any = AllocationPolicy.replicas(upTo: 1, on: [])
+        fields.put("redundancy", optional: redundancy.map { any.with($0, on: []) })
+        fields.put("allocations", nonEmpty: allocations)
+        fields.put("shardLimit", optional: shardLimitByteCount)
+        fields.put("metadata", metadata)
+        fields.put("retention", retention)
+        return fields.wire
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var fields = try FieldReader(wire, "dataset policy")
+        redundancy = (try fields.takeOptional("redundancy") as AllocationPolicy?)?.redundancy
+        allocations = try fields.takeOptional("allocations") ?? []
+        shardLimitByteCount = try fields.takeSerial("shardLimit")
+        metadata = try fields.take("metadata")
+        retention = try fields.take("retention")
+        try fields.finish()
+    }
+}
+
+extension DatasetChange: WireValue {
+    var wire: CBOR {
+        var fields = FieldWriter()
+        fields.put("pin", pin)
+        fields.put("shardLimit", optional: shardLimitByteCount)
+        fields.put("retention", optional: retention)
+        return fields.wire
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var fields = try FieldReader(wire, "dataset change")
+        pin = try fields.take("pin")
+        shardLimitByteCount = try fields.takeSerial("shardLimit")
+        retention = try fields.takeOptional("retention")
+        try fields.finish()
+    }
+}
+
+extension Retention: WireValue {
+    var wire: CBOR { [last, daily, weekly, monthly].wire }
+
+    init(wire: CBOR) throws(WireError) {
+        let counts = try [Int](wire: wire)
+        guard counts.count == 4, counts.allSatisfy({ $0 >= 0 }) else {
+            throw .badValue(what: "retention")
+        }
+        self.init(last: counts[0], daily: counts[1], weekly: counts[2], monthly: counts[3])
+    }
+}
+
+extension OwnerRecord: WireValue {
+    var wire: CBOR {
+        var fields = FieldWriter()
+        fields.put("id", id)
+        fields.put("name", name)
+        fields.put("tokens", tokens)
+        fields.put("quota", optional: quotaByteCount)
+        return fields.wire
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var fields = try FieldReader(wire, "owner")
+        id = try fields.take("id")
+        name = try fields.take("name")
+        tokens = try fields.take("tokens")
+        quotaByteCount = try fields.takeOptional("quota")
+        try fields.finish()
+    }
+}
+
+extension ClaimSummary: WireValue {
+    var wire: CBOR { .array([owners.wire, policies.wire]) }
+
+    init(wire: CBOR) throws(WireError) {
+        var arguments = ArgumentReader(wire.arrayValue ?? [], "claim summary")
+        owners = try arguments.take()
+        policies = try arguments.take()
+        try arguments.finish()
+    }
+}
+
+extension LayoutClaims: WireValue {
+    var wire: CBOR { .array([keepers.wire, owners.wire]) }
+
+    init(wire: CBOR) throws(WireError) {
+        var arguments = ArgumentReader(wire.arrayValue ?? [], "claims of a layout")
+        keepers = try arguments.take()
+        owners = try arguments.take()
+        try arguments.finish()
+    }
+}

@@ -1,0 +1,117 @@
+import Multiformats
+
+/// A list of the command's number and its values. Numbers are never used again.
+extension CatalogCommand: WireValue {
+    var wire: CBOR {
+        let items: [CBOR] =
+            switch self {
+            case .claimRoot(let root, let options, let intent):
+                [1.wire, root.wire, options.wire, intent.wire]
+            case .updateClaims(let ids, let change, let mayRemove):
+                [2.wire, ids.wire, change.wire, mayRemove.wire]
+            case .removeClaims(let ids, let end, let kept):
+                [3.wire, ids.wire, end?.wire ?? .null, kept.wire]
+            case .restoreClaims(let ids): [4.wire, ids.wire]
+            case .addTag(let id, let tag): [5.wire, id.wire, tag.wire]
+            case .removeTag(let id, let tag): [6.wire, id.wire, tag.wire]
+            case .changeDataset(let id, let change): [7.wire, id.wire, change.wire]
+            case .renameDataset(let id, let name): [8.wire, id.wire, name.wire]
+            case .transferDataset(let id, let owner): [9.wire, id.wire, owner?.wire ?? .null]
+            case .removeDataset(let id, let end): [10.wire, id.wire, end?.wire ?? .null]
+            case .registerOwner(let name, let token): [11.wire, name.wire, token.wire]
+            case .rotateToken(let id, let successor, let end):
+                [12.wire, id.wire, successor.wire, end.wire]
+            }
+        return .array(items)
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var values = ArgumentReader(wire.arrayValue ?? [], "catalog command")
+        switch try values.take() as Int {
+        case 1: self = try .claimRoot(values.take(), values.take(), values.take())
+        case 2: self = try .updateClaims(values.take(), values.take(), mayRemove: values.take())
+        case 3:
+            self = try .removeClaims(
+                values.take(), until: values.takeNullable(), keeping: values.take())
+        case 4: self = try .restoreClaims(values.take())
+        case 5: self = try .addTag(values.take(), values.take())
+        case 6: self = try .removeTag(values.take(), values.take())
+        case 7: self = try .changeDataset(values.take(), values.take())
+        case 8: self = try .renameDataset(values.take(), values.take())
+        case 9: self = try .transferDataset(values.take(), owner: values.takeNullable())
+        case 10: self = try .removeDataset(values.take(), until: values.takeNullable())
+        case 11: self = try .registerOwner(name: values.take(), token: values.take())
+        case 12:
+            self = try .rotateToken(
+                id: values.take(), successor: values.take(), until: values.take())
+        case let number: throw .unknownTag(what: "catalog command", tag: UInt64(number.magnitude))
+        }
+        try values.finish()
+    }
+}
+
+extension CatalogRefusal: WireValue {
+    var wire: CBOR {
+        let items: [CBOR] =
+            switch self {
+            case .claimChanged: [1.wire]
+            case .versionConflict(let name, let expected, let newest):
+                [2.wire, name.wire, expected.wire, newest.wire]
+            case .numberUnavailable(let number): [3.wire, number.wire]
+            case .tagged(let reference, let tag): [4.wire, reference.wire, tag.wire]
+            case .tagExists(let tag, let reference): [5.wire, tag.wire, reference.wire]
+            case .invalidTag(let tag): [6.wire, tag.wire]
+            case .unknownTag(let tag): [7.wire, tag.wire]
+            case .tooManyTags(let reference): [8.wire, reference.wire]
+            case .nameTaken(let name): [9.wire, name.wire]
+            case .needsName: [10.wire]
+            case .tooLong(let field, let count, let limit):
+                [11.wire, field.wire, count.wire, limit.wire]
+            case .needsManageScope(let reference): [12.wire, reference.wire]
+            case .unknownToken(let id): [13.wire, id.wire]
+            case .restrictedAdmin: [14.wire]
+            }
+        return .array(items)
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var values = ArgumentReader(wire.arrayValue ?? [], "catalog refusal")
+        switch try values.take() as Int {
+        case 1: self = .claimChanged
+        case 2:
+            self = try .versionConflict(
+                dataset: values.take(), expected: values.take(), newest: values.take())
+        case 3: self = try .numberUnavailable(values.take())
+        case 4: self = try .tagged(reference: values.take(), tag: values.take())
+        case 5: self = try .tagExists(tag: values.take(), reference: values.take())
+        case 6: self = try .invalidTag(values.take())
+        case 7: self = try .unknownTag(values.take())
+        case 8: self = try .tooManyTags(reference: values.take())
+        case 9: self = try .nameTaken(values.take())
+        case 10: self = .needsName
+        case 11:
+            self = try .tooLong(
+                field: values.take(), byteCount: values.take(), limit: values.take())
+        case 12: self = try .needsManageScope(reference: values.take())
+        case 13: self = try .unknownToken(values.take())
+        case 14: self = .restrictedAdmin
+        case let number: throw .unknownTag(what: "catalog refusal", tag: UInt64(number.magnitude))
+        }
+        try values.finish()
+    }
+}
+
+extension TokenRecord: WireValue {
+    var wire: CBOR {
+        var fields = FieldWriter()
+        fields.put("digest", bytes: digest)
+        put(into: &fields)
+        return fields.wire
+    }
+
+    init(wire: CBOR) throws(WireError) {
+        var fields = try FieldReader(wire, "token")
+        try self.init(digest: Self.checked(digest: fields.takeBytes("digest")), from: &fields)
+        try fields.finish()
+    }
+}
