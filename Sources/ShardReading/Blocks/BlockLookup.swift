@@ -6,8 +6,11 @@ import Pinset
 import ShardPlanner
 
 /// Finds one block, trying the cheapest places first: the read's index, the local catalogue, other
-/// indexes, then all peers.
+/// indexes, then all peers. A confined reader uses only the indexes of the roots that it may see.
 final class BlockLookup {
+    /// How many versions a confined reader searches besides those that it has used or was told of.
+    private static let searchedVersionLimit = 256
+
     private let cid: CID
     private let dataset: DatasetReader
     private let reader: BlockReader
@@ -49,6 +52,7 @@ final class BlockLookup {
         (consulted, indexedFailure, localFailure, peerFailures) = ([], nil, nil, ReadFailure())
         let hints = dataset.hints
         if let index = hints.index, let bytes = try await read(using: index) { return bytes }
+        if let token = reader.restrictedToken { return try await searchRoots(visibleTo: token) }
         if let bytes = try await readLocally() { return bytes }
         if let bytes = try await read(under: [dataset.root] + hints.roots) { return bytes }
         let search = try await PeerSearch(cid, environment)
@@ -62,6 +66,48 @@ final class BlockLookup {
         }
         if let bytes = try await searchPeers(search) { return bytes }
         return try await read(under: unindexedRoots())
+    }
+
+    /// Depends on nothing outside those roots, so a failure reveals nothing about other datasets.
+    private func searchRoots(visibleTo token: TokenRecord) async throws -> ByteBuffer? {
+        let likely = [dataset.root, cid] + reader.rootsInUse.roots(of: token.id)
+        if let bytes = try await read(within: likely, visibleTo: token) { return bytes }
+        let newest = try await environment.driver.read {
+            $0.newestRoots(visibleTo: token, limit: Self.searchedVersionLimit)
+        }
+        return try await read(within: newest, visibleTo: token)
+    }
+
+    private func read(within roots: [CID], visibleTo token: TokenRecord) async throws -> ByteBuffer?
+    {
+        for root in roots {
+            guard let pin = try await environment.driver.read({ $0.visibleRoot(root, for: token) }),
+                !consulted.contains(pin.upload), let bytes = try await read(reachableFrom: pin)
+            else { continue }
+            reader.rootsInUse.noteUse(of: pin.root, by: token.id)
+            return bytes
+        }
+        return nil
+    }
+
+    private func read(reachableFrom pin: RootRecord) async throws -> ByteBuffer? {
+        // The index of another layout also lists blocks that a different dataset may have brought.
+        if pin.layout.hasOnlyReachableBlocks {
+            let stored = try await environment.driver.read { [reader] in
+                reader.indexes.stored(root: pin.root, layout: pin.upload, in: $0)
+            }
+            if let stored, let bytes = try await read(using: stored) { return bytes }
+        }
+        guard consulted.insert(pin.upload).inserted else { return nil }
+        do {
+            return try await read(using: reader.indexes.derived(reachableFrom: pin))
+        } catch BlockReadError.notFound {
+            // The layout was released during the scan.
+            return nil
+        } catch  where error is BlockUnavailable || error is BlockDamaged {
+            indexedFailure = indexedFailure ?? error
+            return nil
+        }
     }
 
     private func readLocally() async throws -> ByteBuffer? {

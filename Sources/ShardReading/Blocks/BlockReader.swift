@@ -17,6 +17,9 @@ package struct BlockReader: Sendable {
     package let indexes: IndexCatalog
     let budget = ReadBudget(limit: 160 << 20, readAheadLimit: 32 << 20)
     let listNodes = DerivedListNodes()
+    let rootsInUse = RootsInUse()
+    /// See `confined(to:)`.
+    private(set) var restrictedToken: TokenRecord?
 
     /// - Parameter network: `nil` for a standalone daemon.
     package init(
@@ -46,13 +49,21 @@ package struct BlockReader: Sendable {
         return isShortOfMemory ? 128 << 10 : 1 << 20
     }
 
+    /// A reader whose `open` and `block` find only blocks that are reachable from a root which the
+    /// token may see. It has no effect unless the token is restricted to datasets.
+    package func confined(to token: TokenRecord?) -> BlockReader {
+        var reader = self
+        if token?.isRestricted == true { reader.restrictedToken = token }
+        return reader
+    }
+
     /// Begins a read of a DAG. Local shards that are unpinned meanwhile stay readable for it.
     ///
     /// - Parameters:
     ///   - root: Preferably a pinned root, which saves a search.
-    ///   - source: Restricts the read to the replicas of one peer.
+    ///   - source: Restricts the read to the replicas of one peer. A confined reader ignores it.
     package func open(_ root: CID, from source: PeerID? = nil) async throws -> DatasetReader {
-        try await DatasetReader(self, root: root, source: source)
+        try await DatasetReader(self, root: root, source: restrictedToken == nil ? source : nil)
     }
 
     /// Reads a single block from wherever it is.

@@ -28,7 +28,9 @@ package final class DatasetReader: Sendable {
     init(_ reader: BlockReader, root: CID, source: PeerID?) async throws {
         let lease = reader.environment.storage.store.beginReading(of: root)
         let hints = try await reader.environment.driver.read { state -> Hints in
-            guard source == nil, let pin = state.root(root) else { return Hints() }
+            guard source == nil, reader.restrictedToken == nil, let pin = state.root(root) else {
+                return Hints()
+            }
             if let index = reader.indexes.stored(root: root, layout: pin.upload, in: state) {
                 let width = pin.options.policy.erasure?.dataCount ?? 1
                 return Hints(index: index, roots: [root], stripeWidth: width)

@@ -11,7 +11,8 @@ package final class IndexCatalog: Sendable {
 
     private let shards: ShardReader
     private let pages: IndexPageCache
-    private let temporary = TemporaryIndexes()
+    private let temporary = TemporaryIndexes { try await $0.readable() }
+    private let reachable = TemporaryIndexes { try await $0.reachable() }
     /// Most recent first. Shared by all reads.
     private let recent = Mutex<[CID]>([])
 
@@ -59,6 +60,18 @@ package final class IndexCatalog: Sendable {
         return IndexHandle(
             root: root, layout: layout, storage: .derived(index, environment.storage.workers)
         )
+    }
+
+    /// A temporary index without the dead and the unreachable blocks of a root's current layout.
+    func derived(reachableFrom pin: RootRecord) async throws -> IndexHandle {
+        let (root, layout) = (pin.root, pin.upload)
+        if pin.layout.hasOnlyReachableBlocks, pin.liveByteCount == nil {
+            return try await derived(root: root, layout: layout)
+        }
+        let index = try await reachable.index(
+            IndexDerivation(root: root, layout: layout, shards: shards))
+        return IndexHandle(
+            root: root, layout: layout, storage: .derived(index, environment.storage.workers))
     }
 
     /// Logs why an index is unusable. Throws if the task was cancelled.

@@ -44,6 +44,19 @@ struct IndexDerivation: Sendable {
     /// Lists whatever is readable, including dead blocks.
     func readable() async throws -> DerivedIndex { try await scan(skipsUnreadable: true) }
 
+    /// Lists exactly the blocks that the root reaches.
+    func reachable() async throws -> DerivedIndex {
+        let stored = try await shards.environment.driver.read { [peer = shards.environment.peer] in
+            StoredIndex(root: root, layout: layout, in: $0, localPeer: peer)
+        }
+        // The stored index only saves the scan.
+        if let all = try? await stored?.download(from: shards) {
+            return DerivedIndex(reader: try await reachablePart(of: all), gap: nil)
+        }
+        let all = try await scan(skipsUnreadable: false).reader
+        return DerivedIndex(reader: try await reachablePart(of: all), gap: nil)
+    }
+
     private func scan(skipsUnreadable: Bool) async throws -> DerivedIndex {
         let cids = try await shards.environment.driver.read {
             $0.shardCIDs(ofUpload: layout)

@@ -19,6 +19,11 @@ actor TemporaryIndexes {
     private var slots: [UploadID: Slot] = [:]
     /// Admits four builders, each of which sorts in 8 MiB.
     private let memory = ReadBudget(limit: 32 << 20)
+    private let derive: @Sendable (IndexDerivation) async throws -> DerivedIndex
+
+    init(derive: @escaping @Sendable (IndexDerivation) async throws -> DerivedIndex) {
+        self.derive = derive
+    }
 
     func index(_ derivation: IndexDerivation) async throws -> DerivedIndex {
         let layout = derivation.layout
@@ -58,7 +63,7 @@ actor TemporaryIndexes {
         do {
             let reservation = try await memory.reserve(8 << 20)
             defer { withExtendedLifetime(reservation) {} }
-            return .success(try await derivation.readable())
+            return .success(try await derive(derivation))
         } catch {
             return .failure(error)
         }

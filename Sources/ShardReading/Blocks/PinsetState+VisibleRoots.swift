@@ -1,0 +1,33 @@
+import Multiformats
+import Pinset
+
+/// The roots that a token which is restricted to datasets may read.
+extension PinsetState {
+    /// Whether the token may see a live or restorable claim on a root.
+    package func maySee(root cid: CID, with token: TokenRecord) -> Bool {
+        visibleRoot(cid, for: token) != nil
+    }
+
+    func visibleRoot(_ cid: CID, for token: TokenRecord) -> RootRecord? {
+        guard let record = root(cid) ?? storedRoot(cid),
+            claims(on: record.root).contains(where: { token.maySee($0.options) })
+        else { return nil }
+        return record
+    }
+
+    /// The newest version of each visible dataset, then the second newest of each, and so on.
+    /// A dataset's restorable versions follow its live ones.
+    func newestRoots(visibleTo token: TokenRecord, limit: Int) -> [CID] {
+        let visible = datasets(limit: limit) { dataset in
+            let count = versionCount(of: dataset.id)
+            return count.live + count.removed > 0
+                && token.maySee(name: dataset.name, owner: dataset.owner)
+        }
+        let depth = limit / max(1, visible.count)
+        let histories = visible.map { dataset -> [Claim] in
+            let live = versions(of: dataset.id, limit: depth)
+            return live + versions(of: dataset.id, removed: true, limit: depth - live.count)
+        }
+        return (0..<depth).flatMap { age in histories.compactMap { $0.dropFirst(age).first?.root } }
+    }
+}
