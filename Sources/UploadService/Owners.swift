@@ -3,50 +3,67 @@ import ClusterCore
 import PeerRuntime
 import Pinset
 
-/// Finds the scopes and the quota of an owner, in this peer's token file or in the state.
+/// Relates tokens, from this peer's token file or from the state, to their owners and quotas.
+///
+/// Every token that it returns has its owner's current ID and its owner's quota.
 package struct Owners: Sendable {
     private let driver: any ReplicatedState
     /// `nil` without access control.
-    private let fileTokens: (@Sendable () -> [TokenRecord])?
+    private let readFileTokens: (@Sendable () -> [TokenRecord])?
     /// Keeps two changes on this peer from being granted the same part of a quota.
     private let quotaLock = AsyncLock()
 
     package init(driver: any ReplicatedState, fileTokens: (@Sendable () -> [TokenRecord])?) {
         self.driver = driver
-        self.fileTokens = fileTokens
+        readFileTokens = fileTokens
     }
 
-    var hasAccessControl: Bool { fileTokens != nil }
+    var hasAccessControl: Bool { readFileTokens != nil }
+
+    /// The tokens as the file lists them. Their names are those of their owners.
+    package var fileTokens: [TokenRecord] { readFileTokens?() ?? [] }
+
+    /// Also returns a token that has expired or was revoked.
+    package func token(digest: [UInt8]) async throws -> TokenRecord? {
+        try await read { $0.token(digest: digest) }
+    }
 
     /// The token on whose behalf an upload runs, even if it has expired since.
     ///
+    /// If that token was revoked, another valid token of the owner takes over. It gets only the
+    /// ingest scope, so that a revocation never widens what an upload may do.
+    ///
+    /// - Parameters:
+    ///   - author: The ID of the token that began the upload; `nil` if it was not recorded.
+    ///   - name: The dataset's name, or empty for a plain pin.
     /// - Returns: `nil` without access control or without an owner.
     /// - Throws: `tokenRevoked`, so that an unknown owner never counts as one without limits.
+    package func token(author: String?, owner: String?, name: String) async throws -> TokenRecord? {
+        guard hasAccessControl, let owner else { return nil }
+        let found = try await read { [now = LogTime.wallClock()] tokens in
+            tokens.author(author, of: owner) ?? tokens.substitute(of: owner, for: name, at: now)
+        }
+        guard let found else { throw UploadServiceError.tokenRevoked(owner: author ?? owner) }
+        return found
+    }
+
+    package func token(for options: UploadOptions) async throws -> TokenRecord? {
+        try await token(author: options.request?.author, owner: options.owner, name: options.name)
+    }
+
     func token(of owner: String?) async throws -> TokenRecord? {
-        guard hasAccessControl, let owner else { return nil }
-        guard let token = try await find(owner), token.removedAt == nil else {
-            throw UploadServiceError.tokenRevoked(owner: owner)
-        }
-        return token
+        try await token(author: nil, owner: owner, name: "")
     }
 
-    /// The owners that have no token any more.
-    package func revoked(among owners: Set<String>) async throws -> Set<String> {
-        var revoked: Set<String> = []
-        for owner in owners {
-            do {
-                _ = try await token(of: owner)
-            } catch UploadServiceError.tokenRevoked {
-                revoked.insert(owner)
-            }
-        }
-        return revoked
+    /// Whether the token with this ID was revoked or has left the token file.
+    package func isRevoked(token id: String) async throws -> Bool {
+        try await read { $0.unrevokedToken(id: id) == nil }
     }
 
-    /// The owner, if it is limited to a `Share`. Admins are not.
-    package func shareHolder(_ owner: String?) async throws -> String? {
+    /// The owner, if the work of this author is limited to its `Share`. That of an admin is not.
+    package func shareHolder(_ owner: String?, author: String? = nil) async throws -> String? {
         guard hasAccessControl, let owner else { return nil }
-        return try await find(owner)?.isAdmin == true ? nil : owner
+        return try await read { $0.author(author, of: owner)?.isAdmin == true ? nil : owner }
     }
 
     /// Makes a change to existing pins if their owners' quotas allow it, or if an admin requests it.
@@ -55,27 +72,27 @@ package struct Owners: Sendable {
         adding charges: @Sendable (PinsetState) -> [String: Charge],
         perform change: () async throws -> Void
     ) async throws {
-        var quotas: [String: Int] = [:]
-        if !caller.isAdmin {
-            for owner in try await driver.read(charges).keys {
-                quotas[owner] = try await find(owner)?.quotaByteCount
-            }
+        guard !caller.isAdmin else { return try await change() }
+        let isLimited = try await read { tokens in
+            charges(tokens.state).keys.contains { tokens.quota(of: $0) != nil }
         }
-        if quotas.isEmpty { return try await change() }
+        guard isLimited else { return try await change() }
         try await quotaLock.lock()
         defer { quotaLock.unlock() }
-        try await driver.read { [quotas] state in
-            for (owner, charge) in charges(state) {
-                guard let quota = quotas[owner] else { continue }
-                try QuotaAllowance(quotaByteCount: quota, used: state.charge(ofOwner: owner))
+        try await read { tokens in
+            for (owner, charge) in charges(tokens.state) {
+                guard let quota = tokens.quota(of: owner) else { continue }
+                try QuotaAllowance(quotaByteCount: quota, used: tokens.state.charge(ofOwner: owner))
                     .check(charge)
             }
         }
         try await change()
     }
 
-    private func find(_ owner: String) async throws -> TokenRecord? {
-        if let token = fileTokens?().first(where: { $0.owner == owner }) { return token }
-        return try await driver.read { $0.token(ofOwner: owner) }
+    private func read<Result: Sendable>(_ body: @Sendable (KnownTokens) throws -> Result)
+        async throws -> Result
+    {
+        try await driver.read { [file = fileTokens] in try body(KnownTokens(file: file, state: $0))
+        }
     }
 }

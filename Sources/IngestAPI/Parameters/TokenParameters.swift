@@ -6,15 +6,29 @@ package struct TokenParameters: Equatable, Sendable {
     package let expireAt: WallTime?
     /// Bytes of what may be stored with it.
     package let quota: Int?
+    /// Patterns of the dataset names that the token is restricted to.
+    package let datasets: [String]
 
-    private static let names = ["name", "scopes", "expire-at", "expire-in", "quota"]
+    private static let names = ["name", "scopes", "expire-at", "expire-in", "quota", "dataset"]
 
     package init(parsing items: [QueryItem], now: WallTime) throws(ParameterError) {
-        var reader = try ParameterReader(items)
+        datasets = try items.filter { $0.name == "dataset" }.map(Self.pattern)
+        var reader = try ParameterReader(items.filter { $0.name != "dataset" })
         name = try PinParameters.name(&reader)
         scopes = try reader.list("scopes")
         expireAt = try Expiry(&reader, now: now)?.end(ofBeginning: now)
         quota = try reader.size("quota", in: 0...Int.max)
         try reader.finish(known: Self.names)
+    }
+
+    /// An empty value must not count as omitted here, because that would lift the restriction.
+    private static func pattern(_ item: QueryItem) throws(ParameterError) -> String {
+        let text = item.value ?? ""
+        guard !text.isEmpty, text.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7F }) else {
+            throw .invalid(
+                name: item.name, value: text,
+                expected: "a dataset name or a pattern such as lab/*, without control characters")
+        }
+        return text
     }
 }

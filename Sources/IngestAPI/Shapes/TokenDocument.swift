@@ -6,13 +6,17 @@ package struct TokenDocument: Equatable, Sendable, Codable {
     package var scopes: [String]
     /// Nil for never.
     package var expireAt: WallTime?
-    /// Nil for no limit.
+    /// The owner's quota; nil for no limit.
     package var quotaBytes: UInt64?
+    /// The owner's ID. Releases up to 0.2.0 omit it.
+    package var owner: String?
+    /// The patterns of the dataset names that the token is restricted to; nil for no restriction.
+    package var datasets: [String]?
     /// The token itself, in the answer of `POST /tokens` alone: nobody can tell it again.
     package var token: String?
 
     private enum CodingKeys: String, CodingKey {
-        case id, name, scopes, token
+        case id, name, scopes, token, owner, datasets
         case expireAt = "expire_at"
         case quotaBytes = "quota_bytes"
     }

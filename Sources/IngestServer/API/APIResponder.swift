@@ -83,8 +83,7 @@ package struct APIResponder: HTTPResponder {
         guard !route.scopes.isEmpty else { return }
         try pages.check(call.request.head)
         if let access {
-            let token = try await access.check(
-                call.request.headers[.authorization], for: route.scopes)
+            let token = try await access.check(call.request.headers[.authorization], for: route)
             call.token = token
             caller = "token \(token.id)"
             if route.traits.contains(.beginsUpload) {
@@ -108,6 +107,7 @@ package struct APIResponder: HTTPResponder {
             let root = try await resolver.resolve(call, forWrite: route.traits.contains(.audited))
             call.argument = root.description
         }
+        if route.traits.contains(.needsVisibleRoot) { try await access?.checkRoot(of: call) }
         var response: Response =
             if let freshness { try await freshness.run(route, call) } else {
                 try await route.handler(call)

@@ -24,13 +24,14 @@ package struct APIService: Sendable {
         etcd: EtcdProbes
     ) {
         let (driver, log, metrics) = (peer.driver, peer.log, DaemonMetrics())
-        let access = settings.fileTokens.map {
-            AccessControl(file: FileTokens(current: $0), driver: driver)
+        let owners = Owners(driver: driver, fileTokens: settings.fileTokens)
+        let access = settings.fileTokens.map { _ in
+            AccessControl(owners: owners, driver: driver, versions: peer.versions)
         }
         let slots = UploadSlots(limit: settings.maxUploads)
         let maker = UploadMaker(
             peer: peer.commits, client: peer.client, reader: reader,
-            owners: Owners(driver: driver, fileTokens: settings.fileTokens), slabs: slabs,
+            owners: owners, slabs: slabs,
             defaults: DefaultRedundancy(
                 replicaCount: settings.defaultReplicas, erasure: settings.defaultErasure), log: log)
         uploads = OpenUploads(
@@ -68,7 +69,8 @@ package struct APIService: Sendable {
             Self.clusterRoutes(of: peer, monitor: monitor, scrubber: scrubber),
             CompactionRoutes(compactor: compactor).routes,
             TokenRoutes(
-                driver: driver, liveness: peer.liveness, isAuthenticationEnabled: access != nil
+                driver: driver, liveness: peer.liveness, versions: peer.versions,
+                isAuthenticationEnabled: access != nil
             ).routes,
             MonitoringRoutes(
                 monitor: monitor, collector: collector, isVoterReady: etcd.isVoterReady

@@ -1,4 +1,6 @@
+import ClusterCore
 import Foundation
+import HTTPTypes
 import IngestAPI
 import PeerRuntime
 import Pinset
@@ -6,32 +8,61 @@ import UploadService
 
 /// Who may do what: by the tokens of this peer's file, and by those of the cluster.
 struct AccessControl: Sendable {
-    let file: FileTokens
+    let owners: Owners
     let driver: any ReplicatedState
+    let versions: VersionGate
+    let registration: OwnerRegistration
     let requests = TokenRequests()
     private let search = TokenSearch()
 
-    init(file: FileTokens, driver: any ReplicatedState) {
-        self.file = file
+    init(owners: Owners, driver: any ReplicatedState, versions: VersionGate) {
+        self.owners = owners
         self.driver = driver
+        self.versions = versions
+        registration = OwnerRegistration(driver: driver)
     }
 
     /// - Parameter authorization: The request's field: `Bearer TOKEN`, or `Basic` with the token as its password,
     ///   as clients of ipfs-cluster send it.
-    /// - Throws: A `Problem` unless the token is good for one of `scopes`.
-    func check(
-        _ authorization: String?, for scopes: Set<AccessScope>
-    ) async throws -> TokenRecord {
+    /// - Returns: The token, with its owner's ID and quota.
+    /// - Throws: A `Problem` unless the token may call the route.
+    func check(_ authorization: String?, for route: Route) async throws -> TokenRecord {
         guard let authorization, !authorization.isEmpty else {
             throw Problem(.unauthorized, "a token is required; send Authorization: Bearer TOKEN")
         }
         // Digests are compared, so that the time tells nothing of a token.
         let digest = TokenRecord.digest(of: Self.token(in: authorization))
-        var found = try await find(digest)
+        var isOwnerSettled = true
+        if let listed = owners.fileTokens.first(where: { $0.digest == digest }) {
+            isOwnerSettled = try await registration.register(listed)
+        }
+        let token = try await validToken(digest)
+        try Self.checkScopes(of: token, against: route.scopes)
+        try await checkRestriction(of: token, on: route)
+        guard isOwnerSettled || !route.mayWrite else {
+            throw Problem(
+                .unavailable,
+                "the token's owner cannot be registered because the cluster log is unreachable; "
+                    + "retry, or use another peer", retryAfterSeconds: 5)
+        }
+        return token
+    }
+
+    func closeConnectionsOfRevokedTokens() async throws {
+        for digest in requests.digests {
+            if let token = try await owners.token(digest: digest), token.removedAt == nil {
+                continue
+            }
+            requests.closeConnections(of: digest)
+        }
+    }
+
+    private func validToken(_ digest: [UInt8]) async throws -> TokenRecord {
+        var found = try await owners.token(digest: digest)
         if found == nil {
             // It may have been made a moment ago, through another peer.
             await search.catchUp(driver)
-            found = try await driver.read { $0.token(digest: digest) }
+            found = try await owners.token(digest: digest)
         }
         guard let found, found.removedAt == nil else {
             throw Problem(.unauthorized, "unknown or revoked token")
@@ -40,28 +71,20 @@ struct AccessControl: Sendable {
             let time = WallTime(milliseconds: end.millisecondsSinceEpoch)
             throw Problem(.unauthorized, "token expired at \(time); request a new one")
         }
-        guard found.scopes.contains(.admin) || !found.scopes.isDisjoint(with: scopes) else {
+        return found
+    }
+
+    private static func checkScopes(of token: TokenRecord, against scopes: Set<AccessScope>) throws
+    {
+        guard token.isAdmin || !token.scopes.isDisjoint(with: scopes) else {
             func names(_ scopes: Set<AccessScope>) -> String {
                 scopes.map(\.rawValue).sorted().joined(separator: " or ")
             }
             throw Problem(
                 .forbidden,
-                "the token has scope \(names(found.scopes)), but this request requires \(names(scopes.union([.admin])))"
+                "the token has scope \(names(token.scopes)), but this request requires \(names(scopes.union([.admin])))"
             )
         }
-        return found
-    }
-
-    func closeConnectionsOfRevokedTokens() async throws {
-        for digest in requests.digests {
-            if let token = try await find(digest), token.removedAt == nil { continue }
-            requests.closeConnections(of: digest)
-        }
-    }
-
-    private func find(_ digest: [UInt8]) async throws -> TokenRecord? {
-        if let token = file.token(digest: digest) { return token }
-        return try await driver.read { $0.token(digest: digest) }
     }
 
     private static func token(in authorization: String) -> String {
@@ -74,6 +97,13 @@ struct AccessControl: Sendable {
             return pair?.split(separator: ":", maxSplits: 1).last.map(String.init) ?? ""
         default: return ""
         }
+    }
+}
+
+extension Route {
+    /// Kubo's read commands and plans use POST, but are open to the read scope.
+    fileprivate var mayWrite: Bool {
+        ![.get, .head, .options].contains(method) && !scopes.contains(.read)
     }
 }
 

@@ -3,7 +3,8 @@ import PeerRuntime
 import Pinset
 import UploadService
 
-/// Aborts the requests, fetches and open uploads that revoked tokens have on this peer.
+/// Applies changes of tokens: registers the owners in the token file, and aborts the requests,
+/// fetches and open uploads that revoked tokens have on this peer.
 struct RevocationWorker: BackgroundWorker {
     private static let interval = Duration.seconds(2)
 
@@ -25,16 +26,25 @@ struct RevocationWorker: BackgroundWorker {
     func runOnce() async throws {
         try await access.closeConnectionsOfRevokedTokens()
         // An empty token file is probably an accident, and an abort cannot be undone.
-        guard !access.file.current().isEmpty else { return }
+        guard !access.owners.fileTokens.isEmpty else { return }
         try await cancelFetches()
         try await abortUploads()
+        try await registerOwners()
+    }
+
+    private func registerOwners() async throws {
+        for token in access.owners.fileTokens {
+            // The health check reports an unreachable log, and the next round retries.
+            guard try await access.registration.register(token) else { return }
+        }
     }
 
     private func cancelFetches() async throws {
         let jobs = try await fetcher.jobs().filter { !$0.state.isFinal }
-        let revoked = try await maker.owners.revoked(among: Set(jobs.compactMap(\.owner)))
         // Newest first, so that no queued job takes the place of a cancelled one.
-        for job in jobs.reversed() where job.owner.map(revoked.contains) == true {
+        for job in jobs.reversed() {
+            guard try await revocation(author: nil, owner: job.owner, name: job.pin.name) != nil
+            else { continue }
             try await fetcher.cancel(job.id)
             monitor.recordSuccess()
         }
@@ -44,18 +54,30 @@ struct RevocationWorker: BackgroundWorker {
         let open = try await maker.peer.driver.read { [local = maker.peer.id] state in
             state.clientUploads { $0.coordinator == local && $0.owner != nil }
         }
-        let revoked = try await maker.owners.revoked(among: Set(open.compactMap(\.options.owner)))
         for upload in open {
-            guard let owner = upload.options.owner, revoked.contains(owner) else { continue }
+            let options = upload.options
+            let cause = try await revocation(
+                author: options.request?.author, owner: options.owner, name: options.name)
+            guard let cause else { continue }
             do {
-                try await uploads.using(upload.id) {
-                    try await $0.abort(reason: "\(UploadServiceError.tokenRevoked(owner: owner))")
-                }
+                try await uploads.using(upload.id) { try await $0.abort(reason: "\(cause)") }
                 monitor.recordSuccess()
             } catch {
                 // Closing its connection may have aborted it already.
                 if try await maker.record(of: upload.id)?.isOpen == true { throw error }
             }
+        }
+    }
+
+    /// `nil` while the author or another token of the owner can continue the work.
+    private func revocation(author: String?, owner: String?, name: String) async throws
+        -> UploadServiceError?
+    {
+        do {
+            _ = try await access.owners.token(author: author, owner: owner, name: name)
+            return nil
+        } catch UploadServiceError.tokenRevoked(let token) {
+            return .tokenRevoked(owner: token)
         }
     }
 }

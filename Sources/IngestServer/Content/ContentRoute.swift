@@ -17,7 +17,10 @@ struct ContentRoute: Sendable {
 
     var routes: [Route] {
         [
-            Route(.get, "/ipfs/{root}/{path*}", scopes: [.read], freshness: .onMiss) {
+            Route(
+                .get, "/ipfs/{root}/{path*}", scopes: [.read], freshness: .onMiss,
+                traits: .filtersByToken
+            ) {
                 try await respond(to: $0)
             }
         ]
@@ -25,9 +28,11 @@ struct ContentRoute: Sendable {
 
     private func respond(to call: APICall) async throws -> Response {
         let query = try ContentQuery(call.query(), accept: call.request.headers[.accept])
+        if call.token?.isRestricted == true { try await refuseShardAccess(by: call, query) }
+        let confined = ContentRoute(reader: reader.confined(to: call.token), metrics: metrics)
         let response: Response
         do {
-            response = try await respond(to: call.request, call.cid(), call.subpath, query)
+            response = try await confined.respond(to: call.request, call.cid(), call.subpath, query)
         } catch {
             let problem = Problem(error)
             guard Self.isOnlyIfCached(call.request),
@@ -91,6 +96,16 @@ struct ContentRoute: Sendable {
         response.headers[.init("Content-Security-Policy")!] = "sandbox"
         response.headers[.contentDisposition] = Self.disposition(of: resolution.terminal, query)
         return response
+    }
+
+    /// Shards can hold blocks of other datasets. A 404 would make `verify` report them as missing.
+    private func refuseShardAccess(by call: APICall, _ query: ContentQuery) async throws {
+        let isShard = try await reader.confined(to: call.token).isShard(call.cid(), of: query.root)
+        guard isShard || query.source != nil else { return }
+        throw Problem(
+            .forbidden,
+            "a token that is restricted to datasets cannot list shards or read from one peer; "
+                + "verify without --sample and --from, or use a token without that restriction")
     }
 
     private static func isOnlyIfCached(_ request: Request) -> Bool {

@@ -16,7 +16,10 @@ struct EntryRoutes: Sendable {
 
     var routes: [Route] {
         [
-            Route(.get, "/entries/{root}/{path*}", scopes: [.read], freshness: .onMiss) {
+            Route(
+                .get, "/entries/{root}/{path*}", scopes: [.read], freshness: .onMiss,
+                traits: .filtersByToken
+            ) {
                 try .json(await page($0))
             }
         ]
@@ -30,7 +33,7 @@ struct EntryRoutes: Sendable {
             if item.name == "limit" { limit = try item.number(in: 1...Self.pageLimit) }
         }
         let root = try call.cid()
-        let dataset = try await reader.open(root)
+        let dataset = try await reader.confined(to: call.token).open(root)
         let cid = try await dataset.resolve(call.subpath, below: root).terminal
         var page = DirectoryPage(
             node: Self.describe(cid, name: [], block: try await dataset.block(cid)))

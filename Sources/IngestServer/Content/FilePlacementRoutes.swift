@@ -24,8 +24,12 @@ struct FilePlacementRoutes: Sendable {
 
     var routes: [Route] {
         [
-            Route(.get, "/pins/{root}/placement", scopes: [.read]) { try await placement($0) },
-            Route(.get, "/pins/{root}/unavailable", scopes: [.read]) { try await unavailable($0) },
+            Route(.get, "/pins/{root}/placement", scopes: [.read], traits: .needsVisibleRoot) {
+                try await placement($0)
+            },
+            Route(.get, "/pins/{root}/unavailable", scopes: [.read], traits: .needsVisibleRoot) {
+                try await unavailable($0)
+            },
         ]
     }
 
@@ -88,7 +92,8 @@ struct FilePlacementRoutes: Sendable {
         }
         let text = query.last { $0.name == "path" }?.value ?? ""
         let names = text.utf8.split(separator: UInt8(ascii: "/")).map { Array($0) }
-        let cid = try await reader.open(root).resolve(names, below: root).terminal
+        let dataset = try await reader.confined(to: call.token).open(root)
+        let cid = try await dataset.resolve(names, below: root).terminal
         return Subject(survey: FileSurvey(pin, reader: reader), path: TreePath(names), cid: cid)
     }
 

@@ -25,11 +25,13 @@ struct MonitoringRoutes: Sendable {
                 return .text("ready\n")
             },
             Route(
-                .get, "/version", scopes: [.read, .ingest], freshness: .local, availability: .always
+                .get, "/version", scopes: [.read, .ingest], freshness: .local,
+                availability: .always,
+                traits: .filtersByToken
             ) { _ in try .json(VersionDocument(version: Version.text)) },
             Route(
                 .post, "/api/v0/version", scopes: [.read, .ingest], freshness: .local,
-                availability: .always, traits: .kuboErrors
+                availability: .always, traits: [.kuboErrors, .filtersByToken]
             ) { _ in try .json(KuboVersionDocument()) },
             Route(.get, "/health/report", scopes: [.read], freshness: .local) { _ in
                 try .json(await monitor.report(refresh: true))

@@ -36,6 +36,14 @@ struct Route: Sendable {
         static let kuboErrors = Traits(rawValue: 1 << 3)
         /// Errors have the shape of the Pinning Service API.
         static let pinningErrors = Traits(rawValue: 1 << 4)
+
+        // A token that is restricted to datasets gets 403 unless the route has one of the following.
+
+        /// The handler shows and changes only what the token may see, or nothing about datasets.
+        static let filtersByToken = Traits(rawValue: 1 << 5)
+        /// The handler concerns only `{root}`, and runs only if the token may see a claim on it. It
+        /// must not show the root's other claims.
+        static let needsVisibleRoot = Traits(rawValue: 1 << 6)
     }
 
     let method: HTTPRequest.Method

@@ -15,10 +15,15 @@ struct MemberRoutes: Sendable {
 
     var routes: [Route] {
         [
-            Route(.get, "/id", scopes: [.read, .ingest], freshness: .local, availability: .always) {
+            Route(
+                .get, "/id", scopes: [.read, .ingest], freshness: .local, availability: .always,
+                traits: .filtersByToken
+            ) {
                 _ in try .json(await identity())
             },
-            Route(.get, "/peers", scopes: [.read]) { _ in try .lines(await members()) },
+            Route(.get, "/peers", scopes: [.read], traits: .filtersByToken) { _ in
+                try .lines(await members())
+            },
             Route(.post, "/peers", scopes: [.admin], freshness: .local) {
                 try await Self.refuseJoin($0)
             },

@@ -4,6 +4,7 @@ import IngestAPI
 import Multiformats
 import PeerRuntime
 import Pinset
+import UploadService
 
 /// Tokens that are good on all peers.
 struct TokenRoutes: Sendable {
@@ -11,6 +12,7 @@ struct TokenRoutes: Sendable {
 
     let driver: any ReplicatedState
     let liveness: LivenessMonitor
+    let versions: VersionGate
     let isAuthenticationEnabled: Bool
 
     var routes: [Route] {
@@ -18,22 +20,20 @@ struct TokenRoutes: Sendable {
             Route(.get, "/tokens", scopes: [.admin]) { _ in try .lines(await tokens()) },
             Route(.post, "/tokens", scopes: [.admin]) { try .json(await addToken($0.query())) },
             Route(.delete, "/tokens/{id}", scopes: [.admin]) { try await removeToken($0.argument) },
+            Route(.post, "/tokens/{id}/rotate", scopes: [.admin], freshness: .current) {
+                try .json(await rotateToken($0.argument, $0.query()))
+            },
         ]
     }
 
     private func tokens() async throws -> [TokenDocument] {
-        try await driver.read { $0.allTokens }.map { Self.document($0) }
+        try await driver.read { state in state.allTokens.map { Self.document($0, in: state) } }
     }
 
     /// Makes a token. It is told once and kept nowhere.
     private func addToken(_ query: [QueryItem]) async throws -> TokenDocument {
         let parameters = try TokenParameters(parsing: query, now: .now)
-        guard isAuthenticationEnabled else {
-            throw Problem(
-                .conflict,
-                "authentication is disabled; set api.token-file to a file with an admin token first"
-            )
-        }
+        try checkAuthentication()
         try await checkVersions()
         let scopes = try parameters.scopes.map { name in
             guard let scope = AccessScope(rawValue: name) else {
@@ -48,13 +48,51 @@ struct TokenRoutes: Sendable {
             throw Problem(
                 .badParameter, "parameter 'scopes' is required, e.g. scopes=read,ingest")
         }
-        let text = Hexadecimal.text(
-            (0..<Self.tokenByteCount).map { _ in UInt8.random(in: .min ... .max) })
-        let token = TokenRecord(
-            text, name: parameters.name, scopes: Set(scopes),
+        if scopes.contains(.manage) {
+            try await versions.require(version: 3, for: "the manage scope")
+        }
+        if !parameters.datasets.isEmpty {
+            try await versions.require(version: 3, for: "a token that is restricted to datasets")
+        }
+        let secret = Self.makeSecret()
+        var token = TokenRecord(
+            secret, name: parameters.name, scopes: Set(scopes),
             end: parameters.expireAt.map { LogTime($0) }, quotaByteCount: parameters.quota)
+        token.datasets = parameters.datasets.map(NamePattern.init)
         try await driver.perform(.addToken(token))
-        return Self.document(token, text: text)
+        return try await document(ofNew: token, secret: secret)
+    }
+
+    /// Unless the request specifies an expiry, the successor expires when the token would have.
+    private func rotateToken(_ idOrName: String, _ query: [QueryItem]) async throws -> TokenDocument
+    {
+        let parameters = try RotationParameters(parsing: query, now: .now)
+        try checkAuthentication()
+        try await versions.require(version: 3, for: "rotating a token")
+        let old = try await select(idOrName).current
+        let overlapEnd = LogTime(parameters.overlapEnd)
+        let end = parameters.expireAt.map { LogTime($0) } ?? old.end
+        guard end.map({ $0 > overlapEnd }) ?? true else {
+            throw Problem(
+                .badParameter,
+                "the successor of token \(old.id) would expire before the overlap ends; specify a "
+                    + "longer lifetime with expire-in, or a shorter overlap")
+        }
+        let secret = Self.makeSecret()
+        var successor = TokenRecord(secret, name: old.name, scopes: old.scopes, end: end)
+        successor.datasets = old.datasets
+        try await driver.perform(
+            .catalog(.rotateToken(id: old.id, successor: successor, until: overlapEnd)))
+        return try await document(ofNew: successor, secret: secret)
+    }
+
+    private func checkAuthentication() throws {
+        guard isAuthenticationEnabled else {
+            throw Problem(
+                .conflict,
+                "authentication is disabled; set api.token-file to a file with an admin token first"
+            )
+        }
     }
 
     /// An earlier program would stop at the command. It shows no headroom.
@@ -80,37 +118,36 @@ struct TokenRoutes: Sendable {
     }
 
     private func removeToken(_ idOrName: String) async throws -> Response {
-        let tokens = try await driver.read(.plain) { $0.allTokens }
-        let token = try Self.token(idOrName, among: tokens)
-        try await driver.perform(.removeToken(digest: token.digest))
+        let selection = try await select(idOrName)
+        for token in selection.predecessors + [selection.current] {
+            try await driver.perform(.removeToken(digest: token.digest))
+        }
         return Response(status: .noContent)
     }
 
-    /// Finds a token by ID or, failing that, by a name that only one token has.
-    private static func token(_ idOrName: String, among tokens: [TokenRecord]) throws -> TokenRecord
-    {
-        if let token = tokens.first(where: { $0.id == idOrName }) { return token }
-        let named = tokens.filter { $0.name == idOrName }
-        guard let token = named.first else {
-            let shown = RequestTarget.mayBeSecret(idOrName) ? "given" : "'\(idOrName)'"
-            throw Problem(
-                .notFound,
-                "no cluster-wide token has the ID or name \(shown); list tokens with "
-                    + "ingest-cli tokens ls, or edit api.token-file to revoke a token in that file")
-        }
-        guard named.count == 1 else {
-            let ids = named.map(\.id).joined(separator: ", ")
-            throw Problem(
-                .conflict, "\(named.count) tokens are named '\(idOrName)'; revoke one by ID: \(ids)"
-            )
-        }
-        return token
+    private func select(_ idOrName: String) async throws -> TokenSelection {
+        try TokenSelection(idOrName, among: await driver.read { $0.allTokens })
     }
 
-    private static func document(_ token: TokenRecord, text: String? = nil) -> TokenDocument {
-        TokenDocument(
+    private static func makeSecret() -> String {
+        Hexadecimal.text((0..<tokenByteCount).map { _ in UInt8.random(in: .min ... .max) })
+    }
+
+    /// The state has assigned the owner.
+    private func document(ofNew token: TokenRecord, secret: String) async throws -> TokenDocument {
+        var document = try await driver.read { Self.document(token, in: $0) }
+        document.token = secret
+        return document
+    }
+
+    private static func document(_ token: TokenRecord, in state: PinsetState) -> TokenDocument {
+        let owner = state.ownerID(ofToken: token.id)
+        var document = TokenDocument(
             id: token.id, name: token.name, scopes: token.scopes.map(\.rawValue).sorted(),
             expireAt: token.end.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) },
-            quotaBytes: token.quotaByteCount.map { UInt64($0) }, token: text)
+            quotaBytes: state.quota(ofOwner: owner).map { UInt64($0) })
+        document.owner = owner
+        if token.isRestricted { document.datasets = token.datasets.map(\.text) }
+        return document
     }
 }

@@ -3,10 +3,9 @@ import Pinset
 
 /// The tokens of a file, which is read again when it changes: whoever is not in it any more is refused at once.
 ///
-/// Each line has a token, what it is good for with commas between, when it ends, and how much may be stored with it;
-/// all but the token may be left out.
+/// Each line has a token, followed by optional scopes, an expiry, `owner=`, `dataset=` and `quota=`.
 struct AccessTokens: Sendable {
-    private static let quotaPrefix = "quota="
+    private static let ownerNameByteLimit = 255
 
     let file: WatchedFiles<[TokenRecord]>
 
@@ -39,42 +38,97 @@ struct AccessTokens: Sendable {
         } catch {
             throw ConfigurationError.malformedFile(path: path, reason: "\(error)")
         }
-        let tokens = try lines.compactMap { line -> TokenRecord? in
-            var words = line.text.split(whereSeparator: \.isWhitespace).map(String.init)
+        var tokens: [TokenRecord] = []
+        for line in lines {
+            let words = line.text.split(whereSeparator: \.isWhitespace).map(String.init)
             // A mis-decoded byte order mark in front of a comment must not turn it into a token.
             guard let text = words.first,
                 text.utf8.first(where: { (0x21..<0x7F).contains($0) }) != UInt8(ascii: "#")
-            else { return nil }
-            var quota: String?
-            if let start = words.dropFirst().firstIndex(where: { $0.hasPrefix(quotaPrefix) }) {
-                quota = words[start...].joined(separator: " ")
-                words.removeSubrange(start...)
-            }
-            let quotaByteCount = quota.flatMap {
-                ByteSize.parse(String($0.dropFirst(quotaPrefix.count)))
-            }
-            let names =
-                words.count > 1 ? words[1].split(separator: ",").map(String.init) : ["admin"]
-            let scopes = names.compactMap(AccessScope.init)
-            let end = words.count > 2 ? WallTime(words[2]) : nil
-            guard text.utf8.count >= 16, scopes.count == names.count, words.count <= 3,
-                words.count < 3 || end != nil, (quota == nil) == (quotaByteCount == nil)
-            else {
+            else { continue }
+            do throws(LineError) {
+                let token = try Self.token(text, options: Array(words.dropFirst()))
+                try checkQuota(of: token, against: tokens)
+                tokens.append(token)
+            } catch {
                 throw ConfigurationError.value(
-                    .tokenFile, given: "\(path), line \(line.number)",
-                    allowed: "a token of at least 16 characters, then optional scopes from "
-                        + AccessScope.allCases.map(\.rawValue).joined(separator: ",")
-                        + ", an expiry such as 2030-01-31T00:00:00Z, and a quota such as quota=500GiB"
-                )
+                    .tokenFile, given: "\(path), line \(line.number)", allowed: error.expected)
             }
-            return TokenRecord(
-                text, scopes: Set(scopes), end: end.map { LogTime($0) },
-                quotaByteCount: quotaByteCount)
         }
         guard !tokens.isEmpty else {
             throw ConfigurationError.value(
                 .tokenFile, given: path, allowed: "a file with a token of at least 16 characters")
         }
         return tokens
+    }
+
+    /// Never quotes the line, which contains a secret.
+    private struct LineError: Error {
+        let expected: String
+    }
+
+    private static func token(_ text: String, options: [String]) throws(LineError) -> TokenRecord {
+        var words = options
+        let owners = take("owner=", from: &words)
+        let patterns = take("dataset=", from: &words)
+        var quota: String?
+        // The unit may be a word of its own.
+        if let start = words.firstIndex(where: { $0.hasPrefix("quota=") }) {
+            quota = String(words[start...].joined(separator: " ").dropFirst("quota=".count))
+            words.removeSubrange(start...)
+        }
+        let quotaByteCount = quota.flatMap { ByteSize.parse($0) }
+        let names = words.first?.split(separator: ",").map(String.init) ?? ["admin"]
+        let scopes = names.compactMap(AccessScope.init)
+        let end = words.count > 1 ? WallTime(words[1]) : nil
+        guard text.utf8.count >= 16, scopes.count == names.count, words.count <= 2,
+            words.count < 2 || end != nil, (quota == nil) == (quotaByteCount == nil)
+        else {
+            throw LineError(
+                expected: "a token of at least 16 characters, then optional scopes from "
+                    + AccessScope.allCases.map(\.rawValue).joined(separator: ",")
+                    + ", an expiry such as 2030-01-31T00:00:00Z, owner=NAME, dataset=PATTERN, "
+                    + "and a quota such as quota=500GiB")
+        }
+        guard owners.isEmpty || !words.isEmpty else {
+            throw LineError(expected: "scopes such as read,ingest for a token with owner=")
+        }
+        guard owners.count <= 1,
+            owners.allSatisfy({ (1...ownerNameByteLimit).contains($0.utf8.count) })
+        else {
+            throw LineError(expected: "one owner=NAME of 1 to \(ownerNameByteLimit) bytes")
+        }
+        var token = TokenRecord(
+            text, name: owners.first ?? "", scopes: Set(scopes), end: end.map { LogTime($0) },
+            quotaByteCount: quotaByteCount)
+        token.datasets = patterns.map(NamePattern.init)
+        try checkRestriction(of: token)
+        return token
+    }
+
+    private static func take(_ prefix: String, from words: inout [String]) -> [String] {
+        defer { words.removeAll { $0.hasPrefix(prefix) } }
+        return words.filter { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
+    }
+
+    private static func checkRestriction(of token: TokenRecord) throws(LineError) {
+        guard !token.isRestricted || !token.isAdmin else {
+            throw LineError(expected: "scopes other than admin for a token with dataset=")
+        }
+        let sizes = token.datasets.map(\.text.utf8.count)
+        guard !sizes.contains(0), sizes.reduce(sizes.count, +) <= NamePattern.byteLimit else {
+            throw LineError(
+                expected: "a pattern after each dataset=, and at most \(NamePattern.byteLimit) "
+                    + "bytes of patterns")
+        }
+    }
+
+    /// Otherwise deleting one line could lift the quota of the owner's other tokens.
+    private static func checkQuota(of token: TokenRecord, against earlier: [TokenRecord])
+        throws(LineError)
+    {
+        guard !token.name.isEmpty, let first = earlier.first(where: { $0.name == token.name }),
+            first.quotaByteCount != token.quotaByteCount
+        else { return }
+        throw LineError(expected: "the same quota on all lines that have the same owner=")
     }
 }
