@@ -17,13 +17,53 @@ extension PinsetState {
         modes = backup?.modes ?? []
     }
 
-    /// Commits the open, fully sealed uploads of a pin and stores the pin without merging.
+    /// Commits the open, fully sealed uploads of a pin and stores the pin without merging. This is
+    /// for a state before cluster version 3.
     ///
     /// The root must not be pinned yet, so removed pins are installed first.
     package mutating func install(_ pin: SavedPin) throws(Refusal) {
-        let root = pin.record.root
+        try commitLayouts(of: pin.record)
+        setPin(pin.record)
+        if let end = pin.removedUntil { _ = try removeRoot(pin.record.root, until: end) }
+    }
+
+    /// Commits the open, fully sealed uploads of distinct roots, and stores them with their claims.
+    ///
+    /// - Parameter saved: Must be free of conflicts, and have a claim on every root.
+    package mutating func install(_ records: [RootRecord], with saved: SavedCatalog) throws(Refusal)
+    {
+        for owner in saved.owners { owners.save(owner) }
+        for (token, owner) in owners.byToken { tokens[token]?.owner = owner }
+        for dataset in saved.datasets { catalog.save(dataset) }
+        for claim in saved.claims {
+            catalog.save(claim)
+            catalog.lastID = max(catalog.lastID, claim.rank)
+        }
+        for var record in records {
+            try commitLayouts(of: record)
+            let claims = claims(on: record.root)
+            record.summarize(claims)
+            if !claims.contains(where: \.isLive), let end = claims.compactMap(\.deadline).max() {
+                insertRemoved(RemovedRoot(record: record, end: end))
+            } else {
+                setPin(record)
+            }
+        }
+    }
+
+    /// The owners that this state has, or would have after the activation of cluster version 3.
+    package var ownersAtVersion3: [OwnerRecord] {
+        guard !hasClaims else { return allOwners }
+        var migrated = PinsetState()
+        (migrated.tokens, migrated.logTime) = (tokens, logTime)
+        migrated.migrateToVersion3()
+        return migrated.allOwners
+    }
+
+    private mutating func commitLayouts(of record: RootRecord) throws(Refusal) {
+        let root = record.root
         guard roots[root] == nil else { throw .badArgument("root \(root) is pinned twice") }
-        for id in pin.record.uploads {
+        for id in record.uploads {
             var upload = try openRecord(id)
             upload.phase = .committed(root: root, at: logTime)
             upload.endedIndex = upload.openedIndex
@@ -31,11 +71,5 @@ extension PinsetState {
             openUploads.remove(id)
             endedUploads.append(id)
         }
-        guard !hasClaims else {
-            adopt([pin])
-            return
-        }
-        setPin(pin.record)
-        if let end = pin.removedUntil { _ = try removeRoot(root, until: end) }
     }
 }

@@ -43,6 +43,22 @@ extension PinsetState {
         return open.filter { $0.options.purpose == .content }
     }
 
+    /// Turns off the retention rules that would remove a version now, outside the log.
+    ///
+    /// A recovered state may lack later tags and changes to the rules, and may have revived versions.
+    ///
+    /// - Returns: The affected datasets with their previous rules.
+    package mutating func suspendRetention() -> [Dataset] {
+        let affected = datasetsWithRetention.compactMap { dataset($0) }.filter {
+            !retentionVerdicts(for: $0.id, $0.policy.retention, offline: []).allSatisfy(\.isKept)
+        }
+        for var dataset in affected {
+            dataset.policy.retention = Retention()
+            catalog.save(dataset)
+        }
+        return affected
+    }
+
     /// Pins the roots whose expiry or restore period has elapsed permanently, outside the log.
     ///
     /// A state from a backup does not know whether a deadline was extended later, and would delete

@@ -6,6 +6,8 @@ package struct SavedPin: Equatable, Sendable {
     package var record: RootRecord
     /// When the shards of a removed root are deleted; `nil` for a pinned root.
     package var removedUntil: LogTime?
+    /// Set in a `SequencedPin` from cluster version 3 on.
+    package var catalog: SavedCatalog?
 
     package init(_ record: RootRecord, removedUntil: LogTime? = nil) {
         self.record = record
@@ -41,6 +43,7 @@ package struct SequencedPin: Equatable, Sendable {
 
     package init(_ pin: SavedPin, in state: PinsetState) {
         self.pin = pin
+        self.pin.catalog = state.savedCatalog(of: pin.record.root)
         sequence = state.appliedIndex
         time = state.logTime
     }
@@ -51,6 +54,7 @@ package struct SequencedPin: Equatable, Sendable {
         fields.put("time", time)
         fields.put("removedUntil", optional: pin.removedUntil)
         fields.put("row", bytes: pin.record.rowValue.encoded)
+        fields.put("catalog", optional: pin.catalog)
         return fields.wire.encoded
     }
 
@@ -61,6 +65,8 @@ package struct SequencedPin: Equatable, Sendable {
         let end: LogTime? = try fields.takeOptional("removedUntil")
         let row = try Wire.decode(try fields.takeBytes("row"))
         pin = SavedPin(try RootRecord(root, rowValue: row), removedUntil: end)
+        pin.catalog = try fields.takeOptional("catalog")
+        guard pin.catalog?.describes(root) != false else { throw .badValue(what: "saved catalog") }
         try fields.finish()
     }
 }
