@@ -21,7 +21,41 @@ import Multiformats
 /// fragment, with the code, the fragment's number, its CID, its file size and its holders:
 ///
 ///     fragment 4+2 0 bafyrei… 26220000 3
+///
+/// Format 3 is used only if the receipt names a version. The line after `root` then has the dataset's
+/// percent-encoded name and the version's number:
+///
+///     dataset holiday%20photos 7
 package struct RootReceipt: Equatable, Sendable {
+    package struct Version: Equatable, Sendable {
+        package var dataset: String
+        package var number: Int
+
+        package init(dataset: String, number: Int) {
+            self.dataset = dataset
+            self.number = number
+        }
+
+        fileprivate init?(words: [Substring]) {
+            guard words.count == 2, let number = Int(words[1]), number > 0 else { return nil }
+            let parts = words[0].split(separator: "%", omittingEmptySubsequences: false)
+            var bytes = Array(parts[0].utf8)
+            for part in parts.dropFirst() {
+                guard let byte = Hexadecimal.bytes(String(part.prefix(2))) else { return nil }
+                bytes += byte + Array(part.utf8.dropFirst(2))
+            }
+            self.init(dataset: String(decoding: bytes, as: UTF8.self), number: number)
+        }
+
+        fileprivate var line: String {
+            let name = dataset.utf8.map { byte in
+                (0x21...0x7e).contains(byte) && byte != UInt8(ascii: "%")
+                    ? String(Unicode.Scalar(byte)) : "%" + Hexadecimal.text([byte])
+            }
+            return "dataset \(name.joined()) \(number)\n"
+        }
+    }
+
     package struct Fragment: Equatable, Sendable {
         package var scheme: ErasureScheme
         package var number: Int
@@ -89,6 +123,8 @@ package struct RootReceipt: Equatable, Sendable {
     }
 
     package var root: CID
+    /// A version that has this root.
+    package var version: Version?
     package var clusterDAG: CID
     package var contentByteCount: Int
     package var logIndex: UInt64
@@ -109,14 +145,16 @@ package struct RootReceipt: Equatable, Sendable {
         self.shards = shards
     }
 
-    package var format: Int { shards.allSatisfy(\.fragments.isEmpty) ? 1 : 2 }
+    package var isErasureCoded: Bool { shards.contains { !$0.fragments.isEmpty } }
+
+    package var format: Int { version != nil ? 3 : isErasureCoded ? 2 : 1 }
 
     /// What is signed.
     package var statement: String {
         var text = """
             ingestd receipt \(format)
             root \(root)
-            cluster-dag \(clusterDAG)
+            \(version?.line ?? "")cluster-dag \(clusterDAG)
             content-bytes \(contentByteCount)
             log-index \(logIndex)
 
@@ -150,7 +188,9 @@ package struct RootReceipt: Equatable, Sendable {
         }
         // A CID or a peer ID that is none leaves a gap, and then the text is another one.
         func cid(_ name: String) -> CID? { take(name)?.first.flatMap { try? CID(String($0)) } }
-        guard let root = cid("root"), let clusterDAG = cid("cluster-dag"),
+        guard let root = cid("root") else { throw .notAReceipt }
+        let version = take("dataset").flatMap(Version.init(words:))
+        guard let clusterDAG = cid("cluster-dag"),
             let content = take("content-bytes")?.first.flatMap({ Int($0) }),
             let index = take("log-index")?.first.flatMap({ UInt64($0) })
         else { throw .notAReceipt }
@@ -178,6 +218,7 @@ package struct RootReceipt: Equatable, Sendable {
         self.init(
             root: root, clusterDAG: clusterDAG, contentByteCount: content, logIndex: index,
             peers: peers, shards: shards)
+        self.version = version
         self.signatures = signatures
         guard self.text == text else { throw .notAReceipt }
     }
