@@ -73,7 +73,7 @@ extension ServiceClient {
         return escaped(root)
     }
 
-    private static func items(_ values: KeyValuePairs<String, String?>) -> [QueryItem] {
+    static func items(_ values: KeyValuePairs<String, String?>) -> [QueryItem] {
         values.compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
     }
 }

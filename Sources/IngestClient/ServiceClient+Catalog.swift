@@ -1,0 +1,198 @@
+import IngestAPI
+import NIOHTTP1
+
+/// A dataset's exact name, and an owner's ID or name if several owners use it.
+package struct DatasetAddress: Equatable, Sendable {
+    package var name: String
+    package var owner: String?
+
+    package init(_ name: String, owner: String? = nil) {
+        self.name = name
+        self.owner = owner
+    }
+}
+
+/// The versions that a reference can select.
+package enum ReferenceScope: String, Sendable {
+    case pinned
+    case removedFirst = "removed-first"
+    case any
+}
+
+/// Calls on datasets. A `version` is a number, a tag or `latest`, and an `undoWindow` is a duration
+/// such as `24h`, or `nil` to delete immediately.
+extension ServiceClient {
+    /// - Throws: `pathUnknown` if the daemon predates this route.
+    package func resolve(
+        _ reference: String, owner: String?, allowingPath: Bool = false,
+        in scope: ReferenceScope = .pinned
+    ) async throws -> ResolutionDocument {
+        let query = Self.items([
+            "ref": reference, "owner": owner, "path": allowingPath ? "true" : nil,
+            "scope": scope == .pinned ? nil : scope.rawValue,
+        ])
+        return try await get("/resolve", query)
+    }
+
+    // MARK: Datasets
+
+    /// The datasets by name.
+    package func catalog(owner: String?, removed: Bool = false) async throws -> [CatalogEntry] {
+        try await allPages(
+            "/catalog", Self.items(["owner": owner, "removed": removed ? "true" : nil]))
+    }
+
+    package func catalogEntry(_ dataset: DatasetAddress) async throws -> CatalogEntry {
+        try await document(.GET, dataset)
+    }
+
+    /// The dataset that an add with this name would extend; `nil` if it would create one.
+    package func ownDataset(named name: String) async throws -> CatalogEntry? {
+        do {
+            return try await document(.GET, DatasetAddress(name), [], Self.items(["own": "true"]))
+        } catch let error as ClientError where error.errorCode == .pinNotFound {
+            return nil
+        }
+    }
+
+    package func updateDataset(
+        _ dataset: DatasetAddress, changes: [QueryItem]
+    ) async throws -> CatalogEntry {
+        try await document(.POST, dataset, [], changes)
+    }
+
+    package func renameDataset(
+        _ dataset: DatasetAddress, to name: String
+    ) async throws -> CatalogEntry {
+        try await document(.POST, dataset, ["rename"], Self.items(["to": name]))
+    }
+
+    package func transferDataset(
+        _ dataset: DatasetAddress, to owner: String
+    ) async throws -> CatalogEntry {
+        try await document(.POST, dataset, ["transfer"], Self.items(["to": owner]))
+    }
+
+    package func removeDataset(
+        _ dataset: DatasetAddress, undoWindow: String?
+    ) async throws -> [CatalogVersion] {
+        try await versionLines(.DELETE, dataset, [], Self.items(["keep-for": undoWindow]))
+    }
+
+    /// Undoes the dataset's last removal.
+    package func restoreDataset(_ dataset: DatasetAddress) async throws -> [CatalogVersion] {
+        try await versionLines(.POST, dataset, ["restore"], [])
+    }
+
+    /// - Parameter rules: The `keep-` parameters; without any, the dataset's policy applies.
+    /// - Returns: Every version that was live, newest first, with its verdict.
+    package func prune(
+        _ dataset: DatasetAddress, rules: [QueryItem], undoWindow: String?, isDryRun: Bool
+    ) async throws -> [CatalogVersion] {
+        let query = Self.items(["keep-for": undoWindow, "dry-run": isDryRun ? "true" : nil])
+        return try await versionLines(.POST, dataset, ["prune"], rules + query)
+    }
+
+    // MARK: Versions
+
+    /// Newest first.
+    package func catalogVersions(
+        of dataset: DatasetAddress, removed: Bool = false
+    ) async throws -> [CatalogVersion] {
+        try await allPages(
+            try Self.path(dataset, ["versions"]),
+            Self.items(["owner": dataset.owner, "removed": removed ? "true" : nil]))
+    }
+
+    package func catalogVersion(
+        _ version: String, of dataset: DatasetAddress
+    ) async throws -> CatalogVersion {
+        try await document(.GET, dataset, ["versions", version])
+    }
+
+    /// Makes a root that is already stored a version.
+    ///
+    /// - Parameter options: Pin and version parameters, as for an add.
+    package func addVersion(
+        root: String, to dataset: DatasetAddress, options: [QueryItem]
+    ) async throws -> CatalogVersion {
+        try await document(.POST, dataset, ["versions"], Self.items(["root": root]) + options)
+    }
+
+    package func removeVersion(
+        _ version: String, of dataset: DatasetAddress, undoWindow: String?
+    ) async throws -> CatalogVersion {
+        try await document(
+            .DELETE, dataset, ["versions", version], Self.items(["keep-for": undoWindow]))
+    }
+
+    package func restoreVersion(
+        _ version: String, of dataset: DatasetAddress
+    ) async throws -> CatalogVersion {
+        try await document(.POST, dataset, ["versions", version, "restore"])
+    }
+
+    package func addTag(
+        _ tag: String, to version: String, of dataset: DatasetAddress
+    ) async throws -> CatalogVersion {
+        try await document(.PUT, dataset, ["tags", tag], Self.items(["version": version]))
+    }
+
+    package func removeTag(
+        _ tag: String, from dataset: DatasetAddress
+    ) async throws -> CatalogVersion {
+        try await document(.DELETE, dataset, ["tags", tag])
+    }
+
+    // MARK: Requests
+
+    private func document<Value: Decodable>(
+        _ method: HTTPMethod, _ dataset: DatasetAddress, _ below: [String] = [],
+        _ query: [QueryItem] = []
+    ) async throws -> Value {
+        try decoded(try await body(method, dataset, below, query))
+    }
+
+    private func versionLines(
+        _ method: HTTPMethod, _ dataset: DatasetAddress, _ below: [String], _ query: [QueryItem]
+    ) async throws -> [CatalogVersion] {
+        try await body(method, dataset, below, query).split(separator: UInt8(ascii: "\n")).map {
+            try decoded(Array($0))
+        }
+    }
+
+    private func body(
+        _ method: HTTPMethod, _ dataset: DatasetAddress, _ below: [String], _ query: [QueryItem]
+    ) async throws -> [UInt8] {
+        let query = Self.items(["owner": dataset.owner]) + query
+        return try await call(request(method, try Self.path(dataset, below), query)).bytes
+    }
+
+    private func allPages<Value: Decodable>(
+        _ path: String, _ query: [QueryItem]
+    ) async throws -> [Value] {
+        var values: [Value] = []
+        var next: String?
+        repeat {
+            let found: (values: [Value], next: String?) = try await page(
+                path, query + Self.items(["after": next]))
+            values += found.values
+            next = found.next
+        } while next != nil
+        return values
+    }
+
+    private static func path(_ dataset: DatasetAddress, _ below: [String]) throws -> String {
+        // An empty component would address a different route.
+        guard !dataset.name.isEmpty, !below.contains("") else {
+            let what = dataset.name.isEmpty ? "dataset name" : "tag or version"
+            throw ClientError.refused(ErrorDocument(.badParameter, "the \(what) is empty"))
+        }
+        return "/catalog/" + ([dataset.name] + below).map { escaped($0) }.joined(separator: "/")
+    }
+}
+
+extension ClientError {
+    /// Whether the daemon, or the active cluster version, predates numbered versions.
+    package var lacksDatasets: Bool { [.pathUnknown, .upgradeRequired].contains(errorCode) }
+}
