@@ -10,6 +10,7 @@ package enum ArchiveContentError: Error, CustomStringConvertible {
     case notAFile
     case wrongHash(CID, offset: UInt64)
     case tooManyRoots(limit: Int)
+    case severalRootsRestricted
 
     package var description: String {
         switch self {
@@ -18,6 +19,9 @@ package enum ArchiveContentError: Error, CustomStringConvertible {
         case .wrongHash(let cid, let offset):
             "the block at byte \(offset) of the archive does not match its CID \(cid); recreate the "
                 + "archive"
+        case .severalRootsRestricted:
+            "the additional roots of a CAR become pins without a name, which a token that is "
+                + "restricted to datasets cannot create; send one root per upload"
         case .tooManyRoots(let limit):
             "the CAR headers list more than \(limit) roots, which is the limit for one upload; send "
                 + "the CARs in several uploads, or link the roots from a single one"

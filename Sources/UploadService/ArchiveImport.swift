@@ -190,6 +190,9 @@ final class ArchiveImport {
             guard count <= PinsetState.jointCommitLimit else {
                 throw ArchiveContentError.tooManyRoots(limit: PinsetState.jointCommitLimit)
             }
+            guard count == 1 || sink.mayCreatePlainPins else {
+                throw ArchiveContentError.severalRootsRestricted
+            }
             try completeness?.addRoot(root)
         }
     }

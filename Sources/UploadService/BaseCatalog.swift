@@ -17,33 +17,35 @@ struct BaseSelection: Codable, Equatable, Sendable {
     var isComplete: Bool
 }
 
+/// How a request names its base.
+package enum BaseName: Sendable {
+    /// A root CID, a name, `NAME@7` or `NAME@TAG`. `owner` selects among the owners of the name.
+    case reference(String, owner: String?)
+    /// The caller's own dataset with exactly this name, which is the default base of an add.
+    case ownDataset(String)
+}
+
 /// Finds the earlier version that an upload names, and checks the caller's access to it.
 package struct BaseCatalog: Sendable {
     let peer: CommitEnvironment
     let reader: BlockReader
 
-    /// - Parameters:
-    ///   - reference: A root CID or a pin name.
-    ///   - token: `nil` without access control.
-    package func describe(
-        _ reference: String, owner: String?, token: TokenRecord?
-    ) async throws -> BaseDocument {
-        let selection = try await select(reference, owner: owner, token: token).selection
+    /// - Parameter token: `nil` without access control.
+    package func describe(_ name: BaseName, token: TokenRecord?) async throws -> BaseDocument {
+        let selection = try await select(name, token: token).selection
         return BaseDocument(root: selection.root, complete: selection.isComplete)
     }
 
     /// Loads a base's index. If it is unreadable nothing is reused, so that adding again heals.
-    package func open(
-        _ reference: String, owner: String?, token: TokenRecord?
-    ) async throws -> UploadBase {
-        let found = try await select(reference, owner: owner, token: token)
+    package func open(_ name: BaseName, token: TokenRecord?) async throws -> UploadBase {
+        let found = try await select(name, token: token)
         do {
             return try await load(found.selection)
         } catch {
             try Task.checkCancellation()
-            let current = try await select(reference, owner: owner, token: token)
+            let current = try await select(name, token: token)
             if current.selection.layout != found.selection.layout {
-                return try await open(reference, owner: owner, token: token)
+                return try await open(name, token: token)
             }
             peer.log.warning(
                 "cannot read the index of a base; none of its blocks are reused",
@@ -69,12 +71,14 @@ package struct BaseCatalog: Sendable {
     }
 
     private func select(
-        _ reference: String, owner: String?, token: TokenRecord?
+        _ name: BaseName, token: TokenRecord?
     ) async throws -> (selection: BaseSelection, shardCount: Int) {
         try await peer.versions.require(version: 2, for: "uploading with a base")
         return try await peer.driver.read { state in
-            let pin = try Self.resolve(reference, owner: owner, token: token, in: state)
-            let reusable = Set(state.reusableShardNumbers(ofLayout: pin.upload))
+            let pin = try Self.resolve(name, token: token, in: state)
+            // The blocks that the root does not link to may have come with another dataset's CAR.
+            let isHidden = token?.isRestricted == true && !pin.layout.hasOnlyReachableBlocks
+            let reusable = isHidden ? [] : Set(state.reusableShardNumbers(ofLayout: pin.upload))
             let excluded = (0..<pin.shardCount).filter { !reusable.contains($0) }
             let selection = BaseSelection(
                 root: pin.root.description, layout: pin.upload.description,
@@ -84,23 +88,57 @@ package struct BaseCatalog: Sendable {
         }
     }
 
-    /// A name selects its newest version with a reusable shard, preferring the caller's own pins.
     private static func resolve(
-        _ reference: String, owner: String?, token: TokenRecord?, in state: PinsetState
+        _ base: BaseName, token: TokenRecord?, in state: PinsetState
     ) throws(BaseError) -> RootRecord {
-        let canRead = token?.mayListAllPins ?? true
-        // Text that is not a CID is a name.
-        if let cid = try? CID(reference) {
-            guard let pin = state.root(cid) else { throw .notFound(reference) }
-            guard token?.maySee(ownedBy: pin.owner) != false else { throw .forbidden(reference) }
+        switch base {
+        case .ownDataset(let name):
+            guard token?.admits(name: name) != false,
+                let pin = state.newestReusableVersion(named: name, owner: token?.owner)
+            else { throw .notFound(name) }
             return pin
+        case .reference(let text, let owner):
+            let found = try resolution(of: text, owner: owner, token: token, in: state)
+            if found.name == text,
+                let pin = state.newestReusableVersion(named: text, owner: found.owner)
+            {
+                return pin
+            }
+            if let pin = state.root(found.root, seenBy: token) { return pin }
+            // A restricted token must not learn which other roots exist.
+            let exists = token?.isRestricted != true && state.root(found.root) != nil
+            throw exists ? .forbidden(text) : .notFound(text)
         }
-        let named = state.versions(named: reference, owner: owner)
-        let own = named.filter { $0.owner == token?.owner }
-        let versions = own.isEmpty && canRead ? named : own
-        guard let newest = versions.first else { throw .notFound(reference) }
-        let owners = Set(versions.map { $0.owner ?? PinsetState.noOwner })
-        guard owners.count == 1 else { throw .severalOwners(reference, owners.sorted()) }
-        return versions.first { !state.reusableShardNumbers(ofLayout: $0.upload).isEmpty } ?? newest
+    }
+
+    private static func resolution(
+        of text: String, owner: String?, token: TokenRecord?, in state: PinsetState
+    ) throws(BaseError) -> Resolution {
+        do {
+            // A reference without a path has only one meaning.
+            return try state.resolve(text, owner: owner, for: token)[0]
+        } catch {
+            switch error {
+            case .unknown, .unknownVersion(_, .latest): throw .notFound(text)
+            case .unknownVersion, .needsVersion3: throw .unknownVersion(text)
+            case .severalOwners(let name, let owners): throw .severalOwners(name, owners)
+            }
+        }
+    }
+}
+
+extension PinsetState {
+    /// The newest version that has a reusable shard, or else the newest one.
+    fileprivate func newestReusableVersion(named name: String, owner: String?) -> RootRecord? {
+        let isReusable = { (pin: RootRecord) in !reusableShardNumbers(ofLayout: pin.upload).isEmpty
+        }
+        // The usual case must not cost time for each version.
+        if let id = dataset(named: name, owner: owner)?.id,
+            let newest = version(.latest, of: id).flatMap({ root($0.root) }), isReusable(newest)
+        {
+            return newest
+        }
+        let all = versions(named: name, owner: owner ?? Self.noOwner).filter { $0.owner == owner }
+        return all.first(where: isReusable) ?? all.first
     }
 }

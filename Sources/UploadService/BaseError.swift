@@ -6,13 +6,14 @@ package enum BaseError: CodedError, Equatable {
     case notFound(String)
     case forbidden(String)
     case severalOwners(String, [String])
+    case unknownVersion(String)
     case blockMissing(CID)
     /// A resumed upload would reuse other blocks than it did before.
     case changed
 
     package var errorCode: ErrorCode {
         switch self {
-        case .notFound: .pinNotFound
+        case .notFound, .unknownVersion: .pinNotFound
         case .forbidden: .forbidden
         case .severalOwners: .conflict
         case .blockMissing: .baseBlockMissing
@@ -31,6 +32,9 @@ package enum BaseError: CodedError, Equatable {
         case .severalOwners(let name, let owners):
             "the base name '\(name.prefix(255))' has several owners "
                 + "(\(owners.joined(separator: ", "))); select an owner, or use the root CID"
+        case .unknownVersion(let base):
+            "the base '\(base.prefix(255))' is no live version of its dataset; list them with "
+                + "`ingest-cli versions`, or upload without a base"
         case .blockMissing(let cid):
             "block \(cid) is neither in the CAR nor in a reusable shard of the base; request the "
                 + "base's blocks again and repeat the upload"

@@ -1,4 +1,6 @@
 import IngestAPI
+import Multiformats
+import Pinset
 import ShardPlanner
 
 /// The redundancy of uploads that specify none.
@@ -14,6 +16,37 @@ package struct DefaultRedundancy: Sendable {
 
     func policy(for pin: PinParameters) throws(AllocationPolicyError) -> AllocationPolicy {
         try AllocationPolicy(redundancy(for: pin), userAllocations: pin.userAllocations)
+    }
+
+    /// The policy of a dataset's next version: what the request omits comes from the dataset.
+    ///
+    /// - Throws: `inheritedPolicyUnmet` if the members cannot hold what is inherited.
+    func policy(
+        for pin: PinParameters, continuing dataset: Dataset, members: [PeerID]
+    ) throws -> AllocationPolicy {
+        var policy = try policy(for: pin)
+        let inherited = dataset.policy
+        let inheritsAllocations = pin.userAllocations.isEmpty && !inherited.allocations.isEmpty
+        let allocations =
+            inheritsAllocations
+            ? inherited.allocations.filter(members.contains) : pin.userAllocations
+        if let redundancy = inherited.redundancy, pin.erasure == nil {
+            var change = PinChange()
+            if pin.replication.minimum != 0 { change.replicationMin = pin.replication.minimum }
+            if pin.replication.maximum != 0 { change.replicationMax = pin.replication.maximum }
+            policy = try change.policy(
+                replacing: AllocationPolicy(redundancy, userAllocations: []),
+                peerCount: members.count)
+        }
+        let inheritsMinimum =
+            inherited.redundancy != nil && pin.erasure == nil && pin.replication.minimum == 0
+        let found = inheritsAllocations || !allocations.isEmpty ? allocations.count : members.count
+        let required = policy.erasure?.fragmentCount ?? policy.redundancy.requiredStrength
+        if inheritsAllocations || inheritsMinimum, found < required {
+            throw UploadServiceError.inheritedPolicyUnmet(
+                dataset: dataset.name, found: found, required: required)
+        }
+        return try AllocationPolicy(policy.redundancy, userAllocations: allocations)
     }
 
     private func redundancy(for pin: PinParameters) throws(AllocationPolicyError) -> Redundancy {

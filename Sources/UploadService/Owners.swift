@@ -51,10 +51,6 @@ package struct Owners: Sendable {
         try await token(author: options.request?.author, owner: options.owner, name: options.name)
     }
 
-    func token(of owner: String?) async throws -> TokenRecord? {
-        try await token(author: nil, owner: owner, name: "")
-    }
-
     /// Whether the token with this ID was revoked or has left the token file.
     package func isRevoked(token id: String) async throws -> Bool {
         try await read { $0.unrevokedToken(id: id) == nil }

@@ -45,7 +45,7 @@ enum Resumability {
 
     private static func isPermanent(refusal: Refusal) -> Bool {
         switch refusal {
-        case .badArgument, .uploadEnded(_, committed: false), .shardNotReusable: true
+        case .badArgument, .uploadEnded(_, committed: false), .shardNotReusable, .catalog: true
         case .tooFewCopies(_, let found, _): found == 0
         default: false
         }

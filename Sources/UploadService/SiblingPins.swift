@@ -51,6 +51,10 @@ struct SiblingPins {
         options.expectedByteCount = nil
         // Pins with one name are versions of a dataset, and pruning would remove all but one.
         options.name = ""
+        if let first = options.request {
+            options.request = ClaimRequest()
+            options.request?.author = first.author
+        }
         var sibling = CommitMachine.Plan(upload: .random(), options: options)
         sibling.intent = plan.intent
         return sibling

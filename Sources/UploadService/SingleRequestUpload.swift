@@ -9,9 +9,11 @@ import ShardPlanner
 /// An upload without a journal, which ends with its request. One task at a time uses it.
 package final class SingleRequestUpload {
     package struct Request {
-        let parameters: AddParameters
+        var parameters: AddParameters
         let boundary: MultipartBoundary
         let log: Logger
+        /// The ID of the requesting token.
+        package var author: String?
         /// The length of the rest of the body, if known.
         package var expectedByteCount: Int?
         /// Reads parts as Kubo does, and commits each top-level entry as a root of its own.
@@ -77,6 +79,9 @@ package final class SingleRequestUpload {
         try await content.take(piece)
         while request.followsKubo, let tree = content as? FileTreeContent, tree.isAtNextRoot {
             _ = try await finish()
+            // Only the first root has the version that the client knew about.
+            request.parameters.pin.version.expectedVersion = nil
+            request.parameters.pin.version.number = nil
             let next = try await Self.open(.random(), request, maker) {
                 try maker.makePipeline(request.parameters.importOptions(), $0)
             }
@@ -106,7 +111,8 @@ package final class SingleRequestUpload {
         makeSource: (UploadSession) throws -> Source
     ) async throws -> (session: UploadSession, source: Source) {
         try await maker.withNewSession(
-            id, request.parameters, expectedByteCount: request.expectedByteCount,
+            id, request.parameters, author: request.author,
+            expectedByteCount: request.expectedByteCount,
             isResumable: false, log: request.log
         ) { session in
             session.report = request.report

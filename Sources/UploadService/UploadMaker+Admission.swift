@@ -25,9 +25,23 @@ extension UploadMaker {
         }
     }
 
+    /// Whether a token may continue or abort an upload.
+    ///
+    /// An upload reads stored blocks with the rights of its author. A restricted token therefore
+    /// controls only the uploads of tokens that have the same restriction.
+    package func mayControl(_ id: UploadID, with token: TokenRecord) async throws -> Bool {
+        let options = try await record(of: id)?.options
+        guard token.mayControl(ownedBy: options?.owner) else { return false }
+        guard token.isRestricted else { return true }
+        guard let options, token.admits(name: options.name), let author = options.request?.author
+        else { return false }
+        if author == token.id { return true }
+        return try await owners.token(for: options)?.datasets == token.datasets
+    }
+
     /// - Throws: When an owner has its share of the open uploads.
-    func checkOpenShare(of owner: String?) async throws {
-        guard let owner = try await owners.shareHolder(owner) else { return }
+    func checkOpenShare(of owner: String?, author: String?) async throws {
+        guard let owner = try await owners.shareHolder(owner, author: author) else { return }
         try await peer.driver.read { state in
             let count = state.openUploadCount
             let free = Self.openLimit - count

@@ -12,7 +12,8 @@ extension UploadMaker {
     func open(_ id: UploadID, _ opening: UploadOpening) async throws -> UploadEngine {
         let parameters = try opening.parameters()
         return try await withNewSession(
-            id, parameters, expectedByteCount: opening.length, isResumable: true, log: log
+            id, parameters, author: opening.author, expectedByteCount: opening.length,
+            isResumable: true, log: log
         ) { session in
             var opening = opening
             opening.base = session.baseSelection
@@ -136,8 +137,10 @@ extension UploadMaker {
         guard case .committed(let root, _) = try await record(of: id)?.phase,
             let end = try await journalEnd(of: id)
         else { return nil }
-        return CompleteUpload(
+        var upload = CompleteUpload(
             root: root, length: end.offset, metadata: try Self.opening(end.opening).metadata)
+        upload.dataset = try await peer.driver.read { $0.addedVersion(of: id) }
+        return upload
     }
 
     /// Refuses to take an upload for another one that a client has given the same key.
@@ -217,8 +220,10 @@ extension UploadMaker {
         }
         var base: UploadBase?
         if let selection = opening.base { base = try await bases.load(selection) }
-        let session = try await makeSession(
-            id, options, parameters, base: base, isIndexed: opening.isIndexed == true,
+        let token = try await owners.token(
+            author: opening.author, owner: options.owner, name: options.name)
+        let session = makeSession(
+            id, options, parameters, token: token, base: base, isIndexed: opening.isIndexed == true,
             isResumable: true, log: log)
         return UploadEngine(
             opening, content: try makeContent(parameters, opening, session), session: session,

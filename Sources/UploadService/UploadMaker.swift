@@ -1,5 +1,4 @@
 import ClusterCore
-import ErasureCoding
 import ImportPipeline
 import Importer
 import IngestAPI
@@ -23,7 +22,7 @@ package struct UploadMaker: Sendable {
     package let owners: Owners
     let journalQuota: JournalQuota
     private let slabs: SlabPool
-    private let defaults: DefaultRedundancy
+    let defaults: DefaultRedundancy
 
     package init(
         peer: CommitEnvironment, client: (any PeerNetwork)?, reader: BlockReader,
@@ -39,40 +38,26 @@ package struct UploadMaker: Sendable {
         bases = BaseCatalog(peer: peer, reader: reader)
     }
 
-    /// - Throws: If the cluster cannot store shards with the requested erasure code.
-    package func policy(for pin: PinParameters) async throws -> AllocationPolicy {
-        let policy = try defaults.policy(for: pin)
-        guard policy.erasure != nil else { return policy }
-        try await peer.versions.require(version: 2, for: "erasure coding")
-        do {
-            try ErasureCodec.checkAvailable()
-        } catch {
-            throw UploadServiceError.erasureUnavailable(reason: "\(error)")
-        }
-        do {
-            try await peer.driver.read { try $0.checkHosts(for: policy) }
-        } catch let refusal as Refusal {
-            throw CommandRefused(refusal: refusal)
-        }
-        return policy
-    }
-
     /// Creates a session for `open` to open. Starts over if the base's layout was replaced meanwhile.
     func withNewSession<Upload>(
-        _ id: UploadID, _ parameters: AddParameters, expectedByteCount: Int?, isResumable: Bool,
-        log: Logger, open: (UploadSession) async throws -> Upload
+        _ id: UploadID, _ parameters: AddParameters, author: String?, expectedByteCount: Int?,
+        isResumable: Bool, log: Logger, open: (UploadSession) async throws -> Upload
     ) async throws -> Upload {
-        var options = try await options(parameters)
-        try await checkOpenShare(of: options.owner)
+        let token = try await owners.token(
+            author: author, owner: parameters.pin.metadata[PinMetadata.ownerKey],
+            name: parameters.pin.name)
+        var options = try await options(for: parameters, by: token)
+        try await checkOpenShare(of: options.owner, author: author)
         // With a base only new blocks need capacity, and their amount is not known yet.
         options.expectedByteCount = parameters.base == nil ? expectedByteCount : nil
         var attempt = 1
         while true {
-            let base = try await base(parameters, for: options.owner)
+            let base = try await base(parameters, for: token)
             options.base = base?.layout
             let isIndexed = try await peer.driver.read { $0.clusterVersion >= 2 }
-            let session = try await makeSession(
-                id, options, parameters, base: base, isIndexed: isIndexed, isResumable: isResumable,
+            let session = makeSession(
+                id, options, parameters, token: token, base: base, isIndexed: isIndexed,
+                isResumable: isResumable,
                 log: log)
             do {
                 return try await open(session)
@@ -84,22 +69,18 @@ package struct UploadMaker: Sendable {
     }
 
     func makeSession(
-        _ id: UploadID, _ options: UploadOptions, _ parameters: AddParameters, base: UploadBase?,
-        isIndexed: Bool, isResumable: Bool, log: Logger
-    ) async throws -> UploadSession {
-        let pin = parameters.pin
-        let token = try await owners.token(of: options.owner)
+        _ id: UploadID, _ options: UploadOptions, _ parameters: AddParameters, token: TokenRecord?,
+        base: UploadBase?, isIndexed: Bool, isResumable: Bool, log: Logger
+    ) -> UploadSession {
         var plan = CommitMachine.Plan(upload: id, options: options)
-        plan.intent = AddIntent(
-            isAdmin: token?.isAdmin ?? !owners.hasAccessControl,
-            setsReplicationMin: pin.replication.minimum != 0 || pin.erasure != nil,
-            setsReplicationMax: pin.replication.maximum != 0 || pin.erasure != nil)
+        plan.intent = intent(of: parameters.pin, by: token)
         plan.quotaByteCount = token?.quotaByteCount
         plan.isResumable = isResumable
         let session = UploadSession(
             plan, in: peer, reader: bases.reader, base: base, isIndexed: isIndexed,
             totals: parameters.totals, log: log)
         session.mayReadStoredBlocks = token?.mayListAllPins ?? !owners.hasAccessControl
+        session.mayCreatePlainPins = token?.isRestricted != true
         return session
     }
 
@@ -112,25 +93,12 @@ package struct UploadMaker: Sendable {
             workers: peer.storage.hashers, slabs: slabs, isRecorded: isRecorded)
     }
 
-    private func options(_ parameters: AddParameters) async throws -> UploadOptions {
-        let pin = parameters.pin
-        let (end, lifetime): (LogTime?, Int?) =
-            switch pin.expiry {
-            case .at(let time): (LogTime(time), nil)
-            case .after(let span): (nil, Int(span / .milliseconds(1)))
-            case nil: (nil, nil)
-            }
-        return UploadOptions(
-            name: pin.name, policy: try await policy(for: pin),
-            shardLimitByteCount: parameters.shardByteLimit, coordinator: peer.id,
-            expireAt: end, lifetime: lifetime, metadata: PinMetadata(pin.metadata),
-            origins: pin.origins)
-    }
-
-    private func base(_ parameters: AddParameters, for owner: String?) async throws -> UploadBase? {
+    private func base(_ parameters: AddParameters, for token: TokenRecord?) async throws
+        -> UploadBase?
+    {
         guard let reference = parameters.base else { return nil }
-        let token = try await owners.token(of: owner)
         guard !owners.hasAccessControl || token != nil else { throw BaseError.forbidden(reference) }
-        return try await bases.open(reference, owner: parameters.baseOwner, token: token)
+        return try await bases.open(
+            .reference(reference, owner: parameters.baseOwner), token: token)
     }
 }

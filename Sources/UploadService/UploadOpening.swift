@@ -19,6 +19,8 @@ package struct UploadOpening: Codable, Sendable {
     /// Set when the upload opens at cluster version 2, whose journals allow building the index.
     var isIndexed: Bool?
     var base: BaseSelection?
+    /// The ID of the token whose rights the upload has. Releases up to 0.2.0 recorded only the owner.
+    package var author: String?
 
     package init(
         query: String, filename: String, boundary: String? = nil, openedAt: WallTime,
@@ -41,8 +43,11 @@ package struct UploadOpening: Codable, Sendable {
     /// peer that a client asks knows its token.
     func isSame(as other: UploadOpening) -> Bool {
         func query(_ opening: UploadOpening) -> [Substring] {
-            opening.query.split(separator: "&").filter { item in
-                !["expire-at=", "meta-\(PinMetadata.ownerKey)="].contains(where: item.hasPrefix)
+            // Releases up to 0.2.0 did not record an explicit default shard size.
+            let defaultSize = "shard-size=\(PinParameters.defaultShardByteLimit)"
+            let varying = ["expire-at=", "batch=", "meta-\(PinMetadata.ownerKey)="]
+            return opening.query.split(separator: "&").filter { item in
+                item != defaultSize && !varying.contains(where: item.hasPrefix)
             }
         }
         return query(self) == query(other) && filename == other.filename

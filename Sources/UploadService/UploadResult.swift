@@ -10,6 +10,7 @@ package struct UploadResult: Sendable {
     package internal(set) var archive: ArchiveSummary?
     /// The additional roots of a CAR.
     package internal(set) var siblings: [ImportedEntry] = []
+    package internal(set) var dataset: AddedVersion?
 }
 
 /// What later requests learn about a committed resumable upload.
@@ -19,6 +20,7 @@ package struct CompleteUpload: Sendable {
     package let length: Int
     /// The client's `Upload-Metadata`.
     package let metadata: String?
+    package internal(set) var dataset: AddedVersion?
 
     package init(root: CID, length: Int, metadata: String?) {
         self.root = root

@@ -1,5 +1,6 @@
 import IngestAPI
 import Multiformats
+import Pinset
 import ShardPlanner
 
 /// Why a request cannot open, continue or complete an upload.
@@ -29,6 +30,8 @@ package enum UploadServiceError: CodedError, Equatable {
     case requestTooLong(length: Int, offset: Int, byteCount: Int)
     case unexpectedRoot(CID, expected: CID)
     case pinnedLonger(CID, until: WallTime?)
+    case nameNotAdmitted(String)
+    case inheritedPolicyUnmet(dataset: String, found: Int, required: Int)
 
     package var errorCode: ErrorCode {
         switch self {
@@ -36,6 +39,8 @@ package enum UploadServiceError: CodedError, Equatable {
         case .readOnly: .readOnly
         case .erasureUnavailable: .erasureUnavailable
         case .pinnedLonger: .pinnedLonger
+        case .nameNotAdmitted: .forbidden
+        case .inheritedPolicyUnmet: .tooFewPeers
         case .tooManyOpen, .tooManyInProgress, .openShareExceeded, .slotShareExceeded:
             .tooManyUploads
         case .notFound: .uploadNotFound
@@ -74,6 +79,15 @@ package enum UploadServiceError: CodedError, Equatable {
             "\(root) is already pinned \(end.map { "until \($0)" } ?? "permanently"), and an add "
                 + "never shortens a lifetime; omit the expiry, or change it with "
                 + "`ingest-cli pin update`"
+        case .nameNotAdmitted(let name):
+            "this token is restricted to certain datasets, "
+                + (name.isEmpty
+                    ? "so it cannot pin without a name" : "and '\(name)' is not among them")
+                + "; specify a name that matches its patterns, or use another token"
+        case .inheritedPolicyUnmet(let dataset, let found, let required):
+            "with the policy of dataset '\(dataset)' this version needs \(required) peers, but can "
+                + "use only \(found); add peers, specify the redundancy and allocations, or change "
+                + "the policy with `ingest-cli dataset set`"
         case .tooManyOpen(let count):
             "\(count) uploads are open, which is the limit; abort unused uploads or wait until "
                 + "they expire"
@@ -114,5 +128,11 @@ package enum UploadServiceError: CodedError, Equatable {
             "the received data has root \(root), but \(expected) was expected; it changed in "
                 + "transit, or the source changed between attempts"
         }
+    }
+}
+
+extension UploadServiceError {
+    static func pinnedLonger(_ root: CID, end: LogTime?) -> UploadServiceError {
+        .pinnedLonger(root, until: end.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) })
     }
 }

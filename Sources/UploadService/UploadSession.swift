@@ -32,6 +32,8 @@ final class UploadSession: BlockSink {
     private var fileCount = 0
     /// Whether the client may use any block in the cluster, not only those of its base.
     var mayReadStoredBlocks = false
+    /// The additional roots of a CAR become plain pins.
+    var mayCreatePlainPins = true
     /// Receives each finished entry, with the peers of the newest shard.
     var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
 
@@ -175,8 +177,7 @@ final class UploadSession: BlockSink {
                 try await writer.commit(summary)
             }
         } catch CommitError.pinnedLonger(let root, let end) {
-            let time = end.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) }
-            throw UploadServiceError.pinnedLonger(root, until: time)
+            throw UploadServiceError.pinnedLonger(root, end: end)
         }
         CoreMetrics.Timer(label: "ingestd_commit_duration_seconds")
             .recordSeconds(start.duration(to: .now) / Duration.seconds(1))
@@ -187,7 +188,8 @@ final class UploadSession: BlockSink {
             ])
         return UploadResult(
             entry: entry, reuse: hasBase ? (summary.storedByteCount, summary.reusedByteCount) : nil,
-            archive: content.archiveSummary, siblings: siblings)
+            archive: content.archiveSummary, siblings: siblings,
+            dataset: try await peer.driver.read { [id] in $0.addedVersion(of: id) })
     }
 
     /// Completes the import and leaves the pinning of its root to `joint`.

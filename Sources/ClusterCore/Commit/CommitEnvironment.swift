@@ -11,7 +11,7 @@ package struct CommitEnvironment: Sendable {
     package let claims: ReplicaClaims
     package let versions: VersionGate
     let capacity: CapacityLedger
-    let clock: ClusterClock
+    package let clock: ClusterClock
     package let recorder: RootRecorder
     let transfers: TransferEnvironment
     let gracePeriod: Duration

@@ -51,12 +51,7 @@ extension CommitMachine {
         _ commit: UploadCommit, in state: PinsetState, at now: LogTime
     ) throws(CommitError) -> [Action] {
         let options = plan.options.pinned(at: now)
-        if let end = options.expireAt {
-            guard end > now else { throw .expiryPassed }
-            if let pin = state.root(commit.root), pin.options.expireAt.map({ $0 > end }) ?? true {
-                throw .pinnedLonger(commit.root, until: pin.options.expireAt)
-            }
-        }
+        try state.checkExpiry(adding: commit.root, with: plan.options, at: now)
         let sealed = state.shards(ofUpload: plan.upload).map { shard in
             RootRecordFile.Shard(
                 shard.description, generation: shard.copy(on: options.coordinator)?.generation ?? 0)

@@ -51,6 +51,25 @@ package struct AddParameters: Equatable, Sendable {
         isSharded ? pin.shardByteLimit : nil
     }
 
+    /// The options that determine the CIDs of files and directories, as a query string: the profile,
+    /// and the overrides that change it. Wrapping and fixed modes and times count as content.
+    package var cidOptions: String {
+        var general = overrides
+        (general.wrap, general.mode, general.mtime, general.mtimeNanoseconds) = (nil, nil, nil, nil)
+        let first = QueryItem(name: "profile", value: profile.rawValue)
+        func resolved(_ items: [QueryItem]) -> ImportOptions? {
+            // An override that the others need must stay, as one that has an effect does.
+            try? AddParameters(parsing: [first] + items, now: .zero).importOptions()
+        }
+        var items = general.queryItems
+        let options = resolved(items)
+        for item in items {
+            let others = items.filter { $0 != item }
+            if options != nil, resolved(others) == options { items = others }
+        }
+        return QueryString.encode([first] + items)
+    }
+
     /// Resolves profile and overrides.
     ///
     /// - Throws: `importOptions` with the first contradiction.

@@ -17,8 +17,8 @@ package struct PinParameters: Equatable, Sendable {
     package var replication = ReplicationFactors()
     /// Replaces the replication factors.
     package var erasure: ErasureParameters?
-    /// A block joins a shard while the sum of the block sizes stays below this, in bytes.
-    package var shardByteLimit = Self.defaultShardByteLimit
+    /// `nil` leaves the shard size to the dataset's policy.
+    package var requestedShardByteLimit: Int?
     /// The only peers that may hold copies; empty for no restriction.
     package var userAllocations: [PeerID] = []
     /// `nil` for a pin that stays.
@@ -26,14 +26,19 @@ package struct PinParameters: Equatable, Sendable {
     package var metadata: [String: String] = [:]
     /// Multiaddresses of peers that have the content; shown again, not used.
     package var origins: [String] = []
+    package var version = VersionParameters()
 
     package init() {}
 
-    static let names = [
-        "name", "pin-name", "replication", "replication-min", "replication-max", "shard-size",
-        "user-allocations", "expire-at", "expire-in", "origins", "pin-update", "erasure",
-        "erasure-min",
-    ]
+    /// A block joins a shard while the sum of the block sizes stays below this, in bytes.
+    package var shardByteLimit: Int { requestedShardByteLimit ?? Self.defaultShardByteLimit }
+
+    static let names =
+        [
+            "name", "pin-name", "replication", "replication-min", "replication-max", "shard-size",
+            "user-allocations", "expire-at", "expire-in", "origins", "pin-update", "erasure",
+            "erasure-min",
+        ] + VersionParameters.names
     static let metadataPrefix = "meta-"
 
     /// Reads the query of a request that makes a pin and nothing else.
@@ -55,12 +60,12 @@ package struct PinParameters: Equatable, Sendable {
         name = try Self.name(&reader)
         replication = try ReplicationFactors(&reader)
         erasure = try ErasureParameters.read(&reader, replication: replication)
-        shardByteLimit =
-            try reader.size("shard-size", in: 1...Int.max) ?? Self.defaultShardByteLimit
+        requestedShardByteLimit = try reader.size("shard-size", in: 1...Int.max)
         userAllocations = try Self.userAllocations(&reader)
         expiry = try Expiry(&reader, now: now)
         metadata = try Self.metadata(&reader)
         origins = try Self.origins(&reader)
+        version = try VersionParameters(&reader, name: name)
         if let value = try reader.text("pin-update") {
             throw .unsupported(
                 name: "pin-update", value: value,
@@ -78,7 +83,7 @@ package struct PinParameters: Equatable, Sendable {
         add("replication-min", "\(replication.minimum)", unless: replication.minimum == 0)
         add("replication-max", "\(replication.maximum)", unless: replication.maximum == 0)
         items += erasure?.queryItems ?? []
-        add("shard-size", "\(shardByteLimit)", unless: shardByteLimit == Self.defaultShardByteLimit)
+        add("shard-size", "\(shardByteLimit)", unless: requestedShardByteLimit == nil)
         add(
             "user-allocations", userAllocations.map(\.description).joined(separator: ","),
             unless: userAllocations.isEmpty)
@@ -87,7 +92,7 @@ package struct PinParameters: Equatable, Sendable {
         for (key, value) in metadata.sorted(by: { $0.key < $1.key }) {
             add(Self.metadataPrefix + key, value, unless: false)
         }
-        return items
+        return items + version.queryItems
     }
 
     // MARK: - One parameter each

@@ -19,6 +19,11 @@ package struct PinUpdateParameters: Equatable, Sendable {
         isUpdate = try reader.flag("update") ?? false
         pin = try PinParameters(parsing: items.filter { !own.contains($0.name) }, now: now)
         while let name = try reader.text("unset") { try unset(name) }
+        if let item = pin.version.queryItems.first {
+            throw .unsupported(
+                name: item.name, value: item.value ?? "",
+                advice: "it applies only to a new version; add fetch=true to create one")
+        }
         let size = items.first { $0.name == "shard-size" }?.value ?? ""
         guard !isUpdate || size.isEmpty || size == "0" else {
             throw .unsupported(

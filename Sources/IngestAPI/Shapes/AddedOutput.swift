@@ -21,11 +21,13 @@ package struct AddedOutput: Equatable, Sendable, Codable {
     package var reusedBytes: UInt64?
     /// The additional roots of a CAR, which were pinned too.
     package var otherRoots: [String]?
+    /// Only on the root of an add with a name, from cluster version 3 on.
+    package var dataset: AddedVersion?
 
     package typealias Reuse = (storedByteCount: Int, reusedByteCount: Int)
 
     enum CodingKeys: String, CodingKey {
-        case name, cid, bytes, size, allocations
+        case name, cid, bytes, size, allocations, dataset
         case storedBytes = "stored_bytes"
         case reusedBytes = "reused_bytes"
         case otherRoots = "other_roots"
@@ -49,7 +51,7 @@ package struct AddedOutput: Equatable, Sendable, Codable {
     package static func appendLine(
         name: some Collection<UInt8>, cid: CID, base: Multibase = .base32, size: UInt64,
         allocations: [PeerID] = [],
-        reuse: Reuse? = nil, otherRoots: [CID] = [],
+        reuse: Reuse? = nil, otherRoots: [CID] = [], dataset: AddedVersion? = nil,
         to output: inout [UInt8]
     ) {
         JSONText.appendRaw("{\"name\":", to: &output)
@@ -72,7 +74,16 @@ package struct AddedOutput: Equatable, Sendable, Codable {
             JSONText.appendRaw(",\"reused_bytes\":", to: &output)
             JSONText.appendNumber(UInt64(reuse.reusedByteCount), to: &output)
         }
+        dataset?.appendField(to: &output)
         JSONText.appendRaw("}\n", to: &output)
+    }
+
+    /// The line for an upload that an earlier request has completed.
+    package static func line(ofCompleted root: CID, dataset: AddedVersion?) -> [UInt8] {
+        var output = Array("{\"cid\":\"\(root)\"".utf8)
+        dataset?.appendField(to: &output)
+        JSONText.appendRaw("}\n", to: &output)
+        return output
     }
 
     /// Appends a progress line: `{"name":…,"cid":null,"bytes":…}`.
@@ -135,6 +146,14 @@ package struct KuboAddedOutput: Equatable, Sendable, Codable {
         JSONText.appendRaw(",\"Bytes\":", to: &output)
         JSONText.appendNumber(bytes, to: &output)
         JSONText.appendRaw("}\n", to: &output)
+    }
+}
+
+extension AddedVersion {
+    fileprivate func appendField(to output: inout [UInt8]) {
+        JSONText.appendRaw(",\"dataset\":{\"name\":", to: &output)
+        JSONText.appendString(name.utf8, to: &output)
+        output += ",\"version\":\(version),\"created\":\(created)}".utf8
     }
 }
 

@@ -23,11 +23,14 @@ package struct UploadStatus: Equatable, Sendable, Codable {
     package var reservedBytes: UInt64
     /// The root, once it is committed.
     package var root: String?
+    /// The version that the commit resulted in.
+    package var dataset: AddedVersion?
     /// Why it was aborted.
     package var error: ErrorDocument?
 
     private enum CodingKeys: String, CodingKey {
         case id, state, name, owner, coordinator, opened, offset, received, length, root, error
+        case dataset
         case shardsSealed = "shards_sealed"
         case reservedBytes = "reserved_bytes"
     }

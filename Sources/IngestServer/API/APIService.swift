@@ -63,8 +63,8 @@ package struct APIService: Sendable {
             fetches.routes,
             pins.routes,
             PinStatusRoutes(driver: driver, monitor: monitor, startRepair: startRepair).routes,
-            PinningServiceRoutes(localID: peer.id, fetcher: fetcher, pins: pins).routes,
-            KuboPinRoutes(fetcher: fetcher, pins: pins, reader: content).routes,
+            PinningServiceRoutes(localID: peer.id, fetcher: fetcher).routes,
+            KuboPinRoutes(fetcher: fetcher, reader: content).routes,
             Self.contentRoutes(of: peer, reader: content, metrics: metrics),
             Self.clusterRoutes(of: peer, monitor: monitor, scrubber: scrubber),
             CompactionRoutes(compactor: compactor).routes,
@@ -80,7 +80,7 @@ package struct APIService: Sendable {
         ]
         let table = RouteTable(Array(groups.joined()))
         let writes = CompatibleWriteRoutes(
-            native: table, pins: pins, reader: content, fetcher: fetcher)
+            native: table, reader: content, fetcher: fetcher)
         let statuses = CompatibleStatusRoutes(
             driver: driver, monitor: monitor, fetcher: fetcher, startRepair: startRepair)
         var shared = Self.makeResponder(for: table, of: peer, settings: settings, access: access)

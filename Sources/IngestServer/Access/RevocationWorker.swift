@@ -43,7 +43,9 @@ struct RevocationWorker: BackgroundWorker {
         let jobs = try await fetcher.jobs().filter { !$0.state.isFinal }
         // Newest first, so that no queued job takes the place of a cancelled one.
         for job in jobs.reversed() {
-            guard try await revocation(author: nil, owner: job.owner, name: job.pin.name) != nil
+            guard
+                try await revocation(author: job.author, owner: job.owner, name: job.pin.name)
+                    != nil
             else { continue }
             try await fetcher.cancel(job.id)
             monitor.recordSuccess()

@@ -11,15 +11,23 @@ struct FetchRoutes: Sendable {
 
     var routes: [Route] {
         [
-            Route(.get, "/fetches", scopes: [.read, .ingest], freshness: .local) { call in
+            Route(
+                .get, "/fetches", scopes: [.read, .ingest], freshness: .local,
+                traits: .filtersByToken
+            ) { call in
                 let jobs = try await fetcher.jobs().filter { $0.isVisible(to: call.token) }
                 return try .lines(jobs.map(\.document))
             },
-            Route(.get, "/fetches/{id}", scopes: [.read, .ingest], freshness: .local) {
+            Route(
+                .get, "/fetches/{id}", scopes: [.read, .ingest], freshness: .local,
+                traits: .filtersByToken
+            ) {
                 try .json(await job($0).document)
             },
-            Route(.delete, "/fetches/{id}", scopes: [.ingest], freshness: .local, traits: .audited)
-            {
+            Route(
+                .delete, "/fetches/{id}", scopes: [.ingest], freshness: .local,
+                traits: [.audited, .filtersByToken]
+            ) {
                 try await cancel($0)
             },
         ]

@@ -3,6 +3,7 @@ import Hummingbird
 import Importer
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardReading
 import UploadService
@@ -10,26 +11,29 @@ import UploadService
 /// The `pin` commands of Kubo's RPC API.
 struct KuboPinRoutes: Sendable {
     let fetcher: PinFetcher
-    let pins: PinRoutes
     let reader: BlockReader
 
+    private var driver: any ReplicatedState { fetcher.maker.peer.driver }
+
     var routes: [Route] {
-        forms(of: "add", .ingest, add) + forms(of: "rm", .admin, remove)
-            + forms(of: "ls", .read, list)
-            + forms(of: "update", .ingest, update).prefix(1)
+        forms(of: "add", [.ingest], add) + forms(of: "rm", [.admin, .manage], remove)
+            + forms(of: "ls", [.read], list)
+            + forms(of: "update", [.ingest], update).prefix(1)
     }
 
     /// ipfs-cluster's proxy also takes the argument as the last path component.
     private func forms(
-        of command: String, _ scope: AccessScope,
+        of command: String, _ scopes: Set<AccessScope>,
         _ handler: @escaping @Sendable (KuboReadParameters, APICall) async throws -> Response
     ) -> [Route] {
-        let (path, isRead) = ("/api/v0/pin/" + command, scope == .read)
+        let (path, isRead) = ("/api/v0/pin/" + command, scopes == [.read])
         return [path, path + "/{cid}"].map { pattern in
             Route(
-                .post, pattern, scopes: [scope], freshness: .current,
+                .post, pattern, scopes: scopes, freshness: .current,
                 availability: isRead ? .withStaleState : .whenReady,
-                traits: isRead ? [.kuboErrors] : [.kuboErrors, .audited], label: path
+                traits: isRead
+                    ? [.kuboErrors, .filtersByToken] : [.kuboErrors, .filtersByToken, .audited],
+                label: path
             ) { call in
                 var items = try call.query()
                 if pattern != path { items.append(QueryItem(name: "arg", value: call.argument)) }
@@ -57,9 +61,11 @@ struct KuboPinRoutes: Sendable {
         try Self.requireRecursive(parameters)
         let cids = try await resolve(parameters, for: call)
         let response = try Self.output(cids, parameters)
-        for root in Set(try await records(of: cids).map(\.root)) {
-            try await pins.removeRestorably(root)
+        _ = try await records(of: cids, for: call.token)
+        let pins = try await driver.read { [token = call.token] state in
+            try cids.flatMap { try state.pinsToRemove(on: $0, by: token) }
         }
+        try await fetcher.maker.removeRestorably(pins)
         return response
     }
 
@@ -73,19 +79,25 @@ struct KuboPinRoutes: Sendable {
                 "expected the old and the new CID, got \(cids.count.counting("argument"))")
         }
         let unpins = try parameters.flag("unpin") ?? true
-        guard call.caller.isAdmin || !unpins else {
+        guard call.caller.isAdmin || call.token?.scopes.contains(.manage) == true || !unpins else {
             throw Problem(
-                .forbidden, "removing the old pin requires the admin scope; pass --unpin=false")
+                .forbidden,
+                "removing the old pin requires the admin or manage scope; pass --unpin=false")
         }
         let response = try Self.output(cids, parameters)
-        let old = try await records(of: [cids[0]])[0]
+        let old = try await records(of: [cids[0]], for: call.token)[0]
         if cids[0].asV1 == cids[1].asV1 { return response }
-        var pin = PinParameters()
-        pin.name = old.options.name
-        pin.metadata = old.options.metadata.dictionary
+        let (pin, replaced) = try await driver.read { [token = call.token] state in
+            var pin = PinParameters()
+            pin.name = old.options.name
+            pin.metadata = old.options.metadata.dictionary
+            return (
+                try pin.succeeding(old, on: cids[1], by: token, in: state),
+                unpins ? [try state.pinToReplace(old, by: token)] : []
+            )
+        }
         let job = try await fetcher.submit(
-            cids[1], pin: pin.storedLike(old), base: old.root.description,
-            replaces: unpins ? [old.root] : [], token: call.token)
+            cids[1], pin: pin, base: old.root.description, replaces: replaced, token: call.token)
         ClientConnection.current?.allowCancellation()
         _ = try await fetcher.wait(for: job.id)
         return response
@@ -103,16 +115,24 @@ struct KuboPinRoutes: Sendable {
         let showsNames = try parameters.flag("names") == true || !name.isEmpty
         var listed: [(cid: String, fields: [String: String])] = []
         func append(_ roots: [RootRecord]) throws {
-            for root in roots
-            where type != "direct" && (name.isEmpty || root.options.name.contains(name)) {
+            for root in roots where type != "direct" {
                 let fields = ["Type": "recursive", "Name": showsNames ? root.options.name : ""]
                 listed.append((try parameters.text(of: root.root), fields))
             }
         }
+        let select: @Sendable (CID, PinsetState) -> RootRecord? = {
+            [token = call.token] cid, state in
+            guard let pin = state.ownPin(cid, of: token) else { return nil }
+            if name.isEmpty || pin.options.name.contains(name) { return pin }
+            return state.liveClaims(on: cid)
+                .first { $0.options.name.contains(name) && token?.maySee($0.options) != false }
+                .flatMap { state.record(of: $0) }
+        }
         if parameters.paths.isEmpty {
-            try await pins.driver.forEachPageOfRoots(append)
+            try await driver.forEachPageOfRoots(as: select, append)
         } else {
-            try append(await records(of: resolve(parameters, for: call)))
+            let roots = try await records(of: resolve(parameters, for: call), for: call.token)
+            try append(await driver.read { state in roots.compactMap { select($0.root, state) } })
         }
         guard try parameters.flag("stream", "s") == true else {
             return try .json([
@@ -135,7 +155,9 @@ struct KuboPinRoutes: Sendable {
                 continue
             }
             guard call.token?.mayListAllPins ?? true else {
-                throw Problem(.forbidden, "resolving a path requires the read scope; pass a CID")
+                throw Problem(
+                    .forbidden,
+                    "resolving a path requires the read scope for all datasets; pass a CID")
             }
             cids.append(
                 try await reader.open(path.root).resolve(path.names, below: path.root).terminal)
@@ -143,10 +165,10 @@ struct KuboPinRoutes: Sendable {
         return cids
     }
 
-    private func records(of cids: [CID]) async throws -> [RootRecord] {
-        try await pins.driver.read { state in
+    private func records(of cids: [CID], for token: TokenRecord?) async throws -> [RootRecord] {
+        try await driver.read { state in
             try cids.map { cid in
-                guard let root = state.root(cid) else {
+                guard let root = state.ownPin(cid, of: token) else {
                     throw Problem(.pinNotFound, "\(cid) is not pinned or pinned indirectly")
                 }
                 return root

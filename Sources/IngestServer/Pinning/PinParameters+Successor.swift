@@ -4,11 +4,22 @@ import Pinset
 import ShardPlanner
 
 extension PinParameters {
-    /// These parameters with the redundancy, allocations and shard size of a pin that they replace.
-    func storedLike(_ old: RootRecord) throws -> PinParameters {
+    /// The parameters of a pin on `root` that succeeds another pin. They take over its storage options,
+    /// unless that would override the policy of a dataset or of a pin that the caller already has.
+    func succeeding(_ old: RootRecord, on root: CID, by token: TokenRecord?, in state: PinsetState)
+        throws -> PinParameters
+    {
+        let hasPolicy =
+            name.isEmpty
+            ? state.ownClaims(on: root, of: token).contains { $0.version == nil }
+            : state.dataset(named: name, owner: token?.owner) != nil
+        return hasPolicy ? self : try storedLike(old)
+    }
+
+    private func storedLike(_ old: RootRecord) throws -> PinParameters {
         var pin = self
         pin.userAllocations = old.options.policy.userAllocations
-        pin.shardByteLimit = old.options.shardLimitByteCount ?? Self.defaultShardByteLimit
+        pin.requestedShardByteLimit = old.options.shardLimitByteCount
         let redundancy: [String: String] =
             switch old.options.policy.redundancy {
             case .replicas(let low, let high):

@@ -16,13 +16,11 @@ struct PinningCatalog: Sendable {
     func status(of cid: CID, for token: TokenRecord?) async throws -> PinningStatus? {
         let job = try await latestJobs(for: token)[cid.asV1]
         let pinned = try await driver.read { state in
-            state.root(cid).flatMap {
-                Self.isVisible($0, to: token) ? status(of: $0, in: state) : nil
-            }
+            state.ownPin(cid, of: token).map { status(of: $0, in: state) }
         }
         guard let job else { return pinned }
         guard job.state != .pinned else {
-            let exists = try await driver.read { $0.root(cid) != nil }
+            let exists = try await driver.read { $0.isPinnedWithoutClaim(cid) }
             return pinned ?? (exists ? status(of: job) : nil)
         }
         if let pinned, job.state == .failed, job.created < pinned.created { return pinned }
@@ -37,8 +35,8 @@ struct PinningCatalog: Sendable {
                     return false
                 }
                 // A pinned root is never listed as failed: clients delete those, which would remove the pin.
-                guard let root = state.root(job.root) else { return job.state != .pinned }
-                return job.state == .pinned && !Self.isVisible(root, to: token)
+                if state.root(job.root, seenBy: token) != nil { return false }
+                return state.isPinnedWithoutClaim(job.root) == (job.state == .pinned)
             }
         }
         var results = PinningResults()
@@ -51,9 +49,9 @@ struct PinningCatalog: Sendable {
         let pins = try await driver.read { state in
             let roots =
                 filter.cids.isEmpty
-                ? state.versions(named: filter.exactName, owner: nil)
-                : filter.cids.compactMap { state.root($0) }
-            return roots.filter { Self.isVisible($0, to: token) }.map { status(of: $0, in: state) }
+                ? state.versions(named: filter.exactName, owner: nil, seenBy: token).map(\.root)
+                : Array(filter.cids)
+            return roots.compactMap { status(ofRoot: $0, matching: filter, for: token, in: state) }
         }
         results.add(pins, matching: filter)
         return results
@@ -76,17 +74,26 @@ struct PinningCatalog: Sendable {
         return status
     }
 
-    /// A token that cannot list pins sees another owner's pin only through its own request.
-    private static func isVisible(_ root: RootRecord, to token: TokenRecord?) -> Bool {
-        token?.maySee(ownedBy: root.owner) != false
+    /// The caller's own claim describes a root, unless only another visible one has the wanted name.
+    private func status(
+        ofRoot cid: CID, matching filter: PinningFilter, for token: TokenRecord?,
+        in state: PinsetState
+    ) -> PinningStatus? {
+        guard let pin = state.ownPin(cid, of: token) else { return nil }
+        let preferred = status(of: pin, in: state)
+        if filter.matches(preferred) { return preferred }
+        let visible = state.liveClaims(on: cid).filter { token?.maySee($0.options) != false }
+        return visible.compactMap { state.record(of: $0) }.map { status(of: $0, in: state) }
+            .first(where: filter.matches)
     }
 
     private func status(of root: RootRecord, in state: PinsetState) -> PinningStatus {
         let pin = PinningRequest(
             cid: root.root, name: root.options.name, origins: root.options.origins,
             meta: root.options.metadata.dictionary.filter { $0.key != PinMetadata.ownerKey })
-        var status = PinningStatus(
-            pin, .pinned, created: WallTime(state.pinTime(of: root)), delegate: localID)
+        // Clients page by this time, so it is the one that the root has in the index.
+        let time = state.pinTime(of: state.root(root.root) ?? root)
+        var status = PinningStatus(pin, .pinned, created: WallTime(time), delegate: localID)
         status.info["dag_size"] = "\(root.liveByteCount ?? root.payloadByteCount)"
         status.info["pinned_until"] = root.options.expireAt.map {
             WallTime(milliseconds: $0.millisecondsSinceEpoch).description
@@ -105,23 +112,33 @@ struct PinningCatalog: Sendable {
     private func addPinsByTime(
         to results: inout PinningResults, matching filter: PinningFilter, for token: TokenRecord?
     ) async throws {
-        let owner = token?.mayListAllPins == false ? token?.owner : nil
-        let limit = filter.inspectsPins ? Self.scanPageLimit : filter.limit
+        let seesOthers = token.map { $0.isAdmin || $0.scopes.contains(.read) } ?? true
+        let owner = seesOthers ? nil : token?.owner
+        let inspectsPins = filter.inspectsPins || token?.isRestricted == true
+        let limit = inspectsPins ? Self.scanPageLimit : filter.limit
         var before = filter.before
         while true {
             try Task.checkCancellation()
-            let (pins, count) = try await driver.read { [before] state in
+            let (pins, olderCount, last) = try await driver.read { [before] state in
                 let found = state.roots(
                     pinnedAfter: filter.after.map { PinTime($0) },
                     before: before.map { PinTime($0) }, token: owner, limit: limit)
-                return (found.newest.map { status(of: $0, in: state) }, found.count)
+                let pins = found.newest.compactMap {
+                    status(ofRoot: $0.root, matching: filter, for: token, in: state)
+                }
+                let last = found.newest.last.map { WallTime(state.pinTime(of: $0)) }
+                return (pins, found.count - found.newest.count, last)
             }
-            let olderCount = count - pins.count
-            results.add(pins, matching: filter, olderCount: filter.inspectsPins ? 0 : olderCount)
-            guard filter.inspectsPins, olderCount > 0 else { return }
-            before = pins.last?.created
+            results.add(pins, matching: filter, olderCount: inspectsPins ? 0 : olderCount)
+            guard inspectsPins, olderCount > 0 else { return }
+            before = last
         }
     }
+}
+
+extension PinsetState {
+    /// Before cluster version 3, a request can succeed through a pin that belongs to another owner.
+    fileprivate func isPinnedWithoutClaim(_ cid: CID) -> Bool { !hasClaims && root(cid) != nil }
 }
 
 // Clients page by time alone, so a pin's ordinal becomes the nanoseconds within its millisecond.
@@ -149,13 +166,21 @@ extension PinTime {
 
 extension ReplicatedState {
     /// Visits all pins in pages, between which the log advances.
-    func forEachPageOfRoots(_ body: ([RootRecord]) throws -> Void) async throws {
+    ///
+    /// - Parameter select: The record to show for a root, if any.
+    func forEachPageOfRoots(
+        as select: @escaping @Sendable (CID, PinsetState) -> RootRecord?,
+        _ body: ([RootRecord]) throws -> Void
+    ) async throws {
         var cursor: CID?
         repeat {
             try Task.checkCancellation()
-            let page = try await read { [cursor] in $0.roots(after: cursor, limit: 1000) }
+            let (page, last) = try await read { [cursor] state in
+                let roots = state.roots(after: cursor, limit: 1000)
+                return (roots.compactMap { select($0.root, state) }, roots.last?.root)
+            }
             try body(page)
-            cursor = page.last?.root
+            cursor = last
         } while cursor != nil
     }
 }

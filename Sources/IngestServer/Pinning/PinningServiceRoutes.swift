@@ -2,6 +2,7 @@ import HTTPTypes
 import Hummingbird
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 import UploadService
 
@@ -9,12 +10,13 @@ import UploadService
 struct PinningServiceRoutes: Sendable {
     private let catalog: PinningCatalog
     private let fetcher: PinFetcher
-    private let pins: PinRoutes
 
-    init(localID: PeerID, fetcher: PinFetcher, pins: PinRoutes) {
-        catalog = PinningCatalog(localID: localID, driver: pins.driver, fetcher: fetcher)
+    private var driver: any ReplicatedState { catalog.driver }
+
+    init(localID: PeerID, fetcher: PinFetcher) {
+        catalog = PinningCatalog(
+            localID: localID, driver: fetcher.maker.peer.driver, fetcher: fetcher)
         self.fetcher = fetcher
-        self.pins = pins
     }
 
     var routes: [Route] {
@@ -24,8 +26,8 @@ struct PinningServiceRoutes: Sendable {
             },
             route(.post, "", [.ingest]) { try await add($0) },
             route(.get, "/{id}", [.read, .ingest]) { try .json(await status($0)) },
-            route(.post, "/{id}", [.admin]) { try await replace($0) },
-            route(.delete, "/{id}", [.ingest]) { try await remove($0) },
+            route(.post, "/{id}", [.admin, .manage]) { try await replace($0) },
+            route(.delete, "/{id}", [.ingest, .manage]) { try await remove($0) },
         ]
     }
 
@@ -35,7 +37,9 @@ struct PinningServiceRoutes: Sendable {
     ) -> Route {
         Route(
             method, "/pinning/pins" + path, scopes: scopes, freshness: .current,
-            traits: method == .get ? [.pinningErrors] : [.pinningErrors, .audited], handler: handler
+            traits: method == .get
+                ? [.pinningErrors, .filtersByToken] : [.pinningErrors, .filtersByToken, .audited],
+            handler: handler
         )
     }
 
@@ -63,52 +67,66 @@ struct PinningServiceRoutes: Sendable {
     ///
     /// If the old request is itself an incomplete replacement, the new one takes over its work.
     private func replace(_ call: APICall) async throws -> Response {
+        guard call.caller.isAdmin || call.token?.scopes.contains(.ingest) == true else {
+            throw Problem(.forbidden, "replacing a pin also requires the ingest scope")
+        }
         let (cid, requested) = try await request(in: call)
         _ = try await status(call)
-        let target = try call.cid().asV1
-        let incomplete = try await fetcher.jobs().filter {
-            $0.root.asV1 == target && $0.state != .pinned && $0.state != .cancelled
+        let (target, token) = (try call.cid(), call.token)
+        let incomplete = try await jobs(of: call).filter {
+            $0.state != .pinned && $0.state != .cancelled
         }
-        let candidates = [target] + incomplete.flatMap(\.replaces)
-        let pinned = try await pins.driver.read { state in
-            candidates.compactMap { state.root($0) }
+        let (pin, base, replaced) = try await driver.read {
+            state -> (PinParameters, CID?, [PinReference]) in
+            var replaced = incomplete.flatMap(\.replaces)
+            // A running job may still pin the target before it is cancelled.
+            replaced += incomplete.filter { !$0.state.isFinal }.map {
+                PinReference(root: $0.root, name: $0.pin.name, owner: $0.owner)
+            }
+            var (pin, old) = (requested, state.ownPin(target, of: token))
+            if let current = old, current.root.asV1 == cid.asV1 {
+                if pin.name.isEmpty { pin.name = current.options.name }
+                if current.owner == token?.owner {
+                    replaced.append(try state.pinToReplace(current, by: token))
+                }
+            } else if let current = old {
+                replaced.append(try state.pinToReplace(current, by: token))
+            }
+            old = old ?? replaced.lazy.compactMap { state.ownPin($0.root, of: token) }.first
+            if let old { pin = try pin.succeeding(old, on: cid, by: token, in: state) }
+            return (pin, old?.root, replaced)
         }
-        var replaced = Set(pinned.map(\.root.asV1))
-        // A running job may still pin the target before it is cancelled.
-        if incomplete.contains(where: { !$0.state.isFinal }) { replaced.insert(target) }
-        replaced.remove(cid.asV1)
-        let old = pinned.first
+        var seen: Set<PinReference> = []
         let job = try await fetcher.submit(
-            cid, pin: old.map { try requested.storedLike($0) } ?? requested,
-            base: old?.root.description, replaces: replaced.sorted(),
-            token: call.token)
+            cid, pin: pin, base: base?.description,
+            replaces: replaced.filter { seen.insert($0).inserted }, token: token)
         try await forgetJobs(call, keeping: job)
         return try accepted(job)
     }
 
-    /// Cancelling a request takes its owner; removing a pin takes an admin, as on every route.
+    /// Cancelling a request takes its owner. Removing a pin also takes the manage or admin scope.
     private func remove(_ call: APICall) async throws -> Response {
         _ = try await status(call)
-        let cid = try call.cid()
-        if !call.caller.isAdmin, try await pins.driver.read({ $0.root(cid) != nil }) {
-            throw Self.adminRequired
-        }
+        let (cid, token) = (try call.cid(), call.token)
+        // A caller that may not remove the pin must not lose its requests.
+        _ = try await driver.read { try $0.pinsToRemove(on: cid, by: token) }
         let forgotten = try await forgetJobs(call, keeping: nil)
         // A job may have committed before it was cancelled.
-        let root = try await pins.driver.read { $0.root(cid)?.root }
-        guard call.caller.isAdmin || forgotten > 0 && root == nil else { throw Self.adminRequired }
-        if let root { try await pins.removeRestorably(root) }
+        let pins = try await driver.read { try $0.pinsToRemove(on: cid, by: token) }
+        guard call.caller.isAdmin || forgotten > 0 || !pins.isEmpty else {
+            throw Problem(.forbidden, "removing another token's request requires the admin scope")
+        }
+        try await fetcher.maker.removeRestorably(pins)
         return Response(status: .accepted)
     }
 
-    private static let adminRequired = Problem(
-        .forbidden, "removing a pin, or another token's request, requires the admin scope")
+    private func jobs(of call: APICall) async throws -> [FetchJob] {
+        try await fetcher.jobs(for: call.cid(), controlledBy: call.token)
+    }
 
     @discardableResult
     private func forgetJobs(_ call: APICall, keeping kept: FetchJob?) async throws -> Int {
-        let (root, caller) = (try call.cid().asV1, call.caller)
-        let jobs = try await fetcher.jobs().filter { $0.root.asV1 == root && $0.id != kept?.id }
-            .filter { caller.isAdmin || $0.owner == caller.token }
+        let jobs = try await jobs(of: call).filter { $0.id != kept?.id }
         for job in jobs { try await fetcher.remove(job.id) }
         return jobs.count
     }

@@ -29,7 +29,7 @@ struct AddRoute: Sendable {
             try dialect == .kubo
             ? AddParameters(parsingKubo: items, now: .now)
             : AddParameters(parsing: items, now: .now)
-        var form = try form(of: request, parameters, followsKubo: dialect == .kubo)
+        var form = try form(of: call, parameters, followsKubo: dialect == .kubo)
         let (id, slot) = try await admit(call)
         let spool = ResponseSpool(scratch: maker.peer.storage.scratch)
         let lines = AnswerLines(
@@ -54,7 +54,7 @@ struct AddRoute: Sendable {
     /// `POST /api/v0/dag/import`.
     func importDAG(_ call: APICall) async throws -> Response {
         let parameters = try DAGImportParameters(parsing: call.query(), now: .now)
-        let form = try form(of: call.request, parameters.add, followsKubo: true)
+        let form = try form(of: call, parameters.add, followsKubo: true)
         let (id, slot) = try await admit(call)
         defer { withExtendedLifetime(slot) {} }
         let body = try body(of: call.request, slot) { _ in }
@@ -86,18 +86,20 @@ struct AddRoute: Sendable {
         try await maker.checkLog()
         try await maker.checkRoom()
         let id = UploadID.random()
-        let owner = try await maker.owners.shareHolder(call.token?.owner)
+        let owner = try await maker.owners.shareHolder(call.token?.owner, author: call.token?.id)
         return (id, try slots.take(for: id, owner: owner))
     }
 
     private func form(
-        of request: Request, _ parameters: AddParameters, followsKubo: Bool
+        of call: APICall, _ parameters: AddParameters, followsKubo: Bool
     ) throws -> SingleRequestUpload.Request {
+        let request = call.request
         var log = maker.log
         log[metadataKey: "request"] = request.headers[.requestID].map { "\($0)" }
         let boundary = try MultipartBoundary(contentType: request.headers[.contentType])
         var form = SingleRequestUpload.Request(parameters, boundary: boundary, log: log)
         form.followsKubo = followsKubo
+        form.author = call.token?.id
         if try !Self.isCompressed(request.headers[.contentEncoding]) {
             form.expectedByteCount = request.headers[.contentLength].flatMap { Int($0) }
         }

@@ -18,22 +18,25 @@ struct BaseRoutes: Sendable {
 
     var routes: [Route] {
         [
-            Route(.get, "/bases/{base}", scopes: [.read, .ingest], availability: .whenReady) {
+            Route(
+                .get, "/bases/{base}", scopes: [.read, .ingest], availability: .whenReady,
+                traits: .filtersByToken
+            ) {
                 call in
                 try .json(
-                    await maker.bases.describe(
-                        call.argument, owner: Self.owner(call), token: call.token))
+                    await maker.bases.describe(Self.name(call), token: call.token))
             },
-            Route(.get, "/bases/{base}/blocks", scopes: [.read, .ingest], availability: .whenReady)
-            {
+            Route(
+                .get, "/bases/{base}/blocks", scopes: [.read, .ingest], availability: .whenReady,
+                traits: .filtersByToken
+            ) {
                 try await blocks($0)
             },
         ]
     }
 
     private func blocks(_ call: APICall) async throws -> Response {
-        let base = try await maker.bases.open(
-            call.argument, owner: Self.owner(call), token: call.token)
+        let base = try await maker.bases.open(Self.name(call), token: call.token)
         let (keys, workers) = (base.keys, maker.peer.storage.workers)
         let headers: HTTPFields = [
             .contentType: "application/octet-stream", .cacheControl: "no-store",
@@ -50,7 +53,13 @@ struct BaseRoutes: Sendable {
             .paced(on: call.context.channel.eventLoop)
     }
 
-    private static func owner(_ call: APICall) throws -> String? {
-        try call.query().first { $0.name == "owner" && $0.value != "" }?.value
+    private static func name(_ call: APICall) throws -> BaseName {
+        let query = try call.query()
+        let owner = query.first { $0.name == "owner" && $0.value != "" }?.value
+        switch query.first(where: { $0.name == "own" }).map({ $0.value ?? "true" }) {
+        case nil, "false": return .reference(call.argument, owner: owner)
+        case "true" where owner == nil: return .ownDataset(call.argument)
+        default: throw Problem(.badParameter, "own must be true or false, and excludes owner")
+        }
     }
 }

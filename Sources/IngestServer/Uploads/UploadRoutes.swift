@@ -25,26 +25,29 @@ struct UploadRoutes: Sendable {
         return [
             Route(
                 .post, "/add", scopes: [.ingest], freshness: .local,
-                traits: [.audited, .beginsUpload]
+                traits: [.audited, .beginsUpload, .filtersByToken]
             ) {
                 try await add.respond(to: $0, dialect: .cluster)
             },
             Route(
                 .post, "/api/v0/add", scopes: [.ingest], freshness: .local,
-                traits: [.audited, .beginsUpload, .kuboErrors]
+                traits: [.audited, .beginsUpload, .kuboErrors, .filtersByToken]
             ) {
                 try await add.respond(to: $0, dialect: .kubo)
             },
             Route(
                 .post, "/api/v0/dag/import", scopes: [.ingest], freshness: .local,
-                traits: [.audited, .beginsUpload, .kuboErrors]
+                traits: [.audited, .beginsUpload, .kuboErrors, .filtersByToken]
             ) {
                 try await add.importDAG($0)
             },
-            Route(.post, "/plans", scopes: [.read, .ingest], freshness: .local) { call in
+            Route(
+                .post, "/plans", scopes: [.read, .ingest], freshness: .local,
+                traits: .filtersByToken
+            ) { call in
                 let body = try await call.body()
                 try await maker.checkLog()
-                return try await plan(body, call.query())
+                return try await plan(body, call.query(), for: call.token)
             },
         ]
     }
@@ -52,17 +55,22 @@ struct UploadRoutes: Sendable {
     private var resumableRoutes: [Route] {
         let resumable = UploadsRoute(uploads: uploads, maker: maker, slots: slots, metrics: metrics)
         return [
-            Route(.get, "/uploads", scopes: [.read, .ingest]) {
+            Route(.get, "/uploads", scopes: [.read, .ingest], traits: .filtersByToken) {
                 try .lines(await openUploads(for: $0.token))
             },
             Route(
                 .post, "/uploads", scopes: [.ingest], freshness: .local,
-                traits: [.audited, .beginsUpload, .forwardable]
+                traits: [.audited, .beginsUpload, .forwardable, .filtersByToken]
             ) {
                 try await resumable.open($0)
             },
-            Route(.options, "/uploads", scopes: [.read, .ingest]) { _ in resumable.limits() },
-            Route(.get, "/uploads/{id}", scopes: [.read, .ingest], traits: .forwardable) { call in
+            Route(.options, "/uploads", scopes: [.read, .ingest], traits: .filtersByToken) { _ in
+                resumable.limits()
+            },
+            Route(
+                .get, "/uploads/{id}", scopes: [.read, .ingest],
+                traits: [.forwardable, .filtersByToken]
+            ) { call in
                 let status = try await upload(call.argument, for: call.token)
                 if !call.isForwarded,
                     let response = try await resumable.toldElsewhere(
@@ -81,20 +89,26 @@ struct UploadRoutes: Sendable {
             // An offset query interrupts the request in progress and reopens the upload.
             Route(
                 .head, "/uploads/{id}", scopes: [.ingest], availability: .whenReady,
-                traits: .forwardable
+                traits: [.forwardable, .filtersByToken]
             ) {
                 try await resumable.describe($0)
             },
-            Route(.patch, "/uploads/{id}", scopes: [.ingest], traits: [.audited, .forwardable]) {
+            Route(
+                .patch, "/uploads/{id}", scopes: [.ingest],
+                traits: [.audited, .forwardable, .filtersByToken]
+            ) {
                 try await resumable.append($0)
             },
             Route(
                 .delete, "/uploads/{id}", scopes: [.ingest], freshness: .current,
-                traits: [.audited, .forwardable]
+                traits: [.audited, .forwardable, .filtersByToken]
             ) {
                 try await resumable.abort($0)
             },
-            Route(.options, "/uploads/{id}", scopes: [.read, .ingest], label: "/uploads") { _ in
+            Route(
+                .options, "/uploads/{id}", scopes: [.read, .ingest], traits: .filtersByToken,
+                label: "/uploads"
+            ) { _ in
                 resumable.limits()
             },
         ]
@@ -106,19 +120,21 @@ struct UploadRoutes: Sendable {
                 guard let id = UploadID(text), let record = state.upload(id) else { return nil }
                 return (record, state.progress(of: id))
             }
-        guard let (record, progress) = found, token?.maySee(ownedBy: record.options.owner) != false
+        guard let (record, progress) = found, token?.maySee(record.options) != false
         else {
             throw Problem(
                 .uploadNotFound,
                 "upload '\(text.prefix(64))' does not exist, or its record has expired")
         }
-        return await status(record, progress)
+        var status = await status(record, progress)
+        status.dataset = try await driver.read { $0.addedVersion(of: record.id) }
+        return status
     }
 
     private func openUploads(for token: TokenRecord?) async throws -> [UploadStatus] {
         let found = try await driver.read { state in
             state.allOpenUploads.filter {
-                !$0.isInternal && token?.maySee(ownedBy: $0.options.owner) != false
+                !$0.isInternal && token?.maySee($0.options) != false
             }
             .map { ($0, state.progress(of: $0.id)) }
         }
@@ -156,7 +172,7 @@ struct UploadRoutes: Sendable {
 
     /// Where shards would go, decided as for an upload but without reserving anything.
     private func plan(
-        _ body: [UInt8], _ query: [QueryItem]
+        _ body: [UInt8], _ query: [QueryItem], for token: TokenRecord?
     ) async throws -> Response {
         let request = try JSONBody.decode(PlanRequest.self, from: body)
         let sizes = request.fileBytes.map { Int(clamping: $0) }
@@ -165,7 +181,9 @@ struct UploadRoutes: Sendable {
                 .badParameter,
                 "file_bytes must list at most \(Self.plannedShardLimit) sizes, each at least 1")
         }
-        let policy = try await maker.policy(for: PinParameters(parsing: query, now: .now))
+        let policy = try await maker.options(
+            for: PinParameters(parsing: query, now: .now), by: token
+        ).policy
         // The log does not wait for it, nor does who has hung up.
         var plan = try await driver.read { $0.planner }
         let upload = UploadID.random()

@@ -28,6 +28,7 @@ struct UploadsRoute: Sendable {
         let dialect = try UploadDialect(request)
         try dialect.checkOpening(request)
         var opening = try opening(request, call.target, dialect)
+        opening.author = call.token?.id
         let key = try IdempotencyKey(call.request)
         try await maker.checkLog()
         let given = try await key?.uploadID(for: call, maker: maker)
@@ -35,6 +36,9 @@ struct UploadsRoute: Sendable {
         opening.length = try Self.totalLength(request, at: 0, isLast: isLast)
         let isAppending =
             Self.hasContent(request) || isLast || dialect == .tus && opening.length == 0
+        if let given, try await maker.record(of: given) != nil {
+            try await checkControl(of: given, by: call.token)
+        }
         var isKnown = false
         if let given, try await isOpened(given) {
             isKnown = true
@@ -271,8 +275,7 @@ struct UploadsRoute: Sendable {
 
     /// The coordinator does not see the token of a forwarded request, so this precedes forwarding.
     private func checkControl(of id: UploadID, by token: TokenRecord?) async throws {
-        guard let token, !token.mayControl(ownedBy: try await maker.record(of: id)?.options.owner)
-        else { return }
+        guard let token, try await !maker.mayControl(id, with: token) else { return }
         throw Problem(
             .uploadNotFound,
             "upload \(id) does not exist or belongs to another token; only its owner or an admin "
@@ -281,9 +284,11 @@ struct UploadsRoute: Sendable {
 
     /// The owner whose share of the upload slots a request uses.
     private func shareHolder(of id: UploadID?, _ call: APICall) async throws -> String? {
-        var owner = call.token?.owner
-        if call.isForwarded, let id { owner = try await maker.record(of: id)?.options.owner }
-        return try await maker.owners.shareHolder(owner)
+        guard call.isForwarded, let id else {
+            return try await maker.owners.shareHolder(call.token?.owner, author: call.token?.id)
+        }
+        let options = try await maker.record(of: id)?.options
+        return try await maker.owners.shareHolder(options?.owner, author: options?.request?.author)
     }
 
     /// What the peer that takes an open upload in says of it, which alone knows the offset; `nil` when that is this
@@ -351,15 +356,16 @@ struct UploadsRoute: Sendable {
         var line: [UInt8] = []
         AddedOutput.appendLine(
             name: root.entry.path, cid: root.entry.cid, size: root.entry.cumulativeByteCount,
-            reuse: root.reuse, otherRoots: root.siblings.map(\.cid), to: &line)
+            reuse: root.reuse, otherRoots: root.siblings.map(\.cid), dataset: root.dataset,
+            to: &line)
         return dialect.response(
             CompleteUpload(progress, root.entry.cid), line: line)
     }
 
     /// An upload was complete before: the answer did not reach the client.
     private func completed(_ upload: CompleteUpload, _ dialect: UploadDialect) -> Response {
-        let line = Array("{\"cid\":\"\(upload.root)\"}\n".utf8)
-        return dialect.response(upload, line: line)
+        dialect.response(
+            upload, line: AddedOutput.line(ofCompleted: upload.root, dataset: upload.dataset))
     }
 
     // MARK: - Opening

@@ -11,9 +11,6 @@ import ShardStorage
 
 /// Takes one job to its end. The state and the upload's journal say where it stands.
 struct FetchRun: Sendable {
-    /// How long a replaced root can be restored, in milliseconds.
-    private static let undoWindow: UInt64 = 24 * 3600 * 1000
-
     let job: FetchJob
     let uploads: OpenUploads
     let maker: UploadMaker
@@ -57,6 +54,7 @@ struct FetchRun: Sendable {
     ///
     /// - Returns: `false` if the root has been pinned.
     func abort(reason: String) async throws -> Bool {
+        if job.isClaimed { return false }
         try await maker.checkLog()
         if try await maker.record(of: job.id)?.isOpen == true {
             try await uploads.using(job.id) { @Sendable in try await $0.abort(reason: reason) }
@@ -67,6 +65,7 @@ struct FetchRun: Sendable {
     private func attempt() async throws {
         try await maker.checkLog()
         switch try await maker.record(of: job.id)?.phase {
+        case nil where job.isClaimed: break
         case nil:
             try await open()
             try await transfer()
@@ -75,9 +74,7 @@ struct FetchRun: Sendable {
         case .committed, .completed: break
         }
         try await maker.peer.recorder.record(job.root)
-        for replaced in job.replaces where replaced.asV1 != job.root.asV1 {
-            try await remove(replaced)
-        }
+        try await removeReplacedPins()
     }
 
     private func open() async throws {
@@ -87,20 +84,22 @@ struct FetchRun: Sendable {
         if job.base == nil { parameters.base = try await containingRoot()?.description }
         // An earlier process may have exited between creating the journal and opening the upload.
         try await maker.forget(job.id)
-        let opening = UploadOpening(
+        var opening = UploadOpening(
             query: QueryString.encode(parameters.queryItems), filename: "", openedAt: job.created)
+        opening.author = job.author
         // A cancelled proposal could open the upload after `abort` has found nothing to do.
-        _ = try await Task { try await uploads.open(opening, as: job.id) }.value
+        _ = try await Task { [opening] in try await uploads.open(opening, as: job.id) }.value
     }
 
     /// A pin that holds the job's root and that the requester may use as a base.
     private func containingRoot() async throws -> CID? {
         // Without a base, the blocks are read one by one, which reports any failure.
         let found = (try? await maker.bases.reader.pinnedRoots(containing: job.root)) ?? []
+        let token = try await maker.owners.token(
+            author: job.author, owner: job.owner, name: job.pin.name)
         return try await driver.read { state -> CID? in
             guard state.clusterVersion >= 2 else { return nil }
-            return ([job.root] + found).compactMap { state.root($0) }
-                .first { job.canRead || $0.owner == job.owner }?.root
+            return ([job.root] + found).compactMap { state.root($0, seenBy: token) }.first?.root
         }
     }
 
@@ -149,15 +148,22 @@ struct FetchRun: Sendable {
         return archive
     }
 
-    private func remove(_ replaced: CID) async throws {
-        let (root, now) = try await driver.read { state in
-            let root = state.root(job.root) == nil ? nil : state.root(replaced)?.root
-            return (root, max(state.logTime, LogTime.wallClock()))
+    /// A version that has been tagged since the request stays.
+    private func removeReplacedPins() async throws {
+        guard !job.replaces.isEmpty else { return }
+        let pins = try await driver.read { state -> [PinReference] in
+            let new = PinReference(root: job.root, name: job.pin.name, owner: job.owner)
+            guard state.hasClaims else {
+                return state.root(job.root) == nil
+                    ? [] : job.replaces.filter { $0.root.asV1 != job.root.asV1 }
+            }
+            let kept = state.claims(of: new)
+            guard !kept.isEmpty else { return [] }
+            return job.replaces.filter { pin in
+                !state.claims(of: pin).contains { $0.isTagged || kept.contains($0) }
+            }
         }
-        guard let root else { return }
-        let end = LogTime(millisecondsSinceEpoch: now.millisecondsSinceEpoch + Self.undoWindow)
-        try await driver.perform(.removeRoot(root, until: end))
-        try await maker.peer.recorder.record(root)
+        try await maker.removeRestorably(pins)
     }
 
     // MARK: Failures
@@ -182,6 +188,7 @@ struct FetchRun: Sendable {
         case .noSpace, .tooLittleRoom: return .noSpace
         case .tooFewHosts: return .tooFewPeers
         case .tooFewReceipts, .tooFewCopies: return .unavailable
+        case .catalog(.versionConflict): return .versionConflict
         case .some: return .conflict
         case nil: return Resumability.isPermanent(error) ? .badCAR : .unavailable
         }

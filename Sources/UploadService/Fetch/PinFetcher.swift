@@ -19,7 +19,7 @@ package actor PinFetcher {
 
     package nonisolated let monitor = WorkerMonitor(name: "fetch")
     private let uploads: OpenUploads
-    private let maker: UploadMaker
+    package nonisolated let maker: UploadMaker
     private let timeout: Duration
     private let files: FetchJobFiles
     /// Serializes loading and submissions, which suspend.
@@ -63,37 +63,62 @@ package actor PinFetcher {
         throw CancellationError()
     }
 
-    /// Queues a job durably, or returns the unfinished job of an identical request.
+    /// Queues a job durably, or returns the unfinished job of an identical request. A root that is
+    /// already stored durably gets its claim immediately.
     ///
     /// - Parameters:
     ///   - base: A root or pin name whose blocks are neither fetched nor stored again.
-    ///   - replaces: Roots to remove afterwards. The caller must have authorized that.
+    ///   - replaces: Pins to remove afterwards. The caller must have authorized that.
     package func submit(
-        _ root: CID, pin: PinParameters, base: String? = nil, replaces: [CID] = [],
+        _ root: CID, pin: PinParameters, base: String? = nil, replaces: [PinReference] = [],
         token: TokenRecord?
     ) async throws -> FetchJob {
         try await maker.checkLog()
         try await maker.checkRoom()
-        _ = try await maker.policy(for: pin)
+        let policy = try await maker.options(for: pin, by: token).policy
         var baseRoot: String?
         if let base {
-            baseRoot = try await maker.bases.describe(base, owner: nil, token: token).root
+            baseRoot = try await maker.bases.describe(.reference(base, owner: nil), token: token)
+                .root
         }
         var job = try FetchJob(
             id: .random(), root: root, pin: pin, base: baseRoot, replaces: replaces, token: token,
             at: .now)
         try await load()
+        if let same = unfinishedJob(like: job) { return same }
+        let isStored = try await maker.peer.driver.read { state in
+            // The other version of a CID is a root of its own.
+            guard state.hasClaims, let stored = state.root(root, seenBy: token), stored.root == root
+            else { return false }
+            return state.isDurable(stored, for: policy)
+        }
+        if isStored {
+            // A full queue must leave no claim behind.
+            if !replaces.isEmpty { try await checkQueueRoom(for: job) }
+            try await maker.claim(root, job.pin, by: token)
+            job.isClaimed = true
+        }
+        return try await enqueue(job)
+    }
+
+    private func unfinishedJob(like job: FetchJob) -> FetchJob? {
+        known.values.first { !$0.state.isFinal && $0.isSameRequest(as: job) }.map(withProgress)
+    }
+
+    private func enqueue(_ requested: FetchJob) async throws -> FetchJob {
+        var job = requested
         try await lock.lock()
         defer { lock.unlock() }
-        if let same = known.values.first(where: { !$0.state.isFinal && $0.isSameRequest(as: job) })
-        {
-            return withProgress(same)
+        if !job.isClaimed {
+            if let same = unfinishedJob(like: job) { return same }
+            try await checkQueueRoom(for: job)
         }
-        guard queue.count < Self.queueLimit else {
-            throw FetchError(.tooManyUploads, "\(queue.count) fetches are queued; retry later")
-        }
-        try await checkQueueShare(of: job.owner)
         job.document.created = distinctTime(near: job.created)
+        if job.isClaimed, job.replaces.isEmpty {
+            known[job.id] = job
+            try await finish(job.id, as: .pinned)
+            return known[job.id] ?? job
+        }
         try await files.save(job)
         known[job.id] = job
         queue.append(job.id)
@@ -103,13 +128,31 @@ package actor PinFetcher {
 
     package func job(_ id: UploadID) async throws -> FetchJob? {
         try await load()
-        return known[id].map { withProgress($0) }
+        let job = known[id].map { withProgress($0) }
+        return try await maker.peer.driver.read { job?.withCurrentOwner(in: $0) }
     }
 
     /// Oldest first.
     package func jobs() async throws -> [FetchJob] {
         try await load()
-        return Self.ordered(known.values.map { withProgress($0) })
+        let jobs = Self.ordered(known.values.map { withProgress($0) })
+        return try await maker.peer.driver.read { state in
+            jobs.map { $0.withCurrentOwner(in: state) }
+        }
+    }
+
+    /// The requests for a root that the caller's removal ends. Those of other owners are included
+    /// only for an admin that has neither a request nor a claim of its own.
+    package func jobs(for root: CID, controlledBy token: TokenRecord?) async throws -> [FetchJob] {
+        let visible = try await jobs().filter {
+            $0.root.asV1 == root.asV1 && $0.isVisible(to: token)
+        }
+        let own = visible.filter { $0.owner == token?.owner }
+        guard token?.isAdmin != false else { return own }
+        let hasOwn = try await maker.peer.driver.read {
+            $0.hasClaims && !(own.isEmpty && $0.ownClaims(on: root, of: token).isEmpty)
+        }
+        return hasOwn ? own : visible
     }
 
     package func latestJob(for root: CID) async throws -> FetchJob? {
@@ -199,8 +242,13 @@ package actor PinFetcher {
         monitor.setProgress(running.isEmpty ? nil : "fetches in progress: \(running.count)")
     }
 
-    private func checkQueueShare(of owner: String?) async throws {
-        guard let owner = try await maker.owners.shareHolder(owner) else { return }
+    private func checkQueueRoom(for job: FetchJob) async throws {
+        guard queue.count < Self.queueLimit else {
+            throw FetchError(.tooManyUploads, "\(queue.count) fetches are queued; retry later")
+        }
+        guard let owner = try await maker.owners.shareHolder(job.owner, author: job.author) else {
+            return
+        }
         let held = queue.count { known[$0]?.owner == owner }
         guard Share.allowsAnother(heldCount: held, freeCount: Self.queueLimit - queue.count) else {
             throw FetchError(

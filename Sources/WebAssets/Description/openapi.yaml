@@ -32,13 +32,19 @@ paths:
       parameters: &import
         - {name: format, in: query, schema: {enum: [unixfs, car], default: unixfs}}
         - {name: profile, in: query, schema: {enum: [unixfs-v0-2015, unixfs-v1-2025]}}
-        - {name: name, in: query, description: Pin name, schema: {type: string, maxLength: 255}}
+        - {name: name, in: query, description: 'The dataset that gets a new version. Omitted redundancy, allocations, shard size and metadata are those of its policy', schema: {type: string, maxLength: 255}}
+        - &message {name: message, in: query, description: 'Describes the version, in at most 4096 bytes. Requires a name', schema: {type: string}}
+        - &ifVersion {name: if-version, in: query, description: 'Fail with version-conflict unless this version is the newest; 0 requires that there is none', schema: {type: integer, minimum: 0}}
+        - &batch {name: batch, in: query, description: Versions with the same value count as one for retention, schema: {type: string, maxLength: 64}}
+        - &versionNumber {name: version-number, in: query, description: The number of a version that is copied from another cluster, schema: {type: integer, minimum: 1, maximum: 1099511627776}}
+        - &versionCreated {name: version-created, in: query, description: The time of a version that is copied from another cluster, schema: {type: string, format: date-time}}
+        - &cidOptions {name: cid-options, in: query, description: 'The import options to record with the version, as a query string. By default those of a request that sends files', schema: {type: string, maxLength: 512}}
         - {name: replication, in: query, description: 'Replicas per shard; -1 stores a replica on every peer', schema: {type: integer, minimum: -1, maximum: 1000}}
         - {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
         - &erasure {name: erasure, in: query, description: 'Data and parity fragments per shard, instead of replicas. The plus need not be escaped', schema: {type: string, examples: ['4+2']}}
         - &erasureMin {name: erasure-min, in: query, description: 'Fragments that a commit requires, from k+1 to k+m (the default)', schema: {type: integer}}
-        - {name: base, in: query, description: 'CID or name of a root whose blocks are reused. Requires the read scope or ownership', schema: {type: string}}
+        - {name: base, in: query, description: 'CID, NAME, NAME@7 or NAME@TAG of a root whose blocks are reused. Requires the read scope or ownership', schema: {type: string}}
         - {name: base-owner, in: query, description: 'Owner of the base name', schema: {type: string}}
         - {name: content-size, in: query, description: 'With format=car: bytes of file content, for listings', schema: {type: integer, minimum: 0}}
         - {name: file-count, in: query, description: 'With format=car: number of files, for listings', schema: {type: integer, minimum: 0}}
@@ -66,7 +72,7 @@ paths:
             schema: {type: object, properties: {file: {type: string, format: binary}}}
       responses:
         "200":
-          description: One JSON line per entry. The last line is the root; with a base it also has stored_bytes and reused_bytes, and for CARs with several roots other_roots.
+          description: One JSON line per entry. The last line is the root; with a base it also has stored_bytes and reused_bytes, for CARs with several roots other_roots, and with a name dataset (an AddedVersion).
           content: {application/json: {}}
         4XX: &failure
           description: The request was rejected. The body describes the problem and how to fix it.
@@ -424,6 +430,12 @@ paths:
       parameters:
         - {name: fetch, in: query, description: 'Queue a job that fetches the DAG from pin.sources and pins it', schema: {type: boolean, default: false}}
         - {name: base, in: query, description: 'With fetch=true: CID or name of a root whose blocks are reused', schema: {type: string}}
+        - *message
+        - *ifVersion
+        - *batch
+        - *versionNumber
+        - *versionCreated
+        - *cidOptions
         - {name: update, in: query, schema: {type: boolean, default: false}}
         - {name: name, in: query, schema: {type: string, maxLength: 255}}
         - {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
@@ -518,8 +530,8 @@ paths:
     post:
       tags: [pins]
       operationId: pinningReplace
-      summary: Pin another CID, then remove this pin.
-      security: [{token: [admin]}]
+      summary: Pin another CID, then remove this pin. With manage, the token also needs ingest.
+      security: [{token: [admin]}, {token: [manage]}]
       requestBody: {required: true, content: {application/json: {schema: {type: object, required: [cid], properties: {cid: {type: string}, name: {type: string}, origins: {type: array, items: {type: string}}, meta: {type: object, additionalProperties: {type: string}}}}}}}
       responses:
         "202": {description: A PinStatus object., content: {application/json: {}}}
@@ -528,8 +540,8 @@ paths:
     delete:
       tags: [pins]
       operationId: pinningRemove
-      summary: Cancel a request. Removing its pin requires admin.
-      security: [{token: [ingest]}]
+      summary: Cancel a request. Removing its pin requires admin or manage.
+      security: [{token: [ingest]}, {token: [manage]}]
       responses:
         "202": {description: Removed.}
         4XX: *pinningFailure
@@ -553,8 +565,8 @@ paths:
     post:
       tags: [pins]
       operationId: kuboPinRemove
-      summary: Remove pins, restorable for 24 hours.
-      security: [{token: [admin]}]
+      summary: Remove the caller's pins, restorable for 24 hours.
+      security: [{token: [admin]}, {token: [manage]}]
       parameters:
         - {name: arg, in: query, schema: {type: string}}
       responses:
@@ -701,7 +713,8 @@ paths:
         5XX: *unable
   /bases/{base}:
     parameters: &base
-      - {name: base, in: path, required: true, description: A root CID or pin name, schema: {type: string}}
+      - {name: base, in: path, required: true, description: 'A root CID, NAME, NAME@7 or NAME@TAG', schema: {type: string}}
+      - {name: own, in: query, description: "Select only the caller's own dataset with exactly this name", schema: {type: boolean, default: false}}
       - *owner
     get:
       tags: [uploads]
@@ -942,6 +955,7 @@ paths:
       tags: [shards]
       operationId: plan
       summary: Preview the placement of new shards without reserving space.
+      description: Accepts the pin parameters of /add. With a name, the dataset's policy applies.
       security: [{token: [read, ingest]}]
       requestBody:
         required: true
@@ -1271,12 +1285,20 @@ components:
       required: [id, state, coordinator, opened, shards_sealed, reserved_bytes]
       properties:
         state: {enum: [open, committed, aborted]}
-        owner: {type: string, description: The ID of the token that opened it. Only that token or an admin can continue or abort it.}
+        owner: {type: string, description: The ID of its owner. Only that owner's tokens or an admin can continue or abort it.}
         offset: {type: integer}
         received: {type: integer, description: Bytes received so far by a single-request upload.}
         length: {type: integer}
         root: {type: string}
+        dataset: {$ref: '#/components/schemas/AddedVersion'}
         error: {$ref: '#/components/schemas/Problem'}
+    AddedVersion:
+      type: object
+      required: [name, version, created]
+      properties:
+        name: {type: string}
+        version: {type: integer}
+        created: {type: boolean, description: False if the root already was the newest version.}
     Shards:
       type: object
       required: [root, cluster_dag, name, replication_factor_min, replication_factor_max, shards]

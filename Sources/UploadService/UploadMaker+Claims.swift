@@ -1,0 +1,136 @@
+import ClusterCore
+import IngestAPI
+import Logging
+import Multiformats
+import PeerRuntime
+import Pinset
+import ShardPlanner
+
+/// Adds, changes and removes claims on stored roots without transferring data.
+extension UploadMaker {
+    /// How long a root can be restored after a client without an undo option has removed it.
+    private static let undoWindowMilliseconds: UInt64 = 24 * 3_600_000
+
+    /// Adds a pinned root as an upload with these parameters would. Repair provides any further
+    /// redundancy afterwards.
+    ///
+    /// - Parameter owner: Replaces the token's owner. The caller must have authorized that.
+    @discardableResult
+    package func claim(
+        _ cid: CID, _ pin: PinParameters, by token: TokenRecord?, owner: String? = nil
+    ) async throws -> ClaimResult {
+        try await peer.versions.require(version: 3, for: "adding a stored root to a dataset")
+        let now = try await beginChange()
+        let options = try await options(for: pin, by: token, owner: owner)
+        guard let root = try await peer.driver.read({ $0.root(cid, seenBy: token)?.root }) else {
+            throw CommandRefused(refusal: .notPinned(cid))
+        }
+        do {
+            try await peer.driver.read { try $0.checkExpiry(adding: root, with: options, at: now) }
+        } catch CommitError.pinnedLonger(let root, let end) {
+            throw UploadServiceError.pinnedLonger(root, end: end)
+        }
+        var outcome = Outcome.done
+        try await owners.withinQuotas(requestedBy: PinCaller(token)) { state in
+            guard let repeated = state.repeatedClaim(on: root, by: options) else {
+                return state.charges(ofClaiming: root, with: options)
+            }
+            var change = PinChange()
+            change.metadata = options.metadata
+            change.origins = options.origins.isEmpty ? nil : options.origins
+            return state.charges(ofUpdating: [repeated], with: change)
+        } perform: {
+            outcome = try await peer.driver.perform(
+                .catalog(.claimRoot(root, options, intent(of: pin, by: token))))
+        }
+        guard case .claimed(let result) = outcome else {
+            preconditionFailure("`claimRoot` is either refused or results in a claim")
+        }
+        await record(root)
+        return result
+    }
+
+    /// Changes a claim of the token's owner.
+    package func update(
+        _ claim: Claim, by token: TokenRecord?, _ change: (LogTime) throws -> PinChange
+    )
+        async throws
+    {
+        let change = try change(try await beginChange())
+        let mayRemove = token?.mayRemove(name: claim.options.name, owner: claim.owner) ?? true
+        try await owners.withinQuotas(requestedBy: PinCaller(token)) {
+            $0.charges(ofUpdating: [claim], with: change)
+        } perform: {
+            try await peer.driver.perform(
+                .catalog(.updateClaims([claim.id], change, mayRemove: mayRemove)))
+        }
+        await record(claim.root)
+    }
+
+    /// Removes pins with the default undo window of `ingest-cli pin rm`. The caller must have
+    /// authorized that.
+    package func removeRestorably(_ pins: [PinReference]) async throws {
+        guard !pins.isEmpty else { return }
+        let now = try await beginChange().millisecondsSinceEpoch
+        let end = LogTime(millisecondsSinceEpoch: now + Self.undoWindowMilliseconds)
+        let (commands, roots) = try await peer.driver.read { state -> ([Command], [CID]) in
+            let roots = Set(pins.compactMap { state.root($0.root)?.root }).sorted()
+            guard state.hasClaims else { return (roots.map { .removeRoot($0, until: end) }, roots) }
+            let ids = pins.flatMap { state.claims(of: $0) }.map(\.id)
+            return (
+                ids.isEmpty ? [] : [.catalog(.removeClaims(ids, until: end, keeping: []))], roots
+            )
+        }
+        for command in commands { try await peer.driver.perform(command) }
+        for root in roots { await record(root) }
+    }
+
+    /// - Returns: The cluster time.
+    private func beginChange() async throws -> LogTime {
+        guard try await peer.driver.read({ !$0.modes.contains(.readOnly) }) else {
+            throw UploadServiceError.readOnly
+        }
+        return try await peer.clock.synchronizeClusterTime()
+    }
+
+    /// The change is in the log already, and a removal must work on a full disk.
+    private func record(_ root: CID) async {
+        do {
+            try await peer.recorder.record(root)
+        } catch {
+            log.warning(
+                "cannot update the root record; retrying in the background",
+                metadata: ["root": "\(root)", "error": "\(error)"])
+        }
+    }
+}
+
+extension PinCaller {
+    fileprivate init(_ token: TokenRecord?) {
+        self.init(token: token?.owner, isAdmin: token?.isAdmin ?? true)
+    }
+}
+
+extension PinsetState {
+    /// Whether a claim on a root is as durable immediately as an upload with these options would be.
+    func isDurable(_ root: RootRecord, for policy: AllocationPolicy) -> Bool {
+        guard reusableShardNumbers(ofLayout: root.upload).count == root.shardCount else {
+            return false
+        }
+        let allowed = policy.userAllocations.isEmpty ? members.count : policy.userAllocations.count
+        let required = policy.redundancy.isEverywhere ? allowed : policy.redundancy.requiredStrength
+        let offline = downPeers
+        return shards(ofUpload: root.upload).allSatisfy {
+            strength(of: $0, offline: offline) >= required
+        }
+    }
+
+    /// The version that a committed upload resulted in, while it has that name and owner.
+    package func addedVersion(of id: UploadID) -> AddedVersion? {
+        guard let upload = upload(id), let result = upload.result, let claim = claim(result.claim),
+            let number = claim.version?.number, claim.options.name == upload.options.name,
+            claim.owner == upload.options.owner.map(currentOwner)
+        else { return nil }
+        return AddedVersion(name: claim.options.name, version: number, created: result.isNew)
+    }
+}

@@ -1,0 +1,118 @@
+import ErasureCoding
+import IngestAPI
+import PeerRuntime
+import Pinset
+import ShardPlanner
+
+/// Turns the parameters of an add and the requesting token into the options of its claim.
+extension UploadMaker {
+    /// Checks everything that does not depend on the content, and applies the dataset's policy.
+    ///
+    /// - Parameters:
+    ///   - token: `nil` without access control.
+    ///   - owner: Replaces the token's owner. The caller must have authorized that.
+    package func options(
+        for parameters: AddParameters, by token: TokenRecord?, owner: String? = nil
+    ) async throws -> UploadOptions {
+        let pin = parameters.pin
+        guard token?.admits(name: pin.name) != false else {
+            throw UploadServiceError.nameNotAdmitted(pin.name)
+        }
+        if let item = pin.version.itemsThatNeedADataset.first {
+            try await peer.versions.require(version: 3, for: "the parameter \(item.name)")
+        } else if token?.isRestricted == true {
+            // An add at version 2 would change the pin that another dataset has on the same root.
+            try await peer.versions.require(version: 3, for: "adding with a restricted token")
+        }
+        let options = try await refusing {
+            try await peer.driver.read { state in
+                let options = try self.options(
+                    for: parameters, author: token?.id, owner: owner ?? token?.owner, in: state)
+                try state.checkRequest(of: options)
+                return options
+            }
+        }
+        if options.policy.erasure != nil { try await checkErasure(of: options.policy) }
+        return options
+    }
+
+    package func options(
+        for pin: PinParameters, by token: TokenRecord?, owner: String? = nil
+    ) async throws -> UploadOptions {
+        var parameters = AddParameters()
+        (parameters.format, parameters.pin) = (.car, pin)
+        return try await options(for: parameters, by: token, owner: owner)
+    }
+
+    func intent(of pin: PinParameters, by token: TokenRecord?) -> AddIntent {
+        AddIntent(
+            isAdmin: token?.isAdmin ?? !owners.hasAccessControl,
+            setsReplicationMin: pin.replication.minimum != 0 || pin.erasure != nil,
+            setsReplicationMax: pin.replication.maximum != 0 || pin.erasure != nil)
+    }
+
+    private func options(
+        for parameters: AddParameters, author: String?, owner: String?, in state: PinsetState
+    ) throws -> UploadOptions {
+        let pin = parameters.pin
+        var options = UploadOptions(
+            name: pin.name, policy: try defaults.policy(for: pin),
+            shardLimitByteCount: parameters.shardByteLimit, coordinator: peer.id,
+            metadata: PinMetadata(pin.metadata), origins: pin.origins)
+        switch pin.expiry {
+        case .at(let time): options.expireAt = LogTime(time)
+        case .after(let span): options.lifetime = Int(span / .milliseconds(1))
+        case nil: break
+        }
+        if let owner { options.owner = state.currentOwner(owner) }
+        guard state.hasClaims else { return options }
+        var request = ClaimRequest(parameters, author: author)
+        if let dataset = state.dataset(named: pin.name, owner: options.owner) {
+            options.policy = try defaults.policy(
+                for: pin, continuing: dataset, members: state.members.map(\.peer))
+            request.inheritsAllocations = pin.userAllocations.isEmpty
+            if !request.setsShardLimit, let limit = dataset.policy.shardLimitByteCount {
+                options.shardLimitByteCount = limit == 0 ? nil : limit
+            }
+        }
+        options.request = request
+        return options
+    }
+
+    /// - Throws: If the cluster cannot store shards with the policy's erasure code.
+    private func checkErasure(of policy: AllocationPolicy) async throws {
+        try await peer.versions.require(version: 2, for: "erasure coding")
+        do {
+            try ErasureCodec.checkAvailable()
+        } catch {
+            throw UploadServiceError.erasureUnavailable(reason: "\(error)")
+        }
+        try await refusing { try await peer.driver.read { try $0.checkHosts(for: policy) } }
+    }
+
+    /// Reports what the state would refuse as if it had been proposed.
+    private func refusing<Value>(_ check: () async throws -> Value) async throws -> Value {
+        do {
+            return try await check()
+        } catch let refusal as Refusal {
+            throw CommandRefused(refusal: refusal)
+        }
+    }
+}
+
+extension ClaimRequest {
+    fileprivate init(_ parameters: AddParameters, author: String?) {
+        let version = parameters.pin.version
+        self.init()
+        self.author = author
+        setsShardLimit = parameters.pin.requestedShardByteLimit != nil || !parameters.isSharded
+        guard !parameters.pin.name.isEmpty else { return }
+        message = version.message
+        expectedVersion = version.expectedVersion
+        batch = version.batch
+        number = version.number
+        createdAt = version.createdAt.map { LogTime($0) }
+        cidOptions = version.cidOptions
+        if cidOptions == nil, parameters.format == .unixfs { cidOptions = parameters.cidOptions }
+    }
+}
