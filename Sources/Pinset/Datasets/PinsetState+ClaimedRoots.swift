@@ -112,6 +112,7 @@ extension RootRecord {
         addedIndex = nil
 
         let withOwnLayout = Set(retained.flatMap { $0.claims?.keepers ?? [] })
+        let withoutOwnLayout = live.filter { !withOwnLayout.contains($0.id) }
         let charged = layouts.map { original in
             var layout = original
             let keepers = claims.filter {
@@ -119,7 +120,7 @@ extension RootRecord {
             }
             var users = keepers
             if layout.upload == upload {
-                users += live.filter { hasOnlyReachableBlocks || !withOwnLayout.contains($0.id) }
+                users += withoutOwnLayout.isEmpty ? live : withoutOwnLayout
             }
             layout.chargedToken = nil
             layout.claims = LayoutClaims(
