@@ -1,0 +1,64 @@
+import Foundation
+import Testing
+
+@testable import Pinset
+
+struct RetentionTests {
+    private var cluster = TestCluster(version: 3)
+
+    init() { cluster.clockLead = 4_000_000_000_000 }
+
+    private mutating func add(on days: [String]) throws {
+        for day in days {
+            let time = try Date("\(day):00:00Z", strategy: .iso8601).timeIntervalSince1970
+            let createdAt = LogTime(millisecondsSinceEpoch: UInt64(time * 1000))
+            cluster.add(day, as: "set") { $0.request = ClaimRequest { $0.createdAt = createdAt } }
+        }
+    }
+
+    /// By ascending version number.
+    private func reasons(_ retention: Retention) throws -> [[RetentionReason]] {
+        cluster.state.retentionVerdicts(for: try cluster.dataset("set").id, retention)
+            .reversed().map(\.reasons)
+    }
+
+    @Test mutating func eachPeriodKeepsItsNewestVersion() throws {
+        // 2024-03-03 was a Sunday.
+        try add(on: [
+            "2024-01-31T23", "2024-02-01T00", "2024-02-29T23", "2024-03-01T00", "2024-03-03T23",
+            "2024-03-04T00", "2024-03-04T12",
+        ])
+        #expect(
+            try reasons(Retention(last: 1, daily: 3, weekly: 2, monthly: 3)) == [
+                [.monthly], [], [.monthly], [.daily], [.daily, .weekly], [],
+                [.last, .daily, .weekly, .monthly],
+            ])
+    }
+
+    @Test mutating func taggedPermanentAndNonEmptyVersionsSurviveAnyRule() throws {
+        for root in ["tagged", "old", "permanent"] { cluster.add(root, as: "set") }
+        cluster.run(.addTag(try cluster.claim("set@1").id, "paper"))
+        cluster.add("expiring", as: "set") { $0.lifetime = 1_000_000 }
+        var empty = cluster.prepare(TestAdd(root: "empty", name: "set", lifetime: 1_000_000))
+        empty.commit.fileCount = 0
+        cluster.run(.commitUpload(empty.id, empty.commit))
+        #expect(
+            try reasons(Retention(last: 1)) == [
+                [.tagged], [], [.newestPermanent], [.newestWithFiles], [.last],
+            ])
+    }
+
+    @Test mutating func theNewestReadableVersionIsKept() throws {
+        cluster.add("readable", as: "set") { $0.allowed = ["a"] }
+        cluster.add("offline", as: "set") { $0.allowed = ["b"] }
+        cluster.run(.setPeerStatus(Names.peer("b"), .down(since: .zero)))
+        #expect(try reasons(Retention(last: 1)) == [[.newestAvailable], [.last]])
+    }
+
+    @Test mutating func theRootsOfOneAddCountAsOneVersion() throws {
+        for (root, batch) in [("a", "first"), ("b", "first"), ("b", "second"), ("c", "second")] {
+            cluster.add(root, as: "set") { $0.request = ClaimRequest { $0.batch = batch } }
+        }
+        #expect(try reasons(Retention(last: 1)) == [[], [], [.last], [.last]])
+    }
+}
