@@ -117,7 +117,7 @@ struct Daemon: Sendable {
             etcd: cluster?.probes ?? EtcdProbes())
         workers =
             jobs.all + [FetchWorker(fetcher: api.fetcher, settings: configuration.fetch)]
-            + [api.revocations].compactMap { $0 }
+            + [api.retention, api.revocations].compactMap { $0 }
         let reads = PeerReadService(
             reader: reader, makeReadable: { [peer] in try await peer.reconciler.makeReadable() })
         responder = cluster.map { [peer, api, reader] cluster in

@@ -2,8 +2,13 @@
 package struct DatasetDocument: Equatable, Sendable, Codable {
     package var root: String
     package var name: String
-    /// The ID of the token that first added the root.
+    /// The owner's ID, which is that of its first token, and its name if it has one.
     package var owner: String?
+    package var ownerName: String?
+    /// The number and tags of the version that is shown. Absent for a plain pin, and before cluster
+    /// version 3.
+    package var version: Int?
+    package var tags: [String]?
     package var created: WallTime
     package var expireAt: WallTime?
     /// Bytes of file content.
@@ -24,11 +29,12 @@ package struct DatasetDocument: Equatable, Sendable, Codable {
     package var convertingShards = 0
     /// `nil` while the root is unavailable.
     package var toleratedFailures: ToleratedFailures?
-    /// False if the root was also added under another name or token.
+    /// False if the root is tagged, or also belongs to another dataset, pin or owner.
     package var isPrunable = true
 
     private enum CodingKeys: String, CodingKey {
-        case root, name, owner, created, files, redundancy, health, shards
+        case root, name, owner, version, tags, created, files, redundancy, health, shards
+        case ownerName = "owner_name"
         case expireAt = "expire_at"
         case logicalBytes = "logical_bytes"
         case storedBytes = "stored_bytes"

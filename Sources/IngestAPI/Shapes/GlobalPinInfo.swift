@@ -33,6 +33,8 @@ package struct GlobalPinInfo: Equatable, Sendable, Codable {
     package var replicationFactorMax: Int?
     /// The erasure code, such as `4+2`; omitted for a replicated pin.
     package var erasure: String?
+    /// The name of the owner whose ID is in the metadata.
+    package var ownerName: String?
 
     package struct PeerState: Equatable, Sendable, Codable {
         package var peername: String
@@ -67,6 +69,7 @@ package struct GlobalPinInfo: Equatable, Sendable, Codable {
         case cid, name, allocations, origins, created, metadata, health, size, erasure
         case replicationFactorMin = "replication_factor_min"
         case replicationFactorMax = "replication_factor_max"
+        case ownerName = "owner_name"
         case peerMap = "peer_map"
     }
 

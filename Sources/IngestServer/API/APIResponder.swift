@@ -104,8 +104,7 @@ package struct APIResponder: HTTPResponder {
         // Text that is not a CID is a name.
         let isName = route.pattern.hasRoot && (try? call.cid()) == nil
         if isName {
-            let root = try await resolver.resolve(call, forWrite: route.traits.contains(.audited))
-            call.argument = root.description
+            try await resolver.resolveRoot(of: &call, isWrite: route.traits.contains(.audited))
         }
         if route.traits.contains(.needsVisibleRoot) { try await access?.checkRoot(of: call) }
         var response: Response =

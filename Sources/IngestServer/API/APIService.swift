@@ -15,6 +15,7 @@ package struct APIService: Sendable {
     package let compatibilityResponder: APIResponder
     package let uploads: OpenUploads
     package let fetcher: PinFetcher
+    package let retention: any BackgroundWorker
     /// `nil` without access control.
     package let revocations: (any BackgroundWorker)?
 
@@ -54,19 +55,27 @@ package struct APIService: Sendable {
             scrubber: scrubber, workers: workers, slots: slots,
             certificateExpiry: settings.certificateExpiry)
         let content = Self.reportingDamage(reader, to: metrics, log: log)
-        let pins = PinRoutes(
+        let resolver = RootResolver(driver: driver, reader: content) {
+            try await peer.reconciler.makeReadable()
+        }
+        let editor = ClaimEditor(
             driver: driver, clock: peer.clock, versions: peer.versions,
-            recorder: peer.reconciler.recorder, owners: maker.owners, log: log,
-            fetch: { try await fetches.submit($0) })
+            recorder: peer.reconciler.recorder, owners: owners, log: log)
+        retention = RetentionWorker(
+            peer: peer.id, editor: editor, interval: peer.settings.timers.housekeeping
+        ) { try await monitor.offlinePeers() }
+        let views = StateViews(driver: driver, history: peer.history, monitor: monitor)
+        let pins = PinRoutes(editor: editor, resolver: resolver) { try await fetches.submit($0) }
         let groups: [[Route]] = [
             UploadRoutes(uploads: uploads, maker: maker, slots: slots, metrics: metrics).routes,
             fetches.routes,
             pins.routes,
+            CatalogRoutes(editor: editor, resolver: resolver, views: views, maker: maker).routes,
             PinStatusRoutes(driver: driver, monitor: monitor, startRepair: startRepair).routes,
             PinningServiceRoutes(localID: peer.id, fetcher: fetcher).routes,
             KuboPinRoutes(fetcher: fetcher, reader: content).routes,
-            Self.contentRoutes(of: peer, reader: content, metrics: metrics),
-            Self.clusterRoutes(of: peer, monitor: monitor, scrubber: scrubber),
+            Self.contentRoutes(of: peer, reader: content, resolver: resolver, metrics: metrics),
+            Self.clusterRoutes(of: peer, views: views, scrubber: scrubber),
             CompactionRoutes(compactor: compactor).routes,
             TokenRoutes(
                 driver: driver, liveness: peer.liveness, versions: peer.versions,
@@ -83,19 +92,22 @@ package struct APIService: Sendable {
             native: table, reader: content, fetcher: fetcher)
         let statuses = CompatibleStatusRoutes(
             driver: driver, monitor: monitor, fetcher: fetcher, startRepair: startRepair)
-        var shared = Self.makeResponder(for: table, of: peer, settings: settings, access: access)
+        var shared = Self.makeResponder(
+            for: table, of: peer, settings: settings, access: access, resolver: resolver)
         responder = shared
         shared.table = table.overriding(writes.routes + statuses.routes + InapplicableRoutes.routes)
         compatibilityResponder = shared
     }
 
     private static func contentRoutes(
-        of peer: LocalPeer, reader: BlockReader, metrics: DaemonMetrics
+        of peer: LocalPeer, reader: BlockReader, resolver: RootResolver, metrics: DaemonMetrics
     ) -> [Route] {
         let groups: [[Route]] = [
             ContentRoute(reader: reader, metrics: metrics).routes,
-            KuboContentRoutes(reader: reader, scratch: peer.storage.scratch, metrics: metrics)
-                .routes,
+            KuboContentRoutes(
+                reader: reader, resolver: resolver, scratch: peer.storage.scratch, metrics: metrics
+            )
+            .routes,
             ProviderRoutes(localID: peer.id, reader: reader).routes,
             EntryRoutes(reader: reader).routes,
             FilePlacementRoutes(reader: reader, driver: peer.driver, versions: peer.versions)
@@ -105,10 +117,10 @@ package struct APIService: Sendable {
     }
 
     private static func clusterRoutes(
-        of peer: LocalPeer, monitor: HealthMonitor, scrubber: Scrubber
+        of peer: LocalPeer, views: StateViews, scrubber: Scrubber
     ) -> [Route] {
         let (id, driver, liveness) = (peer.id, peer.driver, peer.liveness)
-        let views = StateViews(driver: driver, history: peer.history, monitor: monitor)
+        let monitor = views.monitor
         let groups: [[Route]] = [
             ShardRoutes(views: views, liveness: liveness, receipts: peer.receipts).routes,
             DatasetRoutes(views: views, liveness: liveness).routes,
@@ -123,7 +135,8 @@ package struct APIService: Sendable {
     }
 
     private static func makeResponder(
-        for table: RouteTable, of peer: LocalPeer, settings: APISettings, access: AccessControl?
+        for table: RouteTable, of peer: LocalPeer, settings: APISettings, access: AccessControl?,
+        resolver: RootResolver
     ) -> APIResponder {
         let pages = PageGuard(
             names: access == nil ? settings.hostNames : nil,
@@ -134,7 +147,7 @@ package struct APIService: Sendable {
         return APIResponder(
             table: table, pages: pages, access: access,
             rates: settings.requestRate.map(RequestRates.init), phase: { peer.phase },
-            resolver: RootResolver(driver: peer.driver),
+            resolver: resolver,
             freshness: peer.client == nil ? nil : freshness,
             metrics: DaemonMetrics(), log: peer.log)
     }

@@ -1,76 +1,172 @@
+import Importer
 import IngestAPI
 import Multiformats
 import PeerRuntime
 import Pinset
+import ShardReading
 
-/// Resolves a CID, or a pin name to its newest version.
+/// Resolves the references in requests: `CID`, `NAME`, `NAME@7` and `NAME@TAG` (RFC 0024).
 struct RootResolver: Sendable {
-    /// The roots that a name can refer to.
-    enum Scope {
-        case pinned
-        /// A restore prefers removed versions.
-        case removedFirst
-        /// An immediate removal after a normal one must not reach the previous version.
-        case pinnedOrRemoved
+    /// Who resolves a reference, and for what.
+    struct Context: Sendable {
+        let owner: String?
+        let token: TokenRecord?
+        var scope: VersionScope
+        /// Fail instead of resolving a name from state that may be stale.
+        var isWrite: Bool
+        /// Routes that predate datasets report `bad-cid` and `conflict`.
+        var usesReleasedCodes = true
+
+        init(_ call: APICall, in scope: VersionScope = .pinned, isWrite: Bool = false) throws {
+            owner = try call.selectedOwner()
+            token = call.token
+            self.scope = scope
+            self.isWrite = isWrite
+        }
     }
 
     let driver: any ReplicatedState
+    let reader: BlockReader
+    /// Makes the local shards of newly applied roots readable.
+    let makeReadable: @Sendable () async throws -> Void
 
-    /// Resolves the argument of a call, with its `owner` parameter and token.
-    func resolve(_ call: APICall, in scope: Scope = .pinned, forWrite: Bool = false) async throws
-        -> CID
-    {
-        let owner = try call.query().first { $0.name == "owner" && $0.value != "" }?.value
-        return try await resolve(
-            call.argument, owner: owner, token: call.token, in: scope, forWrite: forWrite)
+    /// Replaces the name in a call's path by its root.
+    ///
+    /// A name with slashes can span several components. A component with an encoded slash is a
+    /// complete reference.
+    func resolveRoot(of call: inout APICall, isWrite: Bool) async throws {
+        let slash = UInt8(ascii: "/")
+        let further =
+            call.argument.utf8.contains(slash) ? [] : call.subpath.prefix { !$0.contains(slash) }
+        let parts = [call.argument] + further.map { String(decoding: $0, as: UTF8.self) }
+        let found = try await resolve(
+            parts.joined(separator: "/"), allowingPath: !further.isEmpty,
+            Context(call, isWrite: isWrite))
+        call.argument = found.root.description
+        call.claim = found.claim?.id
+        call.subpath.removeFirst(further.count - found.path.utf8.split(separator: slash).count)
     }
 
-    /// - Parameter forWrite: Fail instead of resolving a name from state that may be stale.
-    func resolve(
-        _ text: String, owner: String?, token: TokenRecord?, in scope: Scope = .pinned,
-        forWrite: Bool = false
-    ) async throws -> CID {
-        let cidError: CIDError
+    func resolve(_ reference: String, allowingPath: Bool = false, _ context: Context) async throws
+        -> Resolution
+    {
+        let first = allowingPath ? String(reference.prefix { $0 != "/" }) : reference
+        var cidError: CIDError?
         do {
-            return try CID(text)
+            _ = try CID(first)
         } catch {
             cidError = error
         }
         // Another peer may have just acknowledged a newer version.
-        let isCurrent = await driver.catchUp(within: .seconds(2))
-        var found = try await versions(text, owner: owner, in: scope)
-        // A token that cannot list pins must not learn other owners' CIDs from their names.
-        if let token { found.removeAll { !token.maySee(ownedBy: $0.owner) } }
-        let name = "'\(text.prefix(255))'"
-        guard isCurrent || (!found.isEmpty && !forWrite) else {
-            throw Problem(
-                .unavailable,
-                "cannot resolve the name \(name): the replicated log is unreachable; retry or use the CID"
-            )
+        var isCurrent = true
+        if cidError != nil { isCurrent = await driver.catchUp(within: .seconds(2)) }
+        guard isCurrent || !context.isWrite else { throw Self.staleState(reference) }
+        let meanings: [Resolution]
+        do {
+            meanings = try await driver.read {
+                try $0.resolve(
+                    reference, owner: context.owner, for: context.token, allowingPath: allowingPath,
+                    in: context.scope)
+            }
+        } catch let error as ReferenceError {
+            guard isCurrent else { throw Self.staleState(reference) }
+            guard context.usesReleasedCodes, let cidError else {
+                throw Problem(error, resolving: reference, owner: context.owner)
+            }
+            throw Self.releasedProblem(error, first, cidError, owner: context.owner)
         }
-        guard let newest = found.first else {
-            let owned = owner.map { " of owner '\($0.prefix(255))'" } ?? ""
-            throw Problem(.badCID, "no pin\(owned) is named \(name), and it is \(cidError)")
-        }
-        let owners = Set(found.map { $0.owner ?? PinsetState.noOwner }).sorted()
-        guard owners.count == 1 else {
-            throw Problem(
-                .conflict,
-                "the name \(name) has several owners (\(owners.joined(separator: ", "))); select one "
-                    + "with --owner or ?owner=, or use the CID")
-        }
-        return newest.root
+        return meanings.count == 1 ? meanings[0] : try await choose(among: meanings, of: reference)
     }
 
-    /// The candidates, best first.
-    private func versions(_ name: String, owner: String?, in scope: Scope) async throws
-        -> [RootRecord]
+    /// Several prefixes of a path name datasets. Exactly one of them may have the next component.
+    private func choose(among meanings: [Resolution], of reference: String) async throws
+        -> Resolution
     {
-        try await driver.read { state -> [RootRecord] in
-            let pinned = state.versions(named: name, owner: owner)
-            if scope == .pinned { return pinned }
-            let all = state.removedVersions(named: name, owner: owner) + pinned
-            return scope == .removedFirst ? all : all.sorted { $0.isNewer(than: $1) }
+        try await makeReadable()
+        var possible: [Resolution] = []
+        for meaning in meanings where try await hasNextComponent(meaning) {
+            possible.append(meaning)
+        }
+        if possible.count == 1 { return possible[0] }
+        let shown = "'\(reference.prefix(1024))'"
+        guard !possible.isEmpty else {
+            let names = meanings.map { "'\($0.name ?? "")'" }.joined(separator: " and ")
+            throw Problem(.notFound, "\(shown) is in none of the datasets \(names)")
+        }
+        let choices = possible.map { meaning in
+            let (name, path) = (meaning.name ?? "", meaning.path.prefix(1024))
+            // A reference that has a version already cannot be made more specific.
+            let root = reference.contains("@") ? "\(meaning.root)" : "\(name)@\(VersionTag.latest)"
+            return "'\(root)\(path.isEmpty ? "" : "/")\(path)' for the dataset '\(name)'"
+        }
+        throw Problem(
+            .ambiguousReference, "\(shown) is ambiguous; use \(choices.joined(separator: ", or "))")
+    }
+
+    private func hasNextComponent(_ meaning: Resolution) async throws -> Bool {
+        guard let next = meaning.path.utf8.split(separator: UInt8(ascii: "/")).first else {
+            return true
+        }
+        do {
+            _ = try await reader.open(meaning.root).resolve([Array(next)], below: meaning.root)
+            return true
+        } catch is PathResolutionError {
+            return false
+        }
+    }
+
+    private static func staleState(_ reference: String) -> Problem {
+        Problem(
+            .unavailable,
+            "cannot resolve the name '\(reference.prefix(255))': the replicated log is unreachable; "
+                + "retry or use the CID")
+    }
+
+    private static func releasedProblem(
+        _ error: ReferenceError, _ name: String, _ cidError: CIDError, owner: String?
+    ) -> Problem {
+        let problem = Problem(error, resolving: name, owner: owner)
+        switch error {
+        case .unknown, .unknownVersion(_, .latest):
+            let owned = owner.map { " of owner '\($0.prefix(255))'" } ?? ""
+            return Problem(
+                .badCID, "no pin\(owned) is named '\(name.prefix(255))', and it is \(cidError)")
+        case .severalOwners: return Problem(.conflict, problem.message)
+        case .unknownVersion, .needsVersion3: return problem
+        }
+    }
+}
+
+extension Problem {
+    init(_ error: ReferenceError, resolving reference: String, owner: String?) {
+        switch error {
+        case .unknown:
+            let owned = owner.map { " of owner '\($0.prefix(255))'" } ?? ""
+            self.init(
+                .pinNotFound,
+                "'\(reference.prefix(255))' is not a CID and names no dataset\(owned); "
+                    + "`ingest-cli dataset ls` lists the datasets")
+        case .unknownVersion(let name, let selector):
+            let missing =
+                switch selector {
+                case .latest: "no version"
+                case .number(let number): "no version \(number)"
+                case .tag(let tag): "no version with the tag '\(tag)'"
+                }
+            self.init(
+                .pinNotFound,
+                "the dataset '\(name)' has \(missing); `ingest-cli versions` lists the versions, and "
+                    + "`ingest-cli dataset restore` undoes a removal")
+        case .severalOwners(let name, let owners):
+            self.init(
+                .ambiguousReference,
+                "the name '\(name)' has several owners (\(owners.joined(separator: ", "))); select "
+                    + "one with --owner or ?owner=, or use the CID")
+        case .needsVersion3(let name):
+            self.init(
+                .upgradeRequired,
+                "selecting a version of '\(name)' by number or tag requires cluster version 3; "
+                    + "upgrade all peers, or use the CID")
         }
     }
 }

@@ -12,29 +12,55 @@ import UploadService
 
 /// The commands of Kubo's RPC API that read content.
 struct KuboContentRoutes: Sendable {
-    let reader: BlockReader
+    var reader: BlockReader
+    let resolver: RootResolver
     let scratch: any ScratchSpace
     let metrics: DaemonMetrics
 
     var routes: [Route] {
         [
-            route("cat", cat), route("ls", list), route("get", get), route("dag/export", export),
-            route("block/get", block), route("block/stat", blockStatus),
+            route("cat") { try await $0.cat($1) }, route("ls") { try await $0.list($1) },
+            route("get") { try await $0.get($1) }, route("dag/export") { try await $0.export($1) },
+            route("block/get") { try await $0.block($1) },
+            route("block/stat") { try await $0.blockStatus($1) },
         ]
     }
 
     private func route(
         _ command: String,
-        _ handler: @escaping @Sendable (KuboReadParameters) async throws -> Response
+        _ handler: @escaping @Sendable (Self, KuboReadParameters) async throws -> Response
     ) -> Route {
         Route(
             .post, "/api/v0/" + command, scopes: [.read], availability: .withStaleState,
-            traits: .kuboErrors
+            traits: [.kuboErrors, .filtersByToken]
         ) { call in
-            var response = try await handler(KuboReadParameters(call.query()))
+            var confined = self
+            confined.reader = reader.confined(to: call.token)
+            var response = try await handler(confined, parameters(of: call))
             response.headers[.xContentTypeOptions] = "nosniff"
             return response.paced(on: call.context.channel.eventLoop)
         }
+    }
+
+    /// Replaces the names in the arguments by their roots.
+    private func parameters(of call: APICall) async throws -> KuboReadParameters {
+        var items = try call.query()
+        for (index, item) in items.enumerated() where item.name == "arg" {
+            do {
+                _ = try KuboReadParameters([item])
+            } catch is CIDError {
+                let text = item.value ?? ""
+                // What begins with a slash has a namespace such as /ipfs/.
+                let reference =
+                    text.hasPrefix("/")
+                    ? text.dropFirst().drop { $0 != "/" }.dropFirst() : text[...]
+                let found = try await resolver.resolve(
+                    String(reference), allowingPath: true, RootResolver.Context(call))
+                let path = found.path.isEmpty ? "" : "/" + found.path
+                items[index] = QueryItem(name: item.name, value: "\(found.root)\(path)")
+            }
+        }
+        return try KuboReadParameters(items)
     }
 
     /// `offset` and `length` apply to the concatenation of the files.

@@ -68,7 +68,7 @@ struct HealthMonitor: Sendable {
         observed.voters = try await listed
         observed.etcdStorage = try await storage ?? EtcdStorageStatus()
         observed.roots = try await driver.read { [offline = observed.offline] in
-            $0.survey(offline: offline)
+            $0.surveyNamingVersions(offline: offline)
         }
         if observed.codedShardCount > 0 || defaultErasure != nil {
             do {

@@ -13,8 +13,10 @@ struct APICall: Sendable {
     var token: TokenRecord?
     /// The value of the pattern's placeholder. For `{root}` it is a CID.
     var argument: String
-    /// The components that `{path*}` matched.
-    let subpath: [[UInt8]]
+    /// The components that `{path*}` or a second placeholder matched.
+    var subpath: [[UInt8]]
+    /// The version that a name in `{root}` was resolved to.
+    var claim: ClaimID?
     /// Another peer has authorized the request and passed it on.
     var isForwarded = false
 
@@ -22,9 +24,16 @@ struct APICall: Sendable {
         PinCaller(token: token?.owner, isAdmin: token?.isAdmin ?? true)
     }
 
+    var secondArgument: String { String(decoding: subpath.first ?? [], as: UTF8.self) }
+
     func cid() throws -> CID { try CID(argument) }
 
     func query() throws -> [QueryItem] { try QueryString.parse(target.query) }
+
+    /// The `owner` parameter, which selects among datasets with the same name.
+    func selectedOwner() throws -> String? {
+        try query().first { $0.name == "owner" && $0.value != "" }?.value
+    }
 
     /// Reads a body of at most 1 MiB.
     func body() async throws -> [UInt8] {

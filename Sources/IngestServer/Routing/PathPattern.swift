@@ -1,7 +1,8 @@
 /// A route's path, such as `/ipfs/{root}/{path*}`. It matches bytes: file names need not be text.
 ///
 /// `{name}` matches one component, and a final `{name*}` any number of them. `{root}` is a CID or
-/// a pin name, which is resolved before the handler runs.
+/// a reference to a version, which is resolved before the handler runs. The component of a second
+/// placeholder is returned as the subpath.
 struct PathPattern: Equatable, Sendable {
     private enum Segment: Equatable {
         case literal([UInt8])
@@ -20,7 +21,7 @@ struct PathPattern: Equatable, Sendable {
             if word.hasSuffix("*}") { return .subpath }
             return word.hasPrefix("{") ? .argument : .literal(Array(word.utf8))
         }
-        precondition(parsed.count { $0 == .argument } <= 1, "\(text) has several arguments")
+        precondition(parsed.count { $0 == .argument } <= 2, "\(text) has too many arguments")
         precondition(!parsed.dropLast().contains(.subpath), "\(text) continues after its subpath")
         segments = parsed
         hasRoot = words.contains("{root}")
@@ -35,7 +36,7 @@ struct PathPattern: Equatable, Sendable {
 
     /// The values of the placeholders, or `nil` if the path does not match.
     func match(_ path: [[UInt8]]) -> (argument: String, subpath: [[UInt8]])? {
-        var argument = ""
+        var values: [[UInt8]] = []
         var rest = path[...]
         for segment in segments {
             switch segment {
@@ -43,12 +44,15 @@ struct PathPattern: Equatable, Sendable {
                 guard rest.popFirst() == bytes else { return nil }
             case .argument:
                 guard let component = rest.popFirst() else { return nil }
-                argument = String(decoding: component, as: UTF8.self)
+                values.append(component)
             case .subpath:
-                return (argument, Array(rest))
+                if values.isEmpty { values.append([]) }
+                values += rest
+                rest = []
             }
         }
-        return rest.isEmpty ? (argument, []) : nil
+        guard rest.isEmpty else { return nil }
+        return (String(decoding: values.first ?? [], as: UTF8.self), Array(values.dropFirst()))
     }
 
     /// From left to right, a literal precedes an argument, which precedes a subpath.

@@ -4,7 +4,21 @@ import Pinset
 import ShardPlanner
 
 extension DatasetDocument {
-    init(_ record: RootRecord, in state: PinsetState, offline: Set<PeerID>) {
+    /// Describes a version by its own policy; `nil` once its root has been deleted.
+    init?(_ claim: Claim, in state: PinsetState, offline: Set<PeerID>) {
+        guard let own = state.record(of: claim, withOwnPolicy: true),
+            let stored = state.storedRoot(claim.root)
+        else { return nil }
+        self.init(own, describing: claim, in: state, offline: offline)
+        // Replicas that another claim needs are not surplus.
+        guard shards.overReplicated > 0 else { return }
+        shards.overReplicated = state.census(of: stored, offline: offline).overReplicated
+    }
+
+    /// - Parameter claim: The one that `record` shows; `nil` before cluster version 3.
+    init(
+        _ record: RootRecord, describing claim: Claim?, in state: PinsetState, offline: Set<PeerID>
+    ) {
         let policy = record.options.policy
         let coded = policy.erasure.map { RedundancyDocument(erasure: $0.description) }
         let census = state.census(of: record, offline: offline)
@@ -16,6 +30,9 @@ extension DatasetDocument {
                     replicasMin: policy.replicationMin, replicasMax: policy.replicationMax),
             health: census.health.rawValue, shards: HealthReport.ShardCounts(census))
         owner = record.owner
+        ownerName = state.ownerName(record.owner)
+        version = claim?.version?.number
+        tags = claim?.version?.tags
         expireAt = record.options.expireAt.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) }
         isPrunable = !record.isShared && !record.hasOtherNames
         let sizes = state.sizes(of: record)

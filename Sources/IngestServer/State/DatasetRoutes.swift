@@ -8,19 +8,23 @@ import Pinset
 /// Sizes, redundancy and health per root, at a cost that does not depend on the number of shards.
 struct DatasetRoutes: Sendable {
     private static let pageLimit = 1_000
-    /// Roots that are described while the log waits.
-    private static let rootsPerRead = 100
 
     let views: StateViews
     let liveness: LivenessMonitor
 
     var routes: [Route] {
         [
-            Route(.get, "/datasets", scopes: [.read, .ingest]) { try await list($0) },
-            Route(.get, "/datasets/{root}", scopes: [.read, .ingest]) {
+            Route(.get, "/datasets", scopes: [.read, .ingest, .manage], traits: .filtersByToken) {
+                try await list($0)
+            },
+            Route(
+                .get, "/datasets/{root}", scopes: [.read, .ingest, .manage], traits: .filtersByToken
+            ) {
                 try .json(await dataset($0))
             },
-            Route(.get, "/overview", scopes: [.read]) { try .json(await overview($0)) },
+            Route(.get, "/overview", scopes: [.read], traits: .filtersByToken) {
+                try .json(await overview($0))
+            },
         ]
     }
 
@@ -29,26 +33,27 @@ struct DatasetRoutes: Sendable {
         for item in items { try item.require(oneOf: ["name", "owner", "limit", "after"]) }
         var query = ListQuery(types: [.meta], limit: Self.pageLimit)
         try query.read(items)
-        if let token = call.token, !token.mayListAllPins {
-            guard [token.owner, token.name].contains(query.owner ?? token.owner) else {
+        query.token = call.token
+        if let token = call.token, token.scopes.isDisjoint(with: [.read, .admin]) {
+            guard [token.owner, token.id, token.name].contains(query.owner ?? token.owner) else {
                 throw Problem(
                     .forbidden, "listing the datasets of another owner requires the read scope")
             }
             query.owner = token.owner
         }
-        let view = try await views.open()
+        let view = try await views.open(for: call)
         let page = try await view.read { [query] in query.page(in: $0) }
-        var response = try Response.lines(await documents(of: page.pins.map(\.root), in: view))
+        var response = try Response.lines(
+            await documents(of: page.pins.map(\.root), in: view, selectedBy: query))
         response.headers[.nextPage] = page.next?.description
         return response
     }
 
     private func dataset(_ call: APICall) async throws -> DatasetDocument {
         let cid = try call.cid()
-        let view = try await views.open(ViewQuery(call.query(), accepting: ["owner", "without"]))
-        guard let found = try await documents(of: [cid], in: view).first,
-            call.token?.maySee(ownedBy: found.owner) != false
-        else {
+        let view = try await views.open(
+            ViewQuery(call.query(), accepting: ["owner", "without"]), for: call)
+        guard let found = try await documents(of: [cid], in: view).first else {
             throw Problem(
                 .pinNotFound, "\(cid) is not a pinned root; GET /datasets lists the roots")
         }
@@ -57,7 +62,7 @@ struct DatasetRoutes: Sendable {
 
     private func overview(_ call: APICall) async throws -> OverviewDocument {
         let query = try ViewQuery(call.query(), accepting: ["at", "without", "search", "include"])
-        let view = try await views.open(query)
+        let view = try await views.open(query, for: call)
         let (index, time, current) = try await view.read {
             ($0.appliedIndex, $0.logTime, $0.survey(offline: view.offline))
         }
@@ -86,18 +91,26 @@ struct DatasetRoutes: Sendable {
             roots: survey.rootCounts, shards: HealthReport.ShardCounts(survey.shards))
     }
 
-    /// Skips roots that are no longer pinned.
-    private func documents(of roots: [CID], in view: StateView) async throws -> [DatasetDocument] {
-        let offline = view.unreadable
-        var documents: [DatasetDocument] = []
-        for start in stride(from: 0, to: roots.count, by: Self.rootsPerRead) {
-            let slice = roots[start...].prefix(Self.rootsPerRead)
-            documents += try await view.read { state -> [DatasetDocument] in
-                slice.compactMap { state.root($0) }.map {
-                    DatasetDocument($0, in: state, offline: offline)
-                }
+    /// Skips roots that are no longer pinned, or that the view's token may not see.
+    ///
+    /// - Parameter query: Its name and owner select the claim that describes each root.
+    private func documents(of roots: [CID], in view: StateView, selectedBy query: ListQuery? = nil)
+        async throws -> [DatasetDocument]
+    {
+        let (offline, token) = (view.unreadable, view.token)
+        return try await view.describe(roots) { cid, state -> DatasetDocument? in
+            if let named = state.liveClaim(view.claim, on: cid, seenBy: token) {
+                return DatasetDocument(named, in: state, offline: offline)
             }
+            guard let root = state.root(cid, seenBy: token) else { return nil }
+            let claim = state.displayedClaim(
+                on: root.root, named: query?.name, owner: query?.owner, seenBy: token)
+            if state.hasClaims, claim == nil { return nil }
+            if let claim, query?.name != nil {
+                return DatasetDocument(claim, in: state, offline: offline)
+            }
+            let record = claim.flatMap { state.record(of: $0) } ?? root
+            return DatasetDocument(record, describing: claim, in: state, offline: offline)
         }
-        return documents
     }
 }

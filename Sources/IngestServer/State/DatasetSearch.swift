@@ -2,7 +2,7 @@ import Foundation
 import Multiformats
 import Pinset
 
-/// Selects roots by parts of their names and CIDs, or by the complete CID of one of their shards.
+/// Selects roots by parts of any of their names and CIDs, or by the complete CID of one of their shards.
 struct DatasetSearch: Sendable {
     private static let rootsPerRead = 2_000
     /// Shorter words would match most CIDs by chance.
@@ -21,28 +21,44 @@ struct DatasetSearch: Sendable {
     func roots(in view: StateView, preferring preferred: [CID], limit: Int) async throws -> [CID] {
         var seen: Set<CID> = []
         if let cid {
-            let roots = try await view.read { $0.pins(for: cid).map(\.root) }
+            let roots = try await view.read { state in
+                state.pins(for: cid).map(\.root).filter {
+                    state.root($0, seenBy: view.token) != nil
+                }
+            }
             return Array(roots.filter { seen.insert($0).inserted }.prefix(limit))
         }
         var found: [CID] = []
-        var batch = try await view.read { state in preferred.compactMap { state.root($0) } }
+        var batch = try await view.describe(preferred) { cid, state in
+            state.root(cid).flatMap { matches($0, in: state, seenBy: view.token) ? $0.root : nil }
+        }
+        var isComplete = false
         var cursor: CID?
-        repeat {
-            found += batch.filter { matches($0) && seen.insert($0.root).inserted }.map(\.root)
-            if found.count >= limit { break }
-            batch = try await view.read { [cursor] in
-                $0.roots(after: cursor, limit: Self.rootsPerRead)
+        while true {
+            found += batch.filter { seen.insert($0).inserted }
+            if found.count >= limit || isComplete { return Array(found.prefix(limit)) }
+            (batch, cursor) = try await view.read { [cursor] state in
+                let page = state.roots(after: cursor, limit: Self.rootsPerRead)
+                let matching = page.filter { matches($0, in: state, seenBy: view.token) }
+                return (matching.map(\.root), page.last?.root)
             }
-            cursor = batch.last?.root
-        } while cursor != nil
-        return Array(found.prefix(limit))
+            isComplete = cursor == nil
+        }
     }
 
-    private func matches(_ record: RootRecord) -> Bool {
-        words.allSatisfy { word in
-            record.options.name.lowercased().contains(word)
-                || word.count >= Self.shortestCIDPart
-                    && record.root.description.lowercased().contains(word)
+    private func matches(_ record: RootRecord, in state: PinsetState, seenBy token: TokenRecord?)
+        -> Bool
+    {
+        let all =
+            state.hasClaims
+            ? state.claims(on: record.root).filter(\.isLive).map(\.options) : [record.options]
+        return all.contains { options in
+            token?.maySee(options) != false
+                && words.allSatisfy { word in
+                    options.name.lowercased().contains(word)
+                        || word.count >= Self.shortestCIDPart
+                            && record.root.description.lowercased().contains(word)
+                }
         }
     }
 }

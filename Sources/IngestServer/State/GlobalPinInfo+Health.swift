@@ -5,8 +5,10 @@ import ShardPlanner
 
 extension GlobalPinInfo {
     /// Describes a pin's health and its status on each member, in ipfs-cluster's terms.
-    init(_ pin: PinRecord, in state: PinsetState, offline: Set<PeerID>) {
-        let root = state.root(pin.root)
+    ///
+    /// - Parameter claim: A version whose own policy decides the health.
+    init(_ pin: PinRecord, as claim: ClaimID? = nil, in state: PinsetState, offline: Set<PeerID>) {
+        let root = state.root(pin.root, as: claim, seenBy: nil)
         var census = ShardCensus()
         var (held, corrupt): ([PeerID: Int], [PeerID: Int]) = ([:], [:])
         switch (pin.type, root) {
@@ -61,6 +63,7 @@ extension GlobalPinInfo {
             allocations: pin.allocations.map(\.description), origins: pin.origins, created: created,
             metadata: pin.metadata.dictionary, peerMap: peerMap)
         health = census.health.rawValue
+        ownerName = state.ownerName(pin.metadata[PinMetadata.ownerKey])
         erasure = pin.erasure?.description
         size = state.root(pin.cid).map { UInt64(clamping: $0.contentByteCount) }
         replicationFactorMin = pin.replicationFactorMin

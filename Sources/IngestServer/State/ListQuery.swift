@@ -15,6 +15,8 @@ struct ListQuery: Sendable {
     var cids: [CID]?
     var name: String?
     var owner: String?
+    /// The list omits what this token may not see.
+    var token: TokenRecord?
     /// Only what was removed and can be brought back.
     var isRemoved = false
     private let maximumLimit: Int
@@ -26,7 +28,7 @@ struct ListQuery: Sendable {
     }
 
     func page(in state: PinsetState) -> PinPage {
-        state.pins(of: types, named: name, owner: owner, after: after, limit: limit)
+        state.pins(of: types, named: name, owner: owner, seenBy: token, after: after, limit: limit)
     }
 
     mutating func read(_ query: [QueryItem]) throws {
@@ -49,11 +51,7 @@ struct ListQuery: Sendable {
                 }
                 (limit, hasLimit) = (number, true)
             case "after":
-                guard let cursor = PinCursor(value) else {
-                    throw Problem(
-                        .badParameter,
-                        "after '\(value.prefix(80))' is not a cursor from X-Next-After")
-                }
+                guard let cursor = PinCursor(value) else { throw Problem.badCursor(value) }
                 after = cursor
             case "cids":
                 cids = try value.split(separator: ",").map { try CID(String($0)) }
@@ -89,5 +87,11 @@ struct ListQuery: Sendable {
             }
         }
         return types
+    }
+}
+
+extension Problem {
+    static func badCursor(_ text: String) -> Problem {
+        Problem(.badParameter, "after '\(text.prefix(80))' is not a cursor from X-Next-After")
     }
 }

@@ -6,20 +6,29 @@ protocol OwnedDocument {
     var name: String { get set }
     var metadata: [String: String] { get set }
     var origins: [String] { get set }
+
+    /// Clears further fields that identify the owner.
+    mutating func removeOwnerDetails()
 }
 
 extension OwnedDocument {
     /// Omits the name, metadata and origins if the token may not see them.
     func redacted(for token: TokenRecord?) -> Self {
-        guard token?.maySee(ownedBy: metadata[PinMetadata.ownerKey]) == false else { return self }
+        let owner = metadata[PinMetadata.ownerKey]
+        guard token?.maySee(name: name, owner: owner) == false else { return self }
         var document = self
         document.name = ""
         document.metadata = [:]
         document.origins = []
+        document.removeOwnerDetails()
         return document
     }
+
+    mutating func removeOwnerDetails() {}
 }
 
 extension PinDocument: OwnedDocument {}
 
-extension GlobalPinInfo: OwnedDocument {}
+extension GlobalPinInfo: OwnedDocument {
+    mutating func removeOwnerDetails() { ownerName = nil }
+}

@@ -13,15 +13,19 @@ struct PinStatusRoutes: Sendable {
 
     var routes: [Route] {
         [
-            Route(.get, "/pins", scopes: [.read]) { try await pins($0) },
-            Route(.get, "/pins/{root}", scopes: [.read]) { try .json(await pinInfo($0.cid())) },
-            Route(.post, "/pins/recover", scopes: [.read], label: "/pins") { call in
+            Route(.get, "/pins", scopes: [.read], traits: .filtersByToken) { try await pins($0) },
+            Route(.get, "/pins/{root}", scopes: [.read], traits: .filtersByToken) {
+                try .json(await pinInfo($0.cid(), for: $0))
+            },
+            Route(.post, "/pins/recover", scopes: [.read], traits: .filtersByToken, label: "/pins")
+            { call in
                 // A read token may call this route, but must not cause work.
                 if call.token?.scopes.isDisjoint(with: [.ingest, .admin]) != true { startRepair() }
                 return try await pins(call)
             },
-            Route(.post, "/pins/{root}/recover", scopes: [.ingest]) { call in
-                let info = try await pinInfo(call.cid())
+            Route(.post, "/pins/{root}/recover", scopes: [.ingest], traits: .filtersByToken) {
+                call in
+                let info = try await pinInfo(call.cid(), for: call)
                 startRepair()
                 return try .json(info.redacted(for: call.token))
             },
@@ -32,9 +36,10 @@ struct PinStatusRoutes: Sendable {
         let query = try call.query()
         var reader = ListQuery(types: [.meta], limit: ListQuery.pageLimit)
         try reader.read(query)
+        reader.token = call.token
         if let cids = reader.cids {
             var infos: [GlobalPinInfo] = []
-            for cid in cids { infos.append(try await pinInfo(cid, isWanted: false)) }
+            for cid in cids { infos.append(try await pinInfo(cid, for: call, isWanted: false)) }
             return try .lines(infos)
         }
         let (types, errors) = (reader.types, Self.errorStates(in: query))
@@ -57,11 +62,15 @@ struct PinStatusRoutes: Sendable {
     }
 
     /// - Parameter isWanted: It is an error that there is no such pin.
-    private func pinInfo(_ cid: CID, isWanted: Bool = true) async throws -> GlobalPinInfo {
+    private func pinInfo(_ cid: CID, for call: APICall, isWanted: Bool = true) async throws
+        -> GlobalPinInfo
+    {
         let offline = try await monitor.offlinePeers()
         let (info, names) = try await driver.read { state in
             (
-                state.pins(for: cid).first.map { GlobalPinInfo($0, in: state, offline: offline) },
+                state.pin(for: cid, as: call.claim, seenBy: call.token).map {
+                    GlobalPinInfo($0, as: call.claim, in: state, offline: offline)
+                },
                 state.members.map { ($0.peer, $0.name) }
             )
         }

@@ -16,7 +16,7 @@ struct ShardRoutes: Sendable {
     var routes: [Route] {
         [
             Route(.get, "/shards", scopes: [.read]) { _ in try .lines(await shardTables()) },
-            Route(.get, "/shards/{root}", scopes: [.read]) {
+            Route(.get, "/shards/{root}", scopes: [.read], traits: .filtersByToken) {
                 try .json(await shardTable($0))
             },
             Route(.get, "/shards/{cid}/why", scopes: [.read]) {
@@ -66,7 +66,7 @@ struct ShardRoutes: Sendable {
         let names = ["at", "without", "from", "limit"]
         let query = try ViewQuery(call.query().filter { names.contains($0.name) }, accepting: names)
         let cid = try call.cid()
-        let table = try await views.open(query).shardTable(
+        let table = try await views.open(query, for: call).shardTable(
             of: cid, from: query.from, limit: query.limit)
         guard let table else {
             throw Problem(.pinNotFound, "\(cid) is not a pinned root; GET /pins lists the roots")

@@ -17,7 +17,7 @@ extension StateView {
                 first + shards.count, min(limit - shards.count, Self.shardsPerRead)
             )
             let slice = try await read { state in
-                state.root(cid).map {
+                state.root(cid, as: claim, seenBy: token).map {
                     ShardTable($0, from: start, limit: count, in: state, offline: unreadable)
                 }
             }

@@ -10,7 +10,7 @@ struct StateViews: Sendable {
     let history: any StateHistory
     let monitor: HealthMonitor
 
-    func open(_ query: ViewQuery? = nil) async throws -> StateView {
+    func open(_ query: ViewQuery? = nil, for call: APICall? = nil) async throws -> StateView {
         var view: StateView
         if let index = query?.at {
             let past = try await history.state(at: index)
@@ -18,6 +18,7 @@ struct StateViews: Sendable {
         } else {
             view = StateView(driver: driver, past: nil, offline: try await monitor.offlinePeers())
         }
+        (view.token, view.claim) = (call?.token, call?.claim)
         guard let names = query?.without, !names.isEmpty else { return view }
         let members = try await driver.read { $0.members } + (view.past?.members ?? [])
         for name in names { view.failed.insert(try Self.peer(name, among: members)) }
@@ -41,11 +42,17 @@ struct StateViews: Sendable {
 
 /// The current or a past state, with the peers that cannot be read in it.
 struct StateView: Sendable {
+    /// Roots that are described while the log waits.
+    private static let itemsPerRead = 100
+
     let driver: any ReplicatedState
     let past: PinsetState?
     let offline: Set<PeerID>
     /// Peers whose failure the request previews.
     var failed: Set<PeerID> = []
+    /// Roots are described as this token sees them, or as this version if it is one of theirs.
+    var token: TokenRecord?
+    var claim: ClaimID?
 
     var unreadable: Set<PeerID> { offline.union(failed) }
 
@@ -56,6 +63,18 @@ struct StateView: Sendable {
         try Task.checkCancellation()
         if let past { return try body(past) }
         return try await driver.read(.plain, body)
+    }
+
+    /// Describes items in short reads, and skips those for which `body` returns `nil`.
+    func describe<Item: Sendable, Document: Sendable>(
+        _ items: [Item], _ body: @Sendable (Item, PinsetState) -> Document?
+    ) async throws -> [Document] {
+        var documents: [Document] = []
+        for start in stride(from: 0, to: items.count, by: Self.itemsPerRead) {
+            let slice = items[start...].prefix(Self.itemsPerRead)
+            documents += try await read { state in slice.compactMap { body($0, state) } }
+        }
+        return documents
     }
 
     func peerDocuments(_ liveness: LivenessMonitor) async throws -> [PeerDocument] {

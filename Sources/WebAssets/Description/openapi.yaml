@@ -14,6 +14,7 @@ tags:
   - {name: uploads, description: Resumable uploads}
   - {name: content, description: Content retrieval and receipts}
   - {name: pins, description: Pin management}
+  - {name: datasets, description: 'Datasets, versions, tags and retention'}
   - {name: shards, description: Shard placement}
   - {name: peers, description: Cluster membership}
   - {name: service, description: Administration and monitoring}
@@ -350,7 +351,7 @@ paths:
       - name: cid
         in: path
         required: true
-        description: A CID, or a pin name, which refers to its newest version. Under /ipfs/ it may be followed by a path.
+        description: A CID, a dataset name for its newest version, NAME@7 or NAME@TAG. Under /ipfs/ it may be followed by a path.
         schema: {type: string, examples: [bafkreifzjut3te7nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e]}
       - &owner {name: owner, in: query, description: 'Owner of the pin name: a token ID, a token name or none', schema: {type: string}}
     get:
@@ -426,7 +427,8 @@ paths:
         With update=true, the given options and meta-KEY=VALUE entries replace those of the pin. Otherwise they must
         match the pin, and the X-Pin-Restored response header reports whether a removal was undone. Shards are
         converted in the background to a new erasure code, or back to replicas if a replication factor is given.
-      security: [{token: [ingest]}]
+        A name addresses one version. A CID addresses the caller's claims on the root, and an admin's update all of them.
+      security: [{token: [ingest]}, {token: [manage]}]
       parameters:
         - {name: fetch, in: query, description: 'Queue a job that fetches the DAG from pin.sources and pins it', schema: {type: boolean, default: false}}
         - {name: base, in: query, description: 'With fetch=true: CID or name of a root whose blocks are reused', schema: {type: string}}
@@ -458,8 +460,11 @@ paths:
     delete:
       tags: [pins]
       operationId: removePin
-      summary: Remove a root and the shards that no other root uses.
-      security: [{token: [admin]}]
+      summary: Remove a version by name, or the claims on a root by CID.
+      description: >-
+        By CID an admin removes all claims, and a manage token those of its owner. The X-Pin-Claims response header
+        has their number. A root and its shards are deleted with the last claim.
+      security: [{token: [manage]}]
       parameters: [{name: keep-for, in: query, description: 'How long the root can still be restored, e.g. 24h', schema: {type: string}}]
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
   /pins/{cid}/recover:
@@ -668,7 +673,7 @@ paths:
       tags: [pins]
       operationId: datasets
       summary: List pinned roots with their sizes, redundancy and health. Without the read scope, only those that the token owns.
-      security: [{token: [read]}, {token: [ingest]}]
+      security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
       parameters:
         - {name: name, in: query, description: 'List the versions with this name, newest first', schema: {type: string}}
         - *owner
@@ -686,7 +691,7 @@ paths:
       tags: [pins]
       operationId: dataset
       summary: Get the sizes, redundancy and health of a root.
-      security: [{token: [read]}, {token: [ingest]}]
+      security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
       parameters:
         - &without {name: without, in: query, description: 'Comma-separated IDs or names of peers to treat as failed', schema: {type: string}}
       responses:
@@ -695,6 +700,218 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/Dataset'}}}
         4XX: *failure
         5XX: *unable
+  /resolve:
+    get:
+      tags: [datasets]
+      operationId: resolve
+      summary: Resolve a CID, NAME, NAME@7, NAME@TAG or NAME@latest to a root.
+      security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
+      parameters:
+        - {name: ref, in: query, required: true, schema: {type: string}}
+        - *owner
+        - {name: path, in: query, description: 'The reference may end in a path below the root', schema: {type: boolean, default: false}}
+        - {name: scope, in: query, description: 'Whether removed versions count', schema: {enum: [pinned, removed-first, any], default: pinned}}
+      responses:
+        "200":
+          description: The meaning of the reference.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Resolution'}}}
+        4XX: *failure
+        5XX: *unable
+  /catalog:
+    get:
+      tags: [datasets]
+      operationId: catalog
+      summary: List the datasets that the token may see, by name. All /catalog paths require cluster version 3.
+      security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
+      parameters:
+        - *owner
+        - {name: removed, in: query, description: 'List the datasets that have restorable versions or no live one', schema: {type: boolean, default: false}}
+        - &catalogLimit {name: limit, in: query, description: 'Page size', schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
+        - &catalogAfter {name: after, in: query, description: 'Pagination cursor from the X-Next-After response header', schema: {type: string}}
+      responses:
+        "200":
+          description: One CatalogEntry per line.
+          content: {application/json: {}}
+        4XX: *failure
+        5XX: *unable
+  /catalog/{name}:
+    parameters: &datasetName
+      - &datasetSegment {name: name, in: path, required: true, description: 'The dataset name as one percent-encoded segment', schema: {type: string}}
+      - *owner
+    get:
+      tags: [datasets]
+      operationId: catalogEntry
+      summary: Get a dataset with its policy, tags and newest version.
+      security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
+      parameters:
+        - {name: own, in: query, description: 'Consider only the dataset of the caller', schema: {type: boolean, default: false}}
+      responses:
+        "200": &catalogEntry
+          description: The dataset.
+          content: {application/json: {schema: {$ref: '#/components/schemas/CatalogEntry'}}}
+        4XX: *failure
+        5XX: *unable
+    post:
+      tags: [datasets]
+      operationId: setDatasetPolicy
+      summary: Change the policy of a dataset and apply it to all versions.
+      description: >-
+        Omitted options keep their values, and a count of 0 turns a retention rule off. meta-KEY=VALUE sets metadata.
+        Changing retention requires the manage scope.
+      security: [{token: [ingest]}, {token: [manage]}]
+      parameters:
+        - {name: replication-min, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
+        - {name: replication-max, in: query, schema: {type: integer, minimum: -1, maximum: 1000}}
+        - *erasure
+        - *erasureMin
+        - {name: user-allocations, in: query, description: 'Comma-separated peer IDs', schema: {type: string}}
+        - {name: shard-size, in: query, description: 'For later versions; 0 stores a single shard', schema: {type: [integer, string], minimum: 0}}
+        - {name: unset, in: query, description: 'Options to clear: user-allocations or meta-KEY', schema: {type: array, items: {type: string}}}
+        - &keepLast {name: keep-last, in: query, description: 'Keep this many of the newest versions', schema: {type: integer, minimum: 0}}
+        - &keepDaily {name: keep-daily, in: query, description: 'Keep the newest version of this many days that have one', schema: {type: integer, minimum: 0}}
+        - &keepWeekly {name: keep-weekly, in: query, description: 'Likewise for weeks', schema: {type: integer, minimum: 0}}
+        - &keepMonthly {name: keep-monthly, in: query, description: 'Likewise for months', schema: {type: integer, minimum: 0}}
+        - {name: retention, in: query, description: 'Remove all retention rules', schema: {enum: ['off']}}
+      responses: {"200": *catalogEntry, 4XX: *failure, 5XX: *unable}
+    delete:
+      tags: [datasets]
+      operationId: removeDataset
+      summary: Remove a dataset with all its versions.
+      security: [{token: [manage]}]
+      parameters:
+        - &keepFor {name: keep-for, in: query, description: 'How long the removal can be undone, e.g. 24h. Without it the deletion is immediate', schema: {type: string}}
+      responses:
+        "200": &catalogVersions
+          description: One CatalogVersion per line, newest first.
+          content: {application/json: {}}
+        4XX: *failure
+        5XX: *unable
+  /catalog/{name}/rename:
+    parameters: *datasetName
+    post:
+      tags: [datasets]
+      operationId: renameDataset
+      summary: Rename a dataset.
+      security: [{token: [ingest]}, {token: [manage]}]
+      parameters:
+        - {name: to, in: query, required: true, schema: {type: string, maxLength: 255}}
+      responses: {"200": *catalogEntry, 4XX: *failure, 5XX: *unable}
+  /catalog/{name}/transfer:
+    parameters: *datasetName
+    post:
+      tags: [datasets]
+      operationId: transferDataset
+      summary: Give a dataset to another owner.
+      security: [{token: [admin]}]
+      parameters:
+        - {name: to, in: query, required: true, description: 'The name or ID of the owner', schema: {type: string}}
+      responses: {"200": *catalogEntry, 4XX: *failure, 5XX: *unable}
+  /catalog/{name}/restore:
+    parameters: *datasetName
+    post:
+      tags: [datasets]
+      operationId: restoreDataset
+      summary: Undo the last removal in a dataset, such as a whole prune.
+      security: [{token: [ingest]}, {token: [manage]}]
+      responses: {"200": *catalogVersions, 4XX: *failure, 5XX: *unable}
+  /catalog/{name}/prune:
+    parameters: *datasetName
+    post:
+      tags: [datasets]
+      operationId: pruneDataset
+      summary: Remove the versions that retention rules do not keep.
+      description: >-
+        Without keep-last, keep-daily, keep-weekly or keep-monthly, the rules of the policy apply. Every line has `kept`
+        and `reasons`. The request fails with 409 if every version that the rules keep is unavailable. Only a dry run is
+        possible without the manage scope.
+      security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
+      parameters:
+        - *keepLast
+        - *keepDaily
+        - *keepWeekly
+        - *keepMonthly
+        - *keepFor
+        - {name: dry-run, in: query, schema: {type: boolean, default: false}}
+      responses: {"200": *catalogVersions, 4XX: *failure, 5XX: *unable}
+  /catalog/{name}/versions:
+    parameters: *datasetName
+    get:
+      tags: [datasets]
+      operationId: datasetVersions
+      summary: List the versions of a dataset.
+      security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
+      parameters:
+        - {name: removed, in: query, description: 'List the restorable versions instead of the live ones', schema: {type: boolean, default: false}}
+        - *catalogLimit
+        - *catalogAfter
+      responses: {"200": *catalogVersions, 4XX: *failure, 5XX: *unable}
+    post:
+      tags: [datasets]
+      operationId: addDatasetVersion
+      summary: Add a root that is already pinned as the newest version.
+      description: >-
+        Takes the pin and version parameters of /add, and creates the dataset if necessary.
+      security: [{token: [ingest]}]
+      parameters:
+        - {name: root, in: query, required: true, description: 'A CID that the token may see', schema: {type: string}}
+        - *message
+        - *ifVersion
+        - *batch
+        - *versionNumber
+        - *versionCreated
+        - *cidOptions
+      responses:
+        "200": &catalogVersion
+          description: The version.
+          content: {application/json: {schema: {$ref: '#/components/schemas/CatalogVersion'}}}
+        4XX: *failure
+        5XX: *unable
+  /catalog/{name}/versions/{version}:
+    parameters: &datasetVersion
+      - *datasetSegment
+      - {name: version, in: path, required: true, description: 'A number, a tag or latest', schema: {type: string}}
+      - *owner
+    get:
+      tags: [datasets]
+      operationId: datasetVersion
+      summary: Get a live or restorable version.
+      security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
+      responses: {"200": *catalogVersion, 4XX: *failure, 5XX: *unable}
+    delete:
+      tags: [datasets]
+      operationId: removeDatasetVersion
+      summary: Remove a version.
+      security: [{token: [manage]}]
+      parameters:
+        - *keepFor
+      responses: {"200": *catalogVersion, 4XX: *failure, 5XX: *unable}
+  /catalog/{name}/versions/{version}/restore:
+    parameters: *datasetVersion
+    post:
+      tags: [datasets]
+      operationId: restoreDatasetVersion
+      summary: Restore a removed version.
+      security: [{token: [ingest]}, {token: [manage]}]
+      responses: {"200": *catalogVersion, 4XX: *failure, 5XX: *unable}
+  /catalog/{name}/tags/{tag}:
+    parameters:
+      - *datasetSegment
+      - {name: tag, in: path, required: true, schema: {type: string, maxLength: 64}}
+      - *owner
+    put:
+      tags: [datasets]
+      operationId: tagVersion
+      summary: Tag a version, which makes it permanent and protects it from removal.
+      security: [{token: [ingest]}, {token: [manage]}]
+      parameters:
+        - {name: version, in: query, description: 'A number, a tag or latest', schema: {type: string, default: latest}}
+      responses: {"200": *catalogVersion, 4XX: *failure, 5XX: *unable}
+    delete:
+      tags: [datasets]
+      operationId: untagVersion
+      summary: Remove a tag.
+      security: [{token: [manage]}]
+      responses: {"200": *catalogVersion, 4XX: *failure, 5XX: *unable}
   /entries/{cid}:
     parameters: *cid
     get:
@@ -1260,6 +1477,7 @@ components:
         replication_factor_min: {type: integer}
         replication_factor_max: {type: integer}
         erasure: {type: string}
+        owner_name: {type: string}
         peer_map: {type: object, additionalProperties: {type: object, required: [peername, status]}}
     Peer:
       type: object
@@ -1346,7 +1564,46 @@ components:
         shards: {type: object, required: [total, unavailable, under_replicated, over_replicated], description: Also has misplaced if any shard is.}
         shards_by_peer: {type: object, additionalProperties: {type: integer}}
         tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
-        prunable: {type: boolean, description: False if the root was also added under another name or token.}
+        prunable: {type: boolean, description: 'False if the root is tagged, or also belongs to another dataset, pin or owner.'}
+        owner_name: {type: string}
+        version: {type: integer, description: Absent for a pin without a name.}
+        tags: {type: array, items: {type: string}}
+    CatalogEntry:
+      type: object
+      required: [name, created, policy, versions, removed_versions, tags]
+      properties:
+        owner: {type: string}
+        owner_name: {type: string}
+        policy:
+          type: object
+          description: What new versions inherit. An absent option has the daemon's default.
+          required: [allocations, metadata]
+          properties:
+            redundancy: {type: object, properties: {erasure: {type: string}, replicas_min: {type: integer}, replicas_max: {type: integer}}}
+            shard_size: {type: integer}
+            retention: {type: object, required: [keep_last, keep_daily, keep_weekly, keep_monthly]}
+        versions: {type: integer, description: The number of live versions.}
+        tags: {type: object, additionalProperties: {type: integer}, description: The version of each tag.}
+        latest: {$ref: '#/components/schemas/CatalogVersion'}
+    CatalogVersion:
+      type: object
+      required: [version, pin, message, tags, metadata]
+      properties:
+        version: {type: integer}
+        pin: {$ref: '#/components/schemas/Dataset'}
+        author: {type: string, description: The ID of the token that added the version.}
+        batch: {type: string, description: Versions with the same value come from one add.}
+        cid_options: {type: string, description: 'The options that determined the CIDs, as a query string.'}
+        removed_until: {type: string, description: The end of the undo window of a removed version.}
+        kept: {type: boolean}
+        reasons: {type: array, items: {enum: [last, daily, weekly, monthly, tagged, newest-permanent, newest-with-files, newest-available, shared, same-add]}}
+    Resolution:
+      type: object
+      required: [root, path]
+      properties:
+        name: {type: string, description: Absent for a CID.}
+        owner: {type: string}
+        version: {type: integer, description: Absent for a CID and before cluster version 3.}
     Fetch:
       type: object
       required: [id, cid, name, state, created, blocks, bytes]

@@ -1,0 +1,107 @@
+/// The `keep-…` parameters of a prune or a policy. `nil` is omitted, and 0 turns a rule off.
+package struct RetentionParameters: Equatable, Sendable {
+    package static let names = ["keep-last", "keep-daily", "keep-weekly", "keep-monthly"]
+
+    package var last: Int?
+    package var daily: Int?
+    package var weekly: Int?
+    package var monthly: Int?
+
+    package var isEmpty: Bool { [last, daily, weekly, monthly].allSatisfy { $0 == nil } }
+
+    init(_ reader: inout ParameterReader) throws(ParameterError) {
+        let range = 0...Int(Int32.max)
+        last = try reader.number("keep-last", in: range)
+        daily = try reader.number("keep-daily", in: range)
+        weekly = try reader.number("keep-weekly", in: range)
+        monthly = try reader.number("keep-monthly", in: range)
+    }
+}
+
+/// The query of `POST /catalog/{name}`, which changes a dataset's policy.
+package struct DatasetParameters: Equatable, Sendable {
+    private static let ownNames = RetentionParameters.names + ["retention", "shard-size", "owner"]
+    private static let pinNames = [
+        "replication", "replication-min", "replication-max", "erasure", "erasure-min",
+        "user-allocations", "unset",
+    ]
+
+    /// The redundancy, allocations and metadata.
+    package let update: PinUpdateParameters
+    /// 0 stands for a single shard of any size.
+    package let shardByteLimit: Int?
+    package let retention: RetentionParameters
+    package let removesRetention: Bool
+
+    package init(parsing items: [QueryItem], now: WallTime) throws(ParameterError) {
+        let isPinOption = { (item: QueryItem) in
+            Self.pinNames.contains(item.name) || item.name.hasPrefix(PinParameters.metadataPrefix)
+        }
+        var reader = try ParameterReader(items.filter { !isPinOption($0) })
+        _ = try reader.text("owner")
+        shardByteLimit = try reader.size("shard-size")
+        retention = try RetentionParameters(&reader)
+        let mode = try reader.text("retention")
+        try reader.finish(known: Self.ownNames + Self.pinNames)
+        if let mode, mode != "off" {
+            throw .invalid(name: "retention", value: mode, expected: "off")
+        }
+        removesRetention = mode != nil
+        guard !removesRetention || retention.isEmpty else {
+            throw .contradiction("retention=off", "keep-…", advice: "specify only one")
+        }
+        update = try PinUpdateParameters(
+            parsing: items.filter(isPinOption) + [QueryItem(name: "update", value: "true")],
+            now: now)
+        if let field = update.unsetFields.first(where: { $0 != .allocations }) {
+            throw .invalid(
+                name: "unset", value: field.rawValue, expected: "user-allocations or meta-KEY")
+        }
+    }
+}
+
+/// The query of the other `/catalog` routes and of `GET /resolve`.
+package struct CatalogParameters: Equatable, Sendable {
+    /// The versions that a reference can mean.
+    package enum Scope: String, CaseIterable, Sendable {
+        case pinned, any
+        case removedFirst = "removed-first"
+    }
+
+    package static let pageLimit = 1_000
+
+    package let limit: Int
+    package let after: String?
+    package let isRemoved: Bool
+    /// Only the caller's own dataset is meant.
+    package let isOwn: Bool
+    package let isDryRun: Bool
+    package let retention: RetentionParameters
+    /// A new name or owner.
+    package let destination: String?
+    package let version: String?
+    package let reference: String?
+    package let allowsPath: Bool
+    package let scope: Scope
+
+    /// - Parameter names: The parameters that the route accepts in addition to `owner`.
+    package init(parsing items: [QueryItem], accepting names: [String]) throws(ParameterError) {
+        let known = names + ["owner"]
+        if let other = items.first(where: { !known.contains($0.name) }) {
+            throw .unknown(
+                name: other.name, nearest: EditDistance.nearest(to: other.name, among: known))
+        }
+        var reader = try ParameterReader(items)
+        limit = try reader.number("limit", in: 1...Self.pageLimit) ?? Self.pageLimit
+        after = try reader.text("after")
+        isRemoved = try reader.flag("removed") ?? false
+        isOwn = try reader.flag("own") ?? false
+        isDryRun = try reader.flag("dry-run") ?? false
+        retention = try RetentionParameters(&reader)
+        destination = try reader.text("to")
+        version = try reader.text("version")
+        reference = try reader.text("ref")
+        allowsPath = try reader.flag("path") ?? false
+        scope = try reader.choice("scope") ?? .pinned
+    }
+}

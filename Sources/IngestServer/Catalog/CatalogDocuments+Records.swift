@@ -1,0 +1,68 @@
+import IngestAPI
+import Multiformats
+import Pinset
+import ShardPlanner
+
+extension CatalogEntry {
+    init(_ dataset: Dataset, in state: PinsetState, offline: Set<PeerID>) {
+        self.init(
+            name: dataset.name,
+            created: WallTime(milliseconds: dataset.createdAt.millisecondsSinceEpoch))
+        owner = dataset.owner
+        ownerName = state.ownerName(dataset.owner)
+        policy = Policy(dataset.policy)
+        (versions, removedVersions) = state.versionCount(of: dataset.id)
+        tags = state.tags(of: dataset.id)
+        latest = state.version(.latest, of: dataset.id).flatMap {
+            CatalogVersion($0, in: state, offline: offline)
+        }
+    }
+}
+
+extension CatalogEntry.Policy {
+    fileprivate init(_ policy: DatasetPolicy) {
+        self.init()
+        switch policy.redundancy {
+        case .replicas(let minimum, let maximum):
+            redundancy = RedundancyDocument(replicasMin: minimum, replicasMax: maximum)
+        case .erasure(let scheme, _): redundancy = RedundancyDocument(erasure: scheme.description)
+        case nil: break
+        }
+        allocations = policy.allocations.map(\.description)
+        shardSize = policy.shardLimitByteCount.map { UInt64(clamping: $0) }
+        metadata = policy.metadata.dictionary
+        guard !policy.retention.isEmpty else { return }
+        var rules = RetentionDocument()
+        rules.keepLast = policy.retention.last
+        rules.keepDaily = policy.retention.daily
+        rules.keepWeekly = policy.retention.weekly
+        rules.keepMonthly = policy.retention.monthly
+        retention = rules
+    }
+}
+
+extension CatalogVersion {
+    /// `nil` for a plain pin, and once the root has been deleted.
+    init?(_ claim: Claim, in state: PinsetState, offline: Set<PeerID>) {
+        guard let version = claim.version,
+            let pin = DatasetDocument(claim, in: state, offline: offline)
+        else { return nil }
+        self.init(version: version.number, pin: pin)
+        author = claim.author
+        message = version.message
+        tags = version.tags
+        metadata = claim.options.metadata.withoutOwner.dictionary
+        batch = version.batch
+        cidOptions = version.cidOptions
+        removedUntil = claim.removal.map { WallTime(milliseconds: $0.until.millisecondsSinceEpoch) }
+    }
+}
+
+extension Retention {
+    /// These rules with the counts that a request specifies.
+    func overridden(by given: RetentionParameters) -> Retention {
+        Retention(
+            last: given.last ?? last, daily: given.daily ?? daily, weekly: given.weekly ?? weekly,
+            monthly: given.monthly ?? monthly)
+    }
+}

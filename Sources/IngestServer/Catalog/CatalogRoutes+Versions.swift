@@ -1,0 +1,192 @@
+import HTTPTypes
+import Hummingbird
+import IngestAPI
+import Multiformats
+import PeerRuntime
+import Pinset
+import UploadService
+
+/// The routes for the versions of a dataset, their tags and pruning.
+extension CatalogRoutes {
+    var versionRoutes: [Route] {
+        let (list, tag) = ("/catalog/{name}/versions", "/catalog/{name}/tags/{tag}")
+        let one = list + "/{version}"
+        return [
+            route(
+                .get, list, Self.readers, accepting: ["removed", "limit", "after"], listVersions),
+            route(.post, list, [.ingest], addVersion),
+            route(.get, one, Self.readers, accepting: [], showVersion),
+            route(.delete, one, [.manage], accepting: ["keep-for"], removeVersion),
+            route(.post, one + "/restore", Self.writers, accepting: [], restoreVersion),
+            route(.put, tag, Self.writers, accepting: ["version"], addTag),
+            route(.delete, tag, [.manage], accepting: [], removeTag),
+            route(
+                .post, "/catalog/{name}/prune", Self.readers,
+                accepting: RetentionParameters.names + ["keep-for", "dry-run"], prune),
+        ]
+    }
+
+    /// Describes the present state of versions, and skips those that have been deleted.
+    func documents(of claims: [Claim]) async throws -> [CatalogVersion] {
+        let view = try await views.open()
+        return try await view.describe(claims) { claim, state in
+            state.claim(claim.id).flatMap { CatalogVersion($0, in: state, offline: view.offline) }
+        }
+    }
+
+    private func document(of claim: Claim) async throws -> CatalogVersion {
+        guard let document = try await documents(of: [claim]).first else {
+            throw CommandRefused(refusal: .catalog(.claimChanged))
+        }
+        return document
+    }
+
+    private func version(_ text: String, of dataset: Dataset, in scope: VersionScope) async throws
+        -> Claim
+    {
+        guard let selector = VersionSelector(text) else {
+            throw Problem(
+                .badParameter,
+                "'\(text.prefix(80))' is not a version; use a number, a tag or \(VersionTag.latest)"
+            )
+        }
+        guard let claim = try await driver.read({ $0.version(selector, of: dataset.id, in: scope) })
+        else {
+            throw Problem(
+                .unknownVersion(name: dataset.name, selector), resolving: dataset.name, owner: nil)
+        }
+        return claim
+    }
+
+    // MARK: Versions
+
+    private func listVersions(_ call: APICall, _ parameters: CatalogParameters) async throws
+        -> Response
+    {
+        guard let bound = parameters.after.map({ Int($0) }) ?? Int.max else {
+            throw Problem.badCursor(parameters.after ?? "")
+        }
+        let id = try await dataset(of: call).id
+        let found = try await driver.read {
+            $0.versions(
+                of: id, removed: parameters.isRemoved, below: bound, limit: parameters.limit + 1)
+        }
+        let page = Array(found.prefix(parameters.limit))
+        var response = try Response.lines(await documents(of: page))
+        if found.count > page.count {
+            response.headers[.nextPage] = page.last?.version.map { "\($0.number)" }
+        }
+        return response
+    }
+
+    private func showVersion(_ call: APICall, _: CatalogParameters) async throws -> Response {
+        let text = call.secondArgument
+        let scope: VersionScope = text == VersionTag.latest ? .pinned : .pinnedOrRemoved
+        return try .json(await document(of: version(text, of: dataset(of: call), in: scope)))
+    }
+
+    private func addVersion(_ call: APICall) async throws -> Response {
+        let items = try call.query()
+        guard let root = items.first(where: { $0.name == "root" })?.value, !root.isEmpty else {
+            throw Problem(.badParameter, "root is missing; specify the CID of a stored root")
+        }
+        let options = items.filter { $0.name != "root" && $0.name != "owner" }
+        let pin = try PinParameters(
+            parsing: options + [QueryItem(name: "name", value: call.argument)], now: .now)
+        var owner = call.token?.owner
+        if let selected = try call.selectedOwner() {
+            owner = try await existingOwner(selected, for: call)
+        }
+        try Permission.change.check(call.token, name: pin.name, owner: owner)
+        let result = try await maker.claim(CID(root), pin, by: call.token, owner: owner)
+        guard let claim = try await driver.read({ $0.claim(result.claim) }) else {
+            throw CommandRefused(refusal: .catalog(.claimChanged))
+        }
+        return try .json(await document(of: claim))
+    }
+
+    private func removeVersion(_ call: APICall, _: CatalogParameters) async throws -> Response {
+        let end = try await editor.end(ofUndoWindow: call.undoWindow())
+        let claim = try await version(
+            call.secondArgument, of: dataset(of: call, requiring: .remove),
+            in: end == nil ? .pinnedOrRemoved : .pinned)
+        let document = try await document(of: claim)
+        try await editor.remove([claim], until: end)
+        return try .json(document.removed(until: end))
+    }
+
+    private func restoreVersion(_ call: APICall, _: CatalogParameters) async throws -> Response {
+        let claim = try await version(
+            call.secondArgument, of: dataset(of: call, requiring: .change), in: .removedFirst)
+        if !claim.isLive { try await editor.restore([claim], by: call.caller) }
+        return try .json(await document(of: claim))
+    }
+
+    // MARK: Tags
+
+    private func addTag(_ call: APICall, _ parameters: CatalogParameters) async throws -> Response {
+        let claim = try await version(
+            parameters.version ?? VersionTag.latest, of: dataset(of: call, requiring: .change),
+            in: .pinned)
+        let tag = call.secondArgument
+        try await editor.perform(.addTag(claim.id, tag), changing: [claim], by: call.caller) { _ in
+            guard let owner = claim.owner, claim.version?.tags.contains(tag) == false else {
+                return [:]
+            }
+            return [owner: Charge(overheadByteCount: tag.utf8.count)]
+        }
+        return try .json(await document(of: claim))
+    }
+
+    private func removeTag(_ call: APICall, _: CatalogParameters) async throws -> Response {
+        let (id, tag) = (try await dataset(of: call, requiring: .remove).id, call.secondArgument)
+        guard let claim = try await driver.read({ $0.version(.tag(tag), of: id) }) else {
+            throw CommandRefused(refusal: .catalog(.unknownTag(String(tag.prefix(80)))))
+        }
+        try await editor.perform(.removeTag(id, tag), changing: [claim], by: call.caller)
+        return try .json(await document(of: claim))
+    }
+
+    // MARK: Pruning
+
+    private func prune(_ call: APICall, _ parameters: CatalogParameters) async throws -> Response {
+        let window = try call.undoWindow()
+        let dataset = try await dataset(of: call, requiring: parameters.isDryRun ? nil : .remove)
+        let given = parameters.retention
+        let rules = given.isEmpty ? dataset.policy.retention : Retention().overridden(by: given)
+        guard !rules.isEmpty else {
+            throw Problem(
+                .badParameter,
+                "no retention rule applies to '\(dataset.name)'; specify keep-last, keep-daily, "
+                    + "keep-weekly or keep-monthly with a count of at least 1")
+        }
+        let view = try await views.open()
+        let plan = try await view.read {
+            PrunePlan(dataset.id, rules, in: $0, offline: view.offline)
+        }
+        guard !plan.isBlocked else {
+            throw Problem(
+                .conflict,
+                "every version that would remain is unavailable, so nothing was removed; check "
+                    + "ingest-cli health, or remove versions with pin rm")
+        }
+        let end = parameters.isDryRun ? nil : try await editor.end(ofUndoWindow: window)
+        let documents = try await view.describe(plan.verdicts) { verdict, state in
+            var document = CatalogVersion(verdict.claim, in: state, offline: view.offline)
+            document?.kept = verdict.isKept
+            document?.reasons = verdict.reasons.map(\.rawValue)
+            return verdict.isKept ? document : document?.removed(until: end)
+        }
+        if !parameters.isDryRun { try await plan.apply(with: editor, until: end) }
+        return try .lines(documents)
+    }
+}
+
+extension CatalogVersion {
+    /// A deleted version can only be described before its removal, so responses are built first.
+    func removed(until end: LogTime?) -> CatalogVersion {
+        var document = self
+        document.removedUntil = end.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) }
+        return document
+    }
+}

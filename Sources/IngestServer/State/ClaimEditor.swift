@@ -1,0 +1,166 @@
+import ClusterCore
+import ErasureCoding
+import IngestAPI
+import Logging
+import Multiformats
+import PeerRuntime
+import Pinset
+import UploadService
+
+/// Makes the changes to pins and datasets that routes and retention have in common.
+///
+/// Each change checks the read-only mode and the quotas, and writes the root records before it
+/// returns. The caller checks permissions.
+struct ClaimEditor: Sendable {
+    /// The undo window of a removal for which nobody has chosen one.
+    static let defaultUndoWindow = Duration.seconds(24 * 3600)
+    /// Keeps a command small, and short to apply.
+    static let claimsPerCommand = 5_000
+
+    let driver: any ReplicatedState
+    let clock: ClusterClock
+    let versions: VersionGate
+    let recorder: RootRecorder
+    let owners: Owners
+    let log: Logger
+
+    func checkIsWritable() async throws {
+        guard try await driver.read({ $0.modes.contains(.readOnly) }) else { return }
+        throw Problem(
+            .readOnly,
+            "the cluster is read-only; retry after the operator runs `ingest-cli read-only off`",
+            retryAfterSeconds: 60)
+    }
+
+    func change(from parameters: PinUpdateParameters) async throws -> PinChange {
+        let change = try PinChange(parameters, now: try await clock.synchronizeClusterTime())
+        if change.erasure != nil { try ErasureCodec.checkAvailable() }
+        return change
+    }
+
+    /// Counts from the cluster's time, because the local clock may be behind it.
+    func end(ofUndoWindow window: Duration?) async throws -> LogTime? {
+        guard let window else { return nil }
+        let now = try await clock.synchronizeClusterTime().millisecondsSinceEpoch
+        guard let end = WallTime(milliseconds: now).adding(window) else {
+            throw Problem(.badParameter, "keep-for is too long; use a duration such as 30m or 7d")
+        }
+        return LogTime(end)
+    }
+
+    /// Performs a command that changes these claims or their datasets.
+    func perform(
+        _ command: CatalogCommand, changing claims: [Claim], by caller: PinCaller,
+        charging charges: @Sendable (PinsetState) -> [String: Charge] = { _ in [:] }
+    ) async throws {
+        try await perform([.catalog(command)], by: caller, charging: charges)
+        try await record(roots(describing: claims))
+    }
+
+    /// Performs a command that addresses a root as a whole.
+    func perform(
+        _ command: Command, on root: CID, by caller: PinCaller,
+        charging charges: @Sendable (PinsetState) -> [String: Charge]
+    ) async throws {
+        try await perform([command], by: caller, charging: charges)
+        try await record([root])
+    }
+
+    func restore(_ claims: [Claim], by caller: PinCaller) async throws {
+        guard !claims.isEmpty else { return }
+        let commands = Self.batches(of: claims.map(\.id)).map {
+            Command.catalog(.restoreClaims($0))
+        }
+        try await perform(commands, by: caller) { $0.charges(ofRestoring: claims) }
+        try await record(roots(describing: claims))
+    }
+
+    /// - Parameters:
+    ///   - end: Of the undo window; `nil` deletes immediately.
+    ///   - kept: The removal fails if one of these is removed concurrently. The most important first.
+    func remove(_ claims: [Claim], until end: LogTime?, keeping kept: [Claim] = []) async throws {
+        let commands = Self.removals(of: claims.map(\.id), until: end, keeping: kept.map(\.id))
+        try await performRemoval(commands, of: claims)
+    }
+
+    func performRemoval(_ commands: [Command], of claims: [Claim]) async throws {
+        try await checkIsWritable()
+        for command in commands { try await driver.perform(command) }
+        await recordRemoval(of: try await roots(describing: claims))
+    }
+
+    /// Removes a root before cluster version 3.
+    func removeUnclaimed(_ root: CID, until end: LogTime?) async throws {
+        try await checkIsWritable()
+        try await driver.perform(end.map { .removeRoot(root, until: $0) } ?? .unpin(root))
+        await recordRemoval(of: [root])
+    }
+
+    static func removals(of ids: [ClaimID], until end: LogTime?, keeping kept: [ClaimID])
+        -> [Command]
+    {
+        let guards = Array(kept.prefix(claimsPerCommand))
+        return batches(of: ids).map { .catalog(.removeClaims($0, until: end, keeping: guards)) }
+    }
+
+    /// The claims that the last removal among these removed, even if it took several commands.
+    static func lastRemoved(among claims: [Claim]) -> [Claim] {
+        let last = Claim.lastRemoved(among: claims)
+        let end = last.first?.removal?.until
+        let withSameEnd = claims.filter { !$0.isLive && $0.removal?.until == end }
+        return withSameEnd.count > claimsPerCommand ? withSameEnd : last
+    }
+
+    private static func batches(of ids: [ClaimID]) -> [[ClaimID]] {
+        stride(from: 0, to: ids.count, by: claimsPerCommand).map {
+            Array(ids[$0...].prefix(claimsPerCommand))
+        }
+    }
+
+    private func perform(
+        _ commands: [Command], by caller: PinCaller,
+        charging charges: @Sendable (PinsetState) -> [String: Charge]
+    ) async throws {
+        try await checkIsWritable()
+        try await owners.withinQuotas(requestedBy: caller, adding: charges) {
+            for command in commands { try await driver.perform(command) }
+        }
+    }
+
+    /// The roots of the claims, and of the newest versions, whose records describe their datasets.
+    private func roots(describing claims: [Claim]) async throws -> Set<CID> {
+        let datasets = Set(claims.compactMap(\.version?.dataset))
+        let newest = try await driver.read { state in
+            datasets.compactMap { state.version(.latest, of: $0, in: .pinnedOrRemoved)?.root }
+        }
+        return Set(claims.map(\.root) + newest)
+    }
+
+    private func record(_ roots: Set<CID>) async throws {
+        for root in roots { try await recorder.record(root) }
+    }
+
+    /// Removal must work on a full disk.
+    private func recordRemoval(of roots: Set<CID>) async {
+        do {
+            try await record(roots)
+        } catch {
+            log.warning(
+                "cannot update the root record; retrying in the background",
+                metadata: ["error": "\(error)"])
+        }
+    }
+}
+
+extension APICall {
+    /// How long a removal can be undone; `nil` if the request deletes immediately.
+    func undoWindow() throws -> Duration? {
+        guard let item = try query().first(where: { $0.name == "keep-for" }) else { return nil }
+        let text = item.value ?? ""
+        guard let window = GoDuration.parse(text), window > .zero else {
+            throw Problem(
+                .badParameter, "keep-for '\(text.prefix(40))' is not a duration such as 30m or 7d")
+        }
+        return window
+    }
+}

@@ -1,0 +1,209 @@
+import ClusterCore
+import HTTPTypes
+import Hummingbird
+import IngestAPI
+import Multiformats
+import PeerRuntime
+import Pinset
+
+extension PinRoutes {
+    // MARK: Updating
+
+    func update(_ target: Resolution, _ parameters: PinUpdateParameters, for call: APICall)
+        async throws -> PinDocument
+    {
+        try await editor.checkIsWritable()
+        try await editor.versions.require(version: 2, for: "updating a pin")
+        let change = try await editor.change(from: parameters)
+        let (root, token, caller) = (target.root, call.token, call.caller)
+        let live = try await driver.read(.linearizable) { $0.claims(on: root).filter(\.isLive) }
+        let permitted = live.filter { Permission.change.isGranted(to: token, on: $0) }
+        let claims = permitted.filter { target.claim == nil || $0.id == target.claim?.id }
+        if let shown = Claim.displayed(among: claims) {
+            try Permission.change.check(
+                token, name: change.name ?? shown.options.name, owner: shown.owner)
+            let mayRemove = Permission.remove.isGranted(to: token, on: shown)
+            try await editor.perform(
+                .updateClaims(claims.map(\.id), change, mayRemove: mayRemove), changing: claims,
+                by: caller, charging: { $0.charges(ofUpdating: claims, with: change) })
+            return try await document(of: root, as: shown.id, seenBy: token)
+        }
+        // The command for a whole root would change the caller's other claims, or give it a plain pin.
+        if !permitted.isEmpty || token?.isRestricted == true {
+            try Self.checkVisible(target.claim.map { [$0] } ?? live, permit: .change, token)
+            throw Self.notPinned(root)
+        }
+        try await editor.perform(.updatePin(root, change, by: caller), on: root, by: caller) {
+            $0.charges(ofUpdating: root, with: change, by: caller)
+        }
+        return try await document(of: root, as: nil, seenBy: token)
+    }
+
+    // MARK: Restoring
+
+    func restore(_ target: Resolution, expecting wanted: PinParameters, for call: APICall)
+        async throws -> Response
+    {
+        let (found, isRestored) =
+            try await driver.read({ $0.hasClaims })
+            ? try await restoreClaims(target, expecting: wanted, for: call)
+            : try await restoreUnclaimed(target.root, by: call.caller)
+        guard let document = found?.redacted(for: call.token) else {
+            throw Problem(
+                .pinNotFound,
+                "\(target.root) is not pinned; upload it with POST /add, or add fetch=true to fetch it"
+            )
+        }
+        guard wanted.isMet(by: document) else {
+            throw Problem(
+                .conflict,
+                "\(target.root) is pinned with different options; add update=true to change them")
+        }
+        var response = try Response.json(document)
+        response.headers[.pinRestored] = "\(isRestored)"
+        return response
+    }
+
+    private func restoreClaims(
+        _ target: Resolution, expecting wanted: PinParameters, for call: APICall
+    ) async throws -> (PinDocument?, isRestored: Bool) {
+        let token = call.token
+        if let claim = target.claim, !claim.isLive {
+            try Permission.change.check(token, name: claim.options.name, owner: claim.owner)
+        }
+        let restored = try await driver.read { $0.claimsToRestore(target, wanted, for: token) }
+        try await editor.restore(restored, by: call.caller)
+        let document = try await driver.read { state -> PinDocument? in
+            let visible = state.claims(addressedBy: target).filter {
+                $0.isLive && token?.maySee($0.options) != false
+            }
+            let preferences: [(Claim) -> Bool] = [
+                { claim in restored.contains { $0.id == claim.id } },
+                { $0.owner == token?.owner && state.claim($0, meets: wanted) },
+                { state.claim($0, meets: wanted) },
+            ]
+            let shown = preferences.compactMap { Claim.displayed(among: visible.filter($0)) }.first
+            return shown.flatMap(state.pinDocument)
+                ?? state.pin(for: target.root, as: target.claim?.id, seenBy: token).map {
+                    PinDocument($0)
+                }
+        }
+        return (document, !restored.isEmpty)
+    }
+
+    private func restoreUnclaimed(_ cid: CID, by caller: PinCaller) async throws -> (
+        PinDocument?, isRestored: Bool
+    ) {
+        let (before, isRestorable) = try await driver.read {
+            ($0.root(cid)?.root == cid ? $0.pins(for: cid).first : nil, $0.isRestorable(cid))
+        }
+        // A root that was added again with an expiry may have been permanent before.
+        if isRestorable, before == nil || before?.expireAt != nil {
+            try await editor.perform(.restoreRoot(cid), on: cid, by: caller) {
+                $0.charges(ofRestoring: cid)
+            }
+        }
+        let after = try await driver.read { $0.pins(for: cid).first }
+        return (after.map { PinDocument($0) }, isRestorable && after != before)
+    }
+
+    // MARK: Removing
+
+    func removePin(_ call: APICall) async throws -> Response {
+        let window = try call.undoWindow()
+        let target = try await target(of: call, in: window == nil ? .pinnedOrRemoved : .pinned)
+        try await editor.checkIsWritable()
+        let end = try await editor.end(ofUndoWindow: window)
+        let (root, token) = (target.root, call.token)
+        let (claims, found) = try await driver.read { state -> ([Claim], PinDocument?) in
+            let claims = try state.claimsToRemove(target, isImmediate: end == nil, for: token)
+            if let shown = Claim.displayed(among: claims) {
+                return (claims, state.pinDocument(of: shown))
+            }
+            return ([], try state.unclaimedPinToRemove(target, for: token).map { PinDocument($0) })
+        }
+        guard var document = found else { throw Self.notPinned(root) }
+        if claims.isEmpty {
+            try await editor.removeUnclaimed(root, until: end)
+        } else {
+            try await editor.remove(claims, until: end)
+        }
+        if let end { document.expireAt = WallTime(milliseconds: end.millisecondsSinceEpoch) }
+        var response = try Response.json(document)
+        response.headers[.pinClaims] = "\(max(1, claims.count))"
+        return response
+    }
+
+    /// Explains why the token cannot act on a claim, unless that would reveal the claim.
+    fileprivate static func checkVisible(
+        _ claims: [Claim], permit permission: Permission, _ token: TokenRecord?
+    ) throws {
+        for claim in claims where token?.maySee(claim.options) != false {
+            try permission.check(token, name: claim.options.name, owner: claim.owner)
+        }
+    }
+}
+
+extension PinsetState {
+    fileprivate func claim(_ claim: Claim, meets wanted: PinParameters) -> Bool {
+        pinDocument(of: claim).map(wanted.isMet) ?? false
+    }
+
+    /// By CID, the caller's own last removal. Another owner's is undone only to get the root back.
+    fileprivate func claimsToRestore(
+        _ target: Resolution, _ wanted: PinParameters, for token: TokenRecord?
+    ) -> [Claim] {
+        let removed = claims(addressedBy: target).filter { !$0.isLive }
+        guard target.claim == nil else { return removed }
+        let isPinned = claims(on: target.root).contains(where: \.isLive)
+        let own = removed.filter {
+            (token == nil || $0.owner == token?.owner)
+                && Permission.change.isGranted(to: token, on: $0)
+                && (!isPinned || claim($0, meets: wanted))
+        }
+        let mayRestoreOthers = !isPinned && token?.isRestricted != true
+        return Claim.lastRemoved(among: own.isEmpty && mayRestoreOthers ? removed : own)
+    }
+
+    /// An immediate removal reaches removed claims once no live one is left.
+    fileprivate func claimsToRemove(
+        _ target: Resolution, isImmediate: Bool, for token: TokenRecord?
+    ) throws -> [Claim] {
+        let all = claims(addressedBy: target).filter { $0.isLive || isImmediate }
+        let permitted = all.filter { Permission.remove.isGranted(to: token, on: $0) }
+        if permitted.isEmpty { try PinRoutes.checkVisible(all, permit: .remove, token) }
+        return permitted.contains(where: \.isLive) ? permitted.filter(\.isLive) : permitted
+    }
+
+    /// The pin to remove before cluster version 3. From then on this only rejects parts of roots.
+    fileprivate func unclaimedPinToRemove(_ target: Resolution, for token: TokenRecord?) throws
+        -> PinRecord?
+    {
+        let cid = target.root
+        guard let stored = storedRoot(cid) else {
+            guard token?.mayListAllPins != false, let part = pins(for: cid).first,
+                part.type != .meta
+            else { return nil }
+            throw Problem(
+                .conflict,
+                "\(cid) is a \(part.type.rawValue) of root \(part.root); unpin the root instead")
+        }
+        guard !hasClaims else { return nil }
+        guard token?.isAdmin != false else {
+            throw Problem(
+                .upgradeRequired,
+                "the manage scope requires cluster version 3; upgrade all peers, or use an admin token"
+            )
+        }
+        guard root(cid)?.root == cid else { return removedPins.last { $0.root == cid } }
+        guard
+            target.name == nil || target.name == stored.options.name && target.owner == stored.owner
+        else {
+            throw Problem(
+                .conflict,
+                "the root of the removed pin '\(target.name ?? "")' is pinned again as "
+                    + "'\(stored.options.name)'; remove that pin by its name or CID")
+        }
+        return pin(of: stored)
+    }
+}
