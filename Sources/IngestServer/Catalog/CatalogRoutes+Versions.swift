@@ -93,16 +93,27 @@ extension CatalogRoutes {
         let options = items.filter { $0.name != "root" && $0.name != "owner" }
         let pin = try PinParameters(
             parsing: options + [QueryItem(name: "name", value: call.argument)], now: .now)
-        var owner = call.token?.owner
-        if let selected = try call.selectedOwner() {
-            owner = try await existingOwner(selected, for: call)
-        }
+        let owner = try await ownerOfNewVersion(for: call)
         try Permission.change.check(call.token, name: pin.name, owner: owner)
         let result = try await maker.claim(CID(root), pin, by: call.token, owner: owner)
         guard let claim = try await driver.read({ $0.claim(result.claim) }) else {
             throw CommandRefused(refusal: .catalog(.claimChanged))
         }
         return try .json(await document(of: claim))
+    }
+
+    /// Only an admin learns whether another owner exists.
+    private func ownerOfNewVersion(for call: APICall) async throws -> String? {
+        guard let selected = try call.selectedOwner() else { return call.token?.owner }
+        guard call.caller.isAdmin else {
+            return try await driver.read { $0.ownerIDs(matching: selected).first }
+        }
+        let owner = try await existingOwner(selected, for: call)
+        guard owner != nil || call.token == nil else {
+            throw Problem(
+                .badParameter, "a new version needs an owner; transfer the dataset to one first")
+        }
+        return owner
     }
 
     private func removeVersion(_ call: APICall, _: CatalogParameters) async throws -> Response {
