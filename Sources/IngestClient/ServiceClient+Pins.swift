@@ -1,16 +1,8 @@
 import IngestAPI
-import Multiformats
 import NIOHTTP1
 
-/// Calls on pins. A root is a CID or a pin name; `owner` selects among the owners of a name.
+/// Calls on pins. A root is a CID or a reference; `owner` selects among the owners of a name.
 extension ServiceClient {
-    /// The CID that `text` spells, without a request, or else the newest pin with that name.
-    package func resolveRoot(_ text: String, owner: String?) async throws -> CID {
-        // Text that is not a CID is a name.
-        if let cid = try? CID(text) { return cid }
-        return try CID(try await allocation(text, owner: owner).cid)
-    }
-
     /// One page of pinned roots and the cursor of the next. A selection is listed newest first.
     package func pins(
         named name: String?, owner: String?, after: String?
@@ -42,12 +34,14 @@ extension ServiceClient {
     }
 
     /// - Parameter duration: How long the root can be restored, e.g. `24h`; `nil` deletes it now.
-    /// - Returns: The removed pin, which expires when its shards are deleted.
+    /// - Returns: The removed pin, which expires when its shards are deleted, and the number of
+    ///   versions and plain pins that the request removed.
     package func removePin(
         _ root: String, owner: String?, keepingFor duration: String?
-    ) async throws -> PinDocument {
+    ) async throws -> (pin: PinDocument, claimCount: Int) {
         let query = Self.items(["keep-for": duration, "owner": owner])
-        return try decoded(try await call(request(.DELETE, try Self.pinPath(root), query)).bytes)
+        let (bytes, headers) = try await call(request(.DELETE, try Self.pinPath(root), query))
+        return (try decoded(bytes), headers.first(name: "X-Pin-Claims").flatMap { Int($0) } ?? 1)
     }
 
     /// - Returns: The pin, and whether the service reported that there was nothing to restore.
@@ -65,12 +59,16 @@ extension ServiceClient {
     }
 
     private static func component(_ root: String) throws -> String {
+        escaped(try nonEmpty(root: root))
+    }
+
+    static func nonEmpty(root: String) throws -> String {
         // An empty component would address a different route.
         guard !root.isEmpty else {
             throw ClientError.refused(
                 ErrorDocument(.badCID, "the root is empty; specify a CID or a pin name"))
         }
-        return escaped(root)
+        return root
     }
 
     static func items(_ values: KeyValuePairs<String, String?>) -> [QueryItem] {

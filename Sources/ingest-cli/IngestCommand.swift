@@ -9,6 +9,7 @@ struct IngestCommand: AsyncParsableCommand {
             Exit codes: 0 success, 1 local or network failure, 2 rejected by the service, 3 incomplete \
             or unhealthy, 4 verification failed, 5 no space, 6 source changed, 130 interrupted.
 
+            A root is a CID, a dataset name for its newest version, or NAME@7, NAME@TAG or NAME@latest. \
             Sizes are written like 500MiB or 1.5TB, and durations like 90s, 1h30m or 7d. \
             Connections to an https:// service honour HTTPS_PROXY and NO_PROXY.
 
@@ -20,7 +21,8 @@ struct IngestCommand: AsyncParsableCommand {
         version: Version.text,
         subcommands: [
             AddCommand.self, GetCommand.self, CatCommand.self, LsCommand.self, ShardsCommand.self,
-            PinCommand.self, VersionsCommand.self, DiffCommand.self, PruneCommand.self,
+            DatasetCommand.self, PinCommand.self, VersionsCommand.self, DiffCommand.self,
+            PruneCommand.self,
             MirrorCommand.self,
             CompactCommand.self,
             StatusCommand.self, UploadsCommand.self, PeersCommand.self, VerifyCommand.self,

@@ -15,13 +15,16 @@ extension PinCommand {
 
                 Examples:
                   ingest-cli pin add --name photos --rmin 2 --rmax 2 CID
+                  ingest-cli pin add --name staging production@7
                   ingest-cli pin add --no-wait --name photos --base photos CID
                 """)
 
         private static let reportInterval = Duration.seconds(5)
 
         @Argument(
-            help: "Root CID, optionally with the prefix /ipfs/ and a path through stored content.")
+            help:
+                "Root CID, dataset name or NAME@VERSION, optionally with a path through stored content."
+        )
         var cid: RawArgument
 
         @Option(help: "Root CID or name of a pin whose blocks are not fetched or stored again.")
@@ -30,14 +33,15 @@ extension PinCommand {
         @Flag(help: "Return as soon as the job is queued.")
         var noWait = false
 
+        @OptionGroup var rootOptions: RootOptions
         @OptionGroup(title: "Pin options") var pinFlags: PinFlags
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
-            let path = try await ContentPath(cid) { try CID($0) }
             let baseItems = base.map { [QueryItem(name: "base", value: $0)] } ?? []
             let options = try pinFlags.queryItems() + baseItems
             let (root, job) = try await service.withClient { client in
+                let path = try await ContentPath(cid, owner: rootOptions.owner, client)
                 let root = try await resolve(path, client)
                 let queued = try await client.startFetch(root, options: options)
                 let job = noWait ? queued : try await follow(queued, client)
@@ -132,7 +136,9 @@ extension PinCommand {
 
         func run() async throws {
             // Text that is not a CID is a job ID.
-            let path = try? await ContentPath(RawArgument(argument: job)) { try CID($0) }
+            let path = try? await ContentPath(RawArgument(argument: job)) {
+                ResolutionDocument(root: $0)
+            }
             try await service.withClient { client in
                 let root = try await path?.terminal(client).description
                 let matching = try await client.fetchJobs().filter {

@@ -18,7 +18,7 @@ extension PinCommand {
                   ingest-cli pin ls photos
                 """)
 
-        @Argument(help: "CID or name of the pin to show.")
+        @Argument(help: "CID, dataset name or NAME@VERSION of the pin to show.")
         var root: String?
 
         @Option(name: .shortAndLong, help: "List the versions with this name, newest first.")
@@ -98,7 +98,7 @@ extension PinCommand {
                 let health: String? = pin.health.map { "\($0)" }
                 let cells: [String?] = [
                     pin.cid, "\(pin.created)", size, replicas(of: pin), health,
-                    pin.metadata["token"], pin.name,
+                    pin.ownerName ?? pin.metadata["token"], pin.name,
                 ]
                 table.add(cells.map { $0 ?? "-" })
             }
@@ -118,13 +118,13 @@ extension PinCommand {
     /// Prints all options of one pin.
     static func show(_ pin: PinDocument, asJSON: Bool) throws {
         if asJSON { return try Console.shared.printLine(JSONBody.encode(pin)) }
-        let rows: [(String, String)] = [
+        let copies = "\(pin.replicationFactorMin) to \(pin.replicationFactorMax)"
+        let rows: [(label: String, value: String)] = [
             ("cid", pin.cid),
             ("type", pin.type.rawValue),
             ("name", pin.name),
-            pin.erasure.map { ("erasure", $0) } ?? (
-                "copies", "\(pin.replicationFactorMin) to \(pin.replicationFactorMax)"
-            ),
+            ("erasure", pin.erasure ?? ""),
+            ("copies", pin.erasure == nil ? copies : ""),
             ("allocations", pin.userAllocations.joined(separator: " ")),
             ("peers", pin.allocations.joined(separator: " ")),
             ("shard size", pin.shardSize == 0 ? "" : "\(pin.shardSize)"),
@@ -132,10 +132,6 @@ extension PinCommand {
             ("created", "\(pin.timestamp)"),
             ("expires", pin.expireAt?.description ?? ""),
         ]
-        let metadata = pin.metadata.sorted { $0.key < $1.key }.map { ("meta \($0)", $1) }
-        for (label, value) in rows.filter({ !$0.1.isEmpty }) + metadata {
-            let blanks = String(repeating: " ", count: max(1, 12 - label.count))
-            try Console.shared.printLine(label + blanks + value)
-        }
+        try FieldList(rows: rows, metadata: pin.metadata).print()
     }
 }

@@ -1,5 +1,7 @@
 import ArgumentParser
 import IngestAPI
+import IngestClient
+import Multiformats
 
 extension PinCommand {
     struct Update: AsyncParsableCommand {
@@ -10,43 +12,25 @@ extension PinCommand {
                 Omitted options keep their values. Replicas are added, moved or deleted in the \
                 background.
 
-                An admin can change everything. The owner can change everything except shorten the \
-                lifetime, until another token adds the same root. Anyone else can only add replicas \
-                or extend the lifetime.
+                A name changes only its newest version, and later versions inherit the change; \
+                `dataset set` changes all. A CID changes your claims on that root, or every claim \
+                if you are an admin. Shortening a lifetime requires the manage or admin scope.
 
                 Examples:
                   ingest-cli pin update photos --rmin 2 --rmax 2
                   ingest-cli pin update photos --erasure 4+2
-                  ingest-cli pin update photos --name archive --no-expiry
+                  ingest-cli pin update photos@3 --no-expiry
                 """)
 
-        @Argument(help: "Root CID or pin name.")
+        @Argument(help: "Root CID, dataset name or NAME@VERSION.")
         var root: String
 
-        @Option(name: .shortAndLong, help: "New name; an empty one removes the name.")
+        @Option(
+            name: .shortAndLong,
+            help: "Move the version to this dataset; an empty name makes it a plain pin.")
         var name: String?
 
-        @Option(
-            name: [.customLong("rmin"), .customLong("replication-min")], parsing: .unconditional,
-            help: "Minimum number of replicas; -1 for one on every peer.")
-        var replicationMin: Int?
-
-        @Option(
-            name: [.customLong("rmax"), .customLong("replication-max")], parsing: .unconditional,
-            help: "Target number of replicas; -1 for one on every peer.")
-        var replicationMax: Int?
-
-        @Option(
-            help: ArgumentHelp(
-                "Convert to K data and M parity fragments, e.g. 4+2. --rmin and --rmax convert "
-                    + "back to replicas.", valueName: "K+M"))
-        var erasure: String?
-
-        @Option(help: "Comma-separated IDs of the only peers that may hold replicas.")
-        var allocations: String?
-
-        @Flag(help: "Allow replicas on all peers.")
-        var noAllocations = false
+        @OptionGroup var policy: PolicyFlags
 
         @Option(help: "Expire the pin after this duration from now, e.g. 7d.")
         var expireIn: String?
@@ -57,21 +41,10 @@ extension PinCommand {
         @Flag(help: "Make the pin permanent.")
         var noExpiry = false
 
-        @Option(
-            help: ArgumentHelp("Set a metadata entry; may be repeated.", valueName: "key=value"))
-        var metadata: [String] = []
-
-        @Option(help: ArgumentHelp("Remove a metadata entry; may be repeated.", valueName: "key"))
-        var unsetMetadata: [String] = []
-
         @OptionGroup var rootOptions: RootOptions
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func validate() throws {
-            guard replicationMin != 0, replicationMax != 0 else {
-                throw ValidationError(
-                    "A pin needs at least one replica; use `pin rm` to remove it.")
-            }
             guard try !changes().isEmpty else {
                 throw ValidationError("Specify at least one option to change, e.g. --rmin 2.")
             }
@@ -79,35 +52,39 @@ extension PinCommand {
 
         func run() async throws {
             try await service.withClient { client in
+                let note = try await noteOnOlderVersions(client)
                 let pin = try await client.updatePin(
                     root, owner: rootOptions.owner, changes: try changes())
                 try PinCommand.show(pin, asJSON: service.isJSON)
+                if let note { Console.notify(note) }
             }
         }
 
+        /// A bare name reads like the whole dataset, but means its newest version.
+        private func noteOnOlderVersions(_ client: ServiceClient) async throws -> String? {
+            // Text that is not a CID is a name.
+            guard (try? CID(root)) == nil else { return nil }
+            let entry: CatalogEntry
+            do {
+                entry = try await client.catalogEntry(
+                    DatasetAddress(root, owner: rootOptions.owner))
+            } catch ClientError.refused {
+                // The root names one version, or the update reports what is wrong with it.
+                return nil
+            }
+            guard entry.versions > 1, let newest = entry.latest else { return nil }
+            return
+                "only \(newest.reference), the newest of \(entry.versions) versions, was changed; "
+                + "ingest-cli dataset \(name == nil ? "set" : "rename") changes all of them"
+        }
+
         private func changes() throws -> [QueryItem] {
-            let values: [(String, String?)] = [
-                ("name", name), ("erasure", erasure), ("user-allocations", allocations),
-                ("replication-min", replicationMin?.description),
-                ("replication-max", replicationMax?.description),
-                ("expire-in", expireIn), ("expire-at", expireAt),
-            ]
-            var items = values.filter { $0.1?.isEmpty == false }.map {
-                QueryItem(name: $0.0, value: $0.1)
-            }
-            for entry in metadata {
-                let parts = entry.split(
-                    separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-                guard parts.count == 2, !parts[0].isEmpty else {
-                    throw ValidationError("--metadata '\(entry)' must have the form key=value.")
-                }
-                items.append(QueryItem(name: "meta-\(parts[0])", value: String(parts[1])))
-            }
-            var unset = unsetMetadata.map { "meta-\($0)" }
-            if name == "" { unset.append("name") }
-            if noAllocations || allocations == "" { unset.append("user-allocations") }
-            if noExpiry { unset.append("expiry") }
-            return items + unset.map { QueryItem(name: "unset", value: $0) }
+            let items = [QueryItem](nonEmpty: [
+                "name": name, "expire-in": expireIn, "expire-at": expireAt,
+            ])
+            let unset = (name == "" ? ["name"] : []) + (noExpiry ? ["expiry"] : [])
+            return try items + policy.queryItems()
+                + unset.map { QueryItem(name: "unset", value: $0) }
         }
     }
 }

@@ -6,8 +6,9 @@ struct PinCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "pin", abstract: "List, add, update, remove and restore pins.",
         discussion: """
-            A root is a CID or a pin name. Pins with the same name and owner are versions of one \
-            dataset, and the name refers to the one that was added last.
+            A root is stored while a claim refers to it: a version of a dataset, or a plain pin. \
+            NAME (the newest version), NAME@7 and NAME@TAG address one claim, and a CID addresses \
+            all claims on that root.
 
             Examples:
               ingest-cli pin ls --name photos
@@ -23,36 +24,36 @@ struct PinCommand: AsyncParsableCommand {
             abstract: "Remove pins and delete the shards that no other pin uses.",
             discussion: """
                 Shards are deleted after --keep-for; until then, `pin restore` undoes the removal. \
-                A name removes only its newest version.
+                A name removes only its newest version; `dataset rm` removes all. A CID removes \
+                every version and plain pin with that root.
 
                 Examples:
                   ingest-cli pin rm photos
-                  ingest-cli pin rm --now photos
+                  ingest-cli pin rm --now photos@3
                 """)
 
-        @Argument(help: "Root CIDs or pin names.")
+        @Argument(help: "Root CIDs, dataset names or NAME@VERSION.")
         var roots: [String]
 
-        @Option(help: "How long to keep the shards, e.g. 30m or 7d.")
-        var keepFor = "24h"
-
-        @Flag(help: "Delete the shards immediately, even if the pin was removed earlier.")
-        var now = false
-
+        @OptionGroup var removal: RemovalFlags
         @OptionGroup var rootOptions: RootOptions
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
         func run() async throws {
             try await service.withClient { client in
                 for root in roots {
-                    let pin = try await client.removePin(
-                        root, owner: rootOptions.owner, keepingFor: now ? nil : keepFor)
+                    let (pin, claimCount) = try await client.removePin(
+                        root, owner: rootOptions.owner, keepingFor: removal.undoWindow)
                     var text = "removed \(pin.cid)"
-                    if !now, let end = pin.expireAt {
+                    if !removal.now, let end = pin.expireAt {
                         text += "; `pin restore` can undo this until \(end)"
                     }
-                    try Console.shared.printLine(
-                        service.isJSON ? JSONBody.encode(pin) : Array(text.utf8))
+                    try service.report(pin, as: text)
+                    if claimCount > 1 {
+                        Console.notify(
+                            "this removed all \(claimCount) versions and pins with that root; "
+                                + "NAME@VERSION removes only one")
+                    }
                 }
             }
         }
@@ -69,7 +70,7 @@ struct PinCommand: AsyncParsableCommand {
                   ingest-cli pin restore photos
                 """)
 
-        @Argument(help: "Root CIDs or pin names.")
+        @Argument(help: "Root CIDs, dataset names or NAME@VERSION.")
         var roots: [String]
 
         @OptionGroup var rootOptions: RootOptions
@@ -83,8 +84,7 @@ struct PinCommand: AsyncParsableCommand {
                     let text =
                         isUnchanged
                         ? "\(pin.cid) is already pinned; nothing to restore" : "restored \(pin.cid)"
-                    try Console.shared.printLine(
-                        service.isJSON ? JSONBody.encode(pin) : Array(text.utf8))
+                    try service.report(pin, as: text)
                 }
             }
         }

@@ -193,7 +193,7 @@ def a_base_is_checked_before_data_is_sent(bench):
         expect(add(client, '--name', 'data', '--no-base', tree)[1] is None, '--no-base used a base')
         with ProxyWithoutBases([daemon.api]) as older:
             expect(add(client, '--base', own, tree, address=older.api.url)[1] is None, 'there was no fallback')
-        Client(bench, daemon.api).run('prune', 'data', '--keep-last', 1, status=REFUSED)
+        client.run('prune', 'data', '--keep-last', 1, status=REFUSED)
 
 
 def versions_are_listed_compared_and_pruned(bench):

@@ -1,3 +1,5 @@
+import IngestAPI
+import IngestClient
 import Multiformats
 import Testing
 
@@ -6,11 +8,40 @@ import Testing
 struct ContentPathTests {
     private let root = "bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku"
 
-    private func parse(_ text: String) async throws -> ContentPath {
-        try await ContentPath(RawArgument(argument: text)) { name in
-            #expect(name == "photos")
-            return try CID(root)
+    /// Resolves with a service that knows one reference.
+    private func parse(_ argument: RawArgument, known: String) async throws -> ContentPath {
+        try await ContentPath(argument) { text in
+            guard text == known || text.hasPrefix(known + "/") else {
+                throw ClientError.refused(ErrorDocument(.pinNotFound, "no such dataset"))
+            }
+            var found = ResolutionDocument(root: root)
+            found.path = String(text.dropFirst(known.count + 1))
+            return found
         }
+    }
+
+    private func parse(_ text: String, known: String = "photos") async throws -> ContentPath {
+        try await parse(RawArgument(argument: text), known: known)
+    }
+
+    @Test(arguments: ["lab/raw@7", "photos/@latest", "./photos@latest", "ipfs/x@latest", ".."])
+    func theServiceDecidesWhereTheNameEnds(reference: String) async throws {
+        #expect(try await parse("\(reference)/a", known: reference).names == [Array("a".utf8)])
+    }
+
+    @Test func aVersionMayStandBehindAScheme() async throws {
+        #expect(try await parse("/ipfs/photos@7", known: "photos@7").names.isEmpty)
+    }
+
+    @Test func aDownloadIsNeverNamedLikeAParentDirectory() async throws {
+        #expect(try await parse("..", known: "..").lastName == Array(root.utf8))
+    }
+
+    @Test(arguments: [[0xE9], [UInt8](repeating: 0x61, count: 4096)])
+    func componentsThatNoRequestCanCarryStayInThePath(name: [UInt8]) async throws {
+        let argument = RawArgument(bytes: Array("photos/a/".utf8) + name + Array("/b".utf8))
+        let path = try await parse(argument, known: "photos")
+        #expect(path.names == [Array("a".utf8), name, Array("b".utf8)])
     }
 
     @Test func aDatasetNameIsResolvedAndNamesTheDownload() async throws {
@@ -35,7 +66,7 @@ struct ContentPathTests {
         #expect(try await parse(root).lastName == Array(root.utf8))
     }
 
-    @Test(arguments: ["", "/", "/ipfs/", "%/../x", "%/./x"])
+    @Test(arguments: ["", "/", "/ipfs/", "%/../x", "%/./x", "photos/../x", "unknown"])
     func whatNamesNothingIsRefused(text: String) async {
         let text = text.split(separator: "%", omittingEmptySubsequences: false)
             .joined(separator: root)

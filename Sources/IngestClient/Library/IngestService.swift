@@ -33,6 +33,12 @@ public struct IngestService: Sendable {
     public func upload(
         _ tree: FileTree, options: UploadOptions = UploadOptions()
     ) async throws -> ImportedTree {
+        try await uploadVersion(tree, options: options).root
+    }
+
+    /// Like `upload`, and also reports the dataset version.
+    public func uploadVersion(_ tree: FileTree, options: UploadOptions) async throws -> UploadResult
+    {
         do {
             let (input, parameters) = (try tree.makeInput(), try options.parameters(for: tree))
             return try await ServiceClient.withClient(try configuration()) { client in
@@ -44,9 +50,16 @@ public struct IngestService: Sendable {
                 var context = try UploadContext(
                     client, retryDuration: options.retryDuration, notify: onNotice)
                 (context.base, context.rehashes) = (options.base, options.rehashes)
-                let upload = SourceUpload(input, parameters, identity: identity, in: context)
+                let target = try await context.targetDataset(of: parameters.pin)
+                if let warning = target.cidOptionsWarning(for: parameters) { onNotice(warning) }
+                let upload = SourceUpload(
+                    input, target.recordingCIDOptions(in: parameters), identity: identity,
+                    in: context)
                 let outcome = try await upload.run()
-                return ImportedTree(outcome.root, outcome.omissions)
+                return UploadResult(
+                    root: ImportedTree(outcome.root, outcome.omissions),
+                    version: outcome.dataset?.version,
+                    isNewVersion: outcome.dataset?.created ?? false)
             }
         } catch {
             try Task.checkCancellation()

@@ -2,7 +2,7 @@ import FileImport
 import Glibc
 import IngestAPI
 
-/// How an uploaded tree is pinned. Unset values use the service's defaults.
+/// How an uploaded tree is pinned. Unset values use the dataset's policy or the service's defaults.
 public struct UploadOptions: Sendable {
     public enum Redundancy: Sendable {
         /// The upload needs `minimum` replicas of each shard; repair maintains `maximum`.
@@ -11,8 +11,12 @@ public struct UploadOptions: Sendable {
         case erasure(data: Int, parity: Int)
     }
 
-    /// The dataset name. Pins with the same name and owner are versions of one dataset.
+    /// The dataset name. An upload appends a version to the owner's dataset with this name.
     public var name: String?
+    /// Describes the version. Requires `name` and cluster version 3, like `ifVersion`.
+    public var message: String?
+    /// The upload fails with `version-conflict` unless this version is the newest; 0 for none.
+    public var ifVersion: Int?
     public var base = UploadBase.newestVersion
     /// Reads every file, even if the hash cache lists it as unchanged.
     public var rehashes = false
@@ -35,6 +39,8 @@ public struct UploadOptions: Sendable {
     func parameters(for tree: FileTree) throws -> AddParameters {
         var values: [String: String] = [:]
         values["name"] = name
+        values["message"] = message
+        values["if-version"] = ifVersion?.description
         values["shard-size"] = shardByteCount?.description
         values["expire-in"] = lifetime.map { "\($0.components.seconds)s" }
         switch redundancy {

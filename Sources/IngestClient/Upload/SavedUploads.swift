@@ -14,6 +14,8 @@ struct SavedUpload: Codable {
     var fingerprints: [UInt64]
     /// Set for a partial CAR.
     var base: Base?
+    /// See `UploadBatch`.
+    var batch: String?
 
     struct Base: Codable {
         var root: String
@@ -24,6 +26,8 @@ struct SavedUpload: Codable {
 /// Remembers uploads that are open, one directory for each source with its options and service, below
 /// `$XDG_STATE_HOME/ingest-cli/uploads`. One process at a time has such a directory.
 final class SavedUploads: Sendable {
+    private static let fileByteLimit = 1 << 30
+
     private let directory: String
     private let lock: DirectoryLock
     private var path: String { directory + "/upload.json" }
@@ -51,6 +55,14 @@ final class SavedUploads: Sendable {
     static func exists(_ words: [String]) -> Bool {
         // An upload that needs the state directory reports why it is unusable.
         (try? FileSystem.loadStatus(directory(for: words) + "/upload.json")) != nil
+    }
+
+    /// The batch of the upload that an earlier process left, without locking or creating anything.
+    static func batch(_ words: [String]) -> String? {
+        // What cannot be read here cannot be resumed either.
+        let bytes = try? FileSystem.loadFile(
+            directory(for: words) + "/upload.json", byteLimit: fileByteLimit)
+        return bytes.flatMap { try? JSONBody.decode(SavedUpload.self, from: $0) }?.batch
     }
 
     private static func directory(for words: [String]) throws -> String {
@@ -81,7 +93,7 @@ final class SavedUploads: Sendable {
         guard try FileSystem.loadStatus(path) != nil else { return nil }
         // Written by another version: nothing to go on from.
         return try? JSONBody.decode(
-            SavedUpload.self, from: FileSystem.loadFile(path, byteLimit: 1 << 30))
+            SavedUpload.self, from: FileSystem.loadFile(path, byteLimit: Self.fileByteLimit))
     }
 
     func save(_ upload: SavedUpload, base: BaseBlocks?) throws {

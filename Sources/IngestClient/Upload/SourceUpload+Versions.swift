@@ -128,6 +128,10 @@ extension SourceUpload {
         planner.cache = context.rehashes ? nil : cache.map(HashCacheReader.init)
         planner.listing = try BaseListing(
             root: base.root, client, scratch: context.workshop.scratch)
+        // The counts must not fail an upload.
+        planner.baseFileCount = (try? await client.dataset("\(base.root)"))?.files.map {
+            Int(clamping: $0)
+        }
         planner.newBlocks = newBlocks
         do {
             let plan = try await context.progress.showing(meter, totalByteCount: nil) {

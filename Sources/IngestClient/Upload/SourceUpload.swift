@@ -44,6 +44,8 @@ package struct SourceUpload: Sendable {
         package var version: VersionSummary?
         /// The further roots of a CAR, which are pinned too.
         package var otherRoots: [CID] = []
+        /// `nil` without a name, and before cluster version 3.
+        package var dataset: AddedVersion?
     }
 
     /// What one upload is made with.
@@ -160,7 +162,8 @@ package struct SourceUpload: Sendable {
                             try saved.save(
                                 SavedUpload(
                                     upload: id, seed: work.seed, bodyByteCount: byteCount,
-                                    fingerprints: fingerprints), base: plan?.base)
+                                    fingerprints: fingerprints, batch: parameters.pin.version.batch),
+                                base: plan?.base)
                         } catch let error as IOError {
                             warnOfForgetting(error)
                             memory = nil
@@ -291,6 +294,7 @@ package struct SourceUpload: Sendable {
         }
         work.log.cache?.commit(root: root.cid, warn: context.notify)
         var outcome = Outcome(root: root, omissions: work.body.omissions, version: plan?.summary)
+        outcome.dataset = answer.dataset
         guard plan == nil else { return outcome }
         outcome.otherRoots = try (answer.otherRoots ?? []).map { try CID($0) }
         if isArchive { outcome.root.cumulativeByteCount = answer.size ?? 0 }

@@ -6,13 +6,13 @@ import Multiformats
 extension UploadContext {
     /// - Parameter name: The name of the upload, for `UploadBase.newestVersion`.
     func resolveBase(name: String) async throws -> CID? {
-        var (name, query) = (name, [QueryItem]())
+        var (name, query) = (name, [QueryItem(name: "own", value: "true")])
         if case .root(let text, let owner) = base {
             guard !text.isEmpty else {
                 throw SourceError("the base is empty; specify a CID or a dataset name")
             }
             name = text
-            if let owner { query = [QueryItem(name: "owner", value: owner)] }
+            query = ServiceClient.items(["owner": owner])
         }
         guard base != .disabled, !name.isEmpty else { return nil }
         return try await requestBase {

@@ -2,7 +2,7 @@ import FileImport
 
 /// The connection, resources and settings that concurrent uploads share.
 package struct UploadContext: Sendable {
-    let client: ServiceClient
+    package let client: ServiceClient
     package let workshop: ImportWorkshop
     let retries: Retries
     let pace: SendPace?

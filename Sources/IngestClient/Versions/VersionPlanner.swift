@@ -36,6 +36,8 @@ final class VersionPlanner: BlockSink {
     var cache: HashCacheReader?
     /// Compares paths when the cache does not describe the base.
     var listing: BaseListing?
+    /// The number of regular files in the base, if the service has counted them.
+    var baseFileCount: Int?
     /// Also receives each block of the partial CAR.
     var newBlocks: (any BlockSink)?
 
@@ -58,6 +60,7 @@ final class VersionPlanner: BlockSink {
         job.knownRoot = knownRoot
         let (root, omissions) = try await job.run()
         try log.closeBefore(root)
+        counts.removed = baseFileCount.map { max(0, $0 - counts.changed - counts.unchanged) }
         let summary = VersionSummary(
             base: base.root, files: input.stream == nil ? counts : nil,
             // A stream cannot be read twice, so all of it is sent.

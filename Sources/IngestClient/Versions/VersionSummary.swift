@@ -7,6 +7,8 @@ package struct VersionSummary: Equatable, Sendable {
         package var new = 0
         package var changed = 0
         package var unchanged = 0
+        /// `nil` if the number of files in the base is unknown.
+        package var removed: Int?
     }
 
     package let base: CID

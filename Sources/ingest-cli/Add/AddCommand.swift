@@ -23,15 +23,18 @@ struct AddCommand: AsyncParsableCommand {
             are skipped with a warning and exit code 3.
 
             The client also computes the root and fails if the service's root differs. Rerun an \
-            interrupted command to resume it (not possible for standard input and pipes). Adding a \
-            pinned root again keeps the pin options that you omit, except that the pin becomes \
-            permanent without --expire-in.
+            interrupted command to resume it (not possible for standard input and pipes).
+
+            With --name, each root becomes a numbered version of that dataset, unless it already is \
+            the newest one. Omitted pin options follow the dataset's policy, except that a version \
+            is permanent without --expire-in.
 
             With a base, only the blocks that it lacks are sent and stored, and the root is that of \
             a full upload. With --name, the default base is the newest version of that name.
 
             Examples:
               ingest-cli add --name photos --rmin 2 --rmax 2 ./photos
+              ingest-cli add --name photos --message 'Add 2026' --if-version 1 ./photos
               tar -c logs | ingest-cli add -Q --expire-in 30d -
               ingest-cli add --format car dataset.car
             """)
@@ -163,8 +166,10 @@ struct AddCommand: AsyncParsableCommand {
                 try await service.withClient { client in
                     var context = try makeContext(client, bar)
                     context.onEntry = { _ in }
+                    let target = try await targetDataset(parameters, context)
                     let plan = DryRun(
                         parameters: parameters, client: client, context: context,
+                        policy: target.entry?.policy,
                         isJSON: service.isJSON)
                     return try await plan.run(inputs, bar: bar, report)
                 }
@@ -257,17 +262,53 @@ struct AddCommand: AsyncParsableCommand {
         _ client: ServiceClient, _ bar: ProgressBar
     ) async throws -> Bool {
         let context = try makeContext(client, bar)
-        let uploads = try inputs.map { input in
-            SourceUpload(
-                input, parameters, identity: try identity(of: input, ignoring: rules, client),
-                in: context)
-        }
+        let target = try await targetDataset(parameters, context)
+        let uploads = try makeUploads(
+            inputs, ignoring: rules,
+            target.recordingCIDOptions(in: parameters), target, context)
         let isPartial = try await UploadQueue(
-            uploads: uploads, jobs: jobs, style: style,
-            replicaWarning: ReplicaWarning(client: client, pin: parameters.pin)
+            uploads: uploads, jobs: jobs, isConditional: pinFlags.ifVersion != nil, style: style,
+            replicaWarning: ReplicaWarning(client: client, pin: parameters.pin),
+            datasetWarnings: DatasetWarnings(
+                client: client, name: parameters.pin.name, previous: target.entry?.latest)
         ).run(report)
         if format != .car { reportProfile(parameters) }
         return isPartial
+    }
+
+    private func targetDataset(_ parameters: AddParameters, _ context: UploadContext) async throws
+        -> TargetDataset
+    {
+        do {
+            let target = try await context.targetDataset(of: parameters.pin)
+            if let warning = target.cidOptionsWarning(for: parameters) {
+                Console.shared.warn(warning)
+            }
+            return target
+        } catch ClientError.unreachable where dryRun {
+            // The plan reports what it omits without a service.
+            return TargetDataset()
+        }
+    }
+
+    private func makeUploads(
+        _ inputs: [AddInput], ignoring rules: [UInt8]?, _ parameters: AddParameters,
+        _ target: TargetDataset, _ context: UploadContext
+    ) throws -> [SourceUpload] {
+        var identities = try inputs.map { try identity(of: $0, ignoring: rules, context.client) }
+        guard inputs.count > 1, target.hasNumberedVersions else {
+            return zip(inputs, identities).map {
+                SourceUpload($0, parameters, identity: $1, in: context)
+            }
+        }
+        // An upload that was opened outside the batch must not be resumed as a part of it.
+        identities = identities.map { $0.isEmpty ? [] : $0 + ["batch of \(inputs.count)"] }
+        let batch = UploadBatch(resuming: identities, after: target.entry?.latest)
+        return inputs.indices.map {
+            SourceUpload(
+                inputs[$0], batch.parameters(parameters, ofUpload: $0), identity: identities[$0],
+                in: context)
+        }
     }
 
     private func makeContext(_ client: ServiceClient, _ bar: ProgressBar) throws -> UploadContext {

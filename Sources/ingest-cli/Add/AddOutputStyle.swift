@@ -19,7 +19,7 @@ enum AddOutputStyle {
         if self != .rootOnly { try Console.shared.printLines(line(entry)) }
     }
 
-    /// Prints the root of an upload, and how it differs from its base.
+    /// Prints the root of an upload, how it differs from its base, and its version.
     func printRoot(_ outcome: SourceUpload.Outcome) throws {
         for cid in outcome.otherRoots {
             let entry = ImportedEntry(
@@ -28,14 +28,29 @@ enum AddOutputStyle {
         }
         var text = line(outcome.root)
         let report = outcome.version.map(VersionReport.init)
-        if self == .json, let report {
-            let field = try Array(",\"version\":".utf8) + JSONBody.encode(report)
-            text.insert(contentsOf: field, at: text.count - "}\n".utf8.count)
+        if self == .json {
+            try Self.append(report, as: "version", to: &text)
+            try Self.append(outcome.dataset, as: "dataset", to: &text)
         }
         try Console.shared.printLines(text)
-        guard self == .full, let report else { return }
+        let summary = (report?.lines(isDryRun: false) ?? []) + Self.lines(outcome.dataset)
+        guard self == .full, !summary.isEmpty else { return }
         try Console.shared.flush()
-        for line in report.lines(isDryRun: false) { Console.shared.printError(line) }
+        for line in summary { Console.shared.printError(line) }
+    }
+
+    private static func lines(_ added: AddedVersion?) -> [String] {
+        guard let added else { return [] }
+        let note = added.created ? "" : " already has this content; no version was created"
+        return ["version \(added.name)@\(added.version)\(note)"]
+    }
+
+    private static func append(_ value: (some Encodable)?, as key: String, to line: inout [UInt8])
+        throws
+    {
+        guard let value else { return }
+        let field = try Array(",\"\(key)\":".utf8) + JSONBody.encode(value)
+        line.insert(contentsOf: field, at: line.count - "}\n".utf8.count)
     }
 
     func line(_ entry: ImportedEntry) -> [UInt8] {

@@ -10,6 +10,7 @@ struct DryRun {
     let parameters: AddParameters
     let client: ServiceClient
     let context: UploadContext
+    let policy: CatalogEntry.Policy?
     let isJSON: Bool
 
     /// - Parameter report: Tells what was left out; whether that makes the plan partial.
@@ -19,8 +20,7 @@ struct DryRun {
     ) async throws -> Bool {
         var isPartial = false
         for input in inputs {
-            let sink = PlanSink(
-                shardLimit: parameters.shardByteLimit, scratch: context.workshop.scratch)
+            let sink = PlanSink(shardLimit: shardByteLimit, scratch: context.workshop.scratch)
             let version = try await compareWithBase(input, sink)
             let (root, omissions) =
                 if let version { (version.root, version.omissions) } else {
@@ -32,6 +32,15 @@ struct DryRun {
             try print(plan, peers, version.map { VersionReport($0.summary) })
         }
         return isPartial
+    }
+
+    /// The service applies the rest of the policy when it places the shards.
+    private var shardByteLimit: Int? {
+        guard parameters.pin.requestedShardByteLimit == nil, let inherited = policy?.shardSize
+        else {
+            return parameters.shardByteLimit
+        }
+        return inherited == 0 ? nil : Int(clamping: inherited)
     }
 
     private func compareWithBase(_ input: AddInput, _ sink: PlanSink) async throws -> VersionPlan? {

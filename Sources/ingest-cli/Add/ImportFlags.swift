@@ -105,10 +105,22 @@ struct ImportFlags: ParsableArguments {
 struct PinFlags: ParsableArguments {
     @Option(
         name: .shortAndLong,
-        help: "Dataset name. Other commands accept it in place of the root CID.")
+        help: "Dataset name. Creates a version, which inherits the dataset's policy.")
     var name: String?
 
-    @Option(help: "Size limit for the blocks of one shard, e.g. 500MiB. Default: 100MiB.")
+    @Option(name: .shortAndLong, help: "Describe the new version. Requires --name.")
+    var message: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Fail unless this version of --name is still the newest; 0 if there must be none.",
+            valueName: "number"))
+    var ifVersion: Int?
+
+    @Option(
+        help:
+            "Size limit for the blocks of one shard, e.g. 500MiB. Default: the dataset's, or 100MiB."
+    )
     var shardSize: String?
 
     @Option(
@@ -142,6 +154,12 @@ struct PinFlags: ParsableArguments {
     @Option(help: ArgumentHelp("Pin metadata. Repeatable.", valueName: "key=value"))
     var metadata: [String] = []
 
+    func validate() throws {
+        if name?.isEmpty != false, message != nil || ifVersion != nil {
+            throw ValidationError("--message and --if-version require --name")
+        }
+    }
+
     func queryItems() throws -> [QueryItem] {
         let shardByteCount = try shardSize.map { try FlagValue.size($0, flag: "--shard-size") }
         let values: [(String, String?)] = [
@@ -153,6 +171,8 @@ struct PinFlags: ParsableArguments {
             ("erasure-min", erasureMin.map(String.init)),
             ("user-allocations", allocations),
             ("expire-in", expireIn),
+            ("message", message),
+            ("if-version", ifVersion.map(String.init)),
         ]
         let pairs = try metadata.map { text in
             guard let separator = text.firstIndex(of: "="), separator > text.startIndex else {

@@ -37,9 +37,9 @@ struct ReplicaWarning {
             + "run: ingest-cli pin update \(root) --rmin 2 --rmax 2"
     }
 
-    /// An ingest-only token cannot read pins, but a plan reveals the service's default.
+    /// An ingest-only token cannot read pins, but a plan reveals the dataset's policy or the default.
     private func messageWithoutReadScope() async throws -> String? {
-        let query = pin.queryItems.filter { $0.name.hasPrefix("replication") }
+        let query = pin.queryItems.filter { $0.name == "name" || $0.name.hasPrefix("replication") }
         let plan = try await client.plan(fileByteCounts: [1], query)
         guard plan.shards.first?.count == 1 else { return nil }
         return "new roots get only one replica with these options, so losing a peer can lose "

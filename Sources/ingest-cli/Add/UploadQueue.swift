@@ -1,5 +1,6 @@
 import FileImport
 import Importer
+import IngestAPI
 import IngestClient
 import Multiformats
 
@@ -8,8 +9,11 @@ import Multiformats
 struct UploadQueue {
     let uploads: [SourceUpload]
     let jobs: Int
+    /// The others wait for the first upload, because it has a condition that applies to all.
+    let isConditional: Bool
     let style: AddOutputStyle
     let replicaWarning: ReplicaWarning
+    let datasetWarnings: DatasetWarnings
 
     private typealias Ended = (index: Int, result: Result<SourceUpload.Outcome, any Error>)
 
@@ -19,21 +23,28 @@ struct UploadQueue {
     func run(_ report: ([WalkOmissions]) -> Bool) async throws -> Bool {
         var isPartial = false
         var added: [CID] = []
+        var versions: [AddedVersion] = []
         var failures: [any Error] = []
         var roots = OrderedRoots(count: uploads.count, style: style)
         try await withThrowingTaskGroup(of: Ended.self) { group in
             var waiting = uploads.indices
-            for index in waiting.prefix(jobs) { begin(index, in: &group) }
-            waiting = waiting.dropFirst(jobs)
-            while let (index, result) = try await group.next() {
+            var runningCount = 0
+            var limit = isConditional ? 1 : jobs
+            while true {
+                while failures.isEmpty, runningCount < limit, let next = waiting.popFirst() {
+                    begin(next, in: &group)
+                    runningCount += 1
+                }
+                guard let (index, result) = try await group.next() else { break }
+                (runningCount, limit) = (runningCount - 1, jobs)
                 switch result {
                 case .success(let outcome):
                     try roots.add(outcome, at: index)
                     added.append(outcome.root.cid)
+                    if let version = outcome.dataset { versions.append(version) }
                     if report(outcome.omissions) { isPartial = true }
                 case .failure(let error): failures.append(error)
                 }
-                if failures.isEmpty, let next = waiting.popFirst() { begin(next, in: &group) }
             }
             if !waiting.isEmpty {
                 Console.shared.printError("ingest-cli: uploads not started: \(waiting.count)")
@@ -42,6 +53,7 @@ struct UploadQueue {
         try roots.close()
         try Console.shared.flush()
         await replicaWarning.show(for: added)
+        await datasetWarnings.show(for: versions)
         guard let first = failures.first else { return isPartial }
         for error in failures.dropFirst() {
             if let message = CommandOutcome(error).message {

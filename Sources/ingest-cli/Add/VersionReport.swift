@@ -7,6 +7,7 @@ struct VersionReport: Encodable {
     private let newFiles: Int?
     private let changedFiles: Int?
     private let unchangedFiles: Int?
+    private let removedFiles: Int?
     private let sentBytes: UInt64
     private let storedBytes: UInt64
     private let reusedBytes: UInt64
@@ -16,6 +17,7 @@ struct VersionReport: Encodable {
         case newFiles = "new_files"
         case changedFiles = "changed_files"
         case unchangedFiles = "unchanged_files"
+        case removedFiles = "removed_files"
         case sentBytes = "sent_bytes"
         case storedBytes = "stored_bytes"
         case reusedBytes = "reused_bytes"
@@ -26,6 +28,7 @@ struct VersionReport: Encodable {
         newFiles = summary.files?.new
         changedFiles = summary.files?.changed
         unchangedFiles = summary.files?.unchanged
+        removedFiles = summary.files?.removed
         sentBytes = summary.sentByteCount
         storedBytes = summary.storedByteCount
         reusedBytes = summary.reusedByteCount
@@ -34,8 +37,8 @@ struct VersionReport: Encodable {
     func lines(isDryRun: Bool) -> [String] {
         var rows = [("base", base)]
         if let newFiles, let changedFiles, let unchangedFiles {
-            rows.append(
-                ("files", "\(newFiles) new, \(changedFiles) changed, \(unchangedFiles) unchanged"))
+            let counts = "\(newFiles) new, \(changedFiles) changed, \(unchangedFiles) unchanged"
+            rows.append(("files", counts + (removedFiles.map { ", \($0) removed" } ?? "")))
         }
         let sizes = [sentBytes, storedBytes, reusedBytes].map {
             ByteCountText.text(Int(clamping: $0))

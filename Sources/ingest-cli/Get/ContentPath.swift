@@ -3,55 +3,72 @@ import IngestAPI
 import IngestClient
 import Multiformats
 
-/// A root and an optional path below it. The root is a CID, optionally after `/ipfs/`, or a name.
+/// A root and an optional path below it. The root is a CID or a reference to a dataset's version,
+/// optionally after `/ipfs/`.
 struct ContentPath {
+    private static let slash = UInt8(ascii: "/")
+    /// Enough for any name with a tag, and for the component that can tell two datasets apart.
+    private static let referenceByteLimit = 4096
+
     var root: CID
     var names: [[UInt8]]
     /// The default name for a download: the last component of the argument.
     let lastName: [UInt8]
 
     init(_ argument: RawArgument, owner: String?, _ client: ServiceClient) async throws {
-        try await self.init(argument) { try await client.resolveRoot($0, owner: owner) }
+        try await self.init(argument) { try await client.resolvePath($0, owner: owner) }
     }
 
-    /// A dataset name may contain slashes; the shortest prefix that names a dataset is the root.
-    init(_ argument: RawArgument, resolve: (String) async throws -> CID) async throws {
-        let slash = UInt8(ascii: "/")
+    /// - Parameter resolve: Splits a reference into its root and path. It is not called for a CID.
+    init(_ argument: RawArgument, resolve: (String) async throws -> ResolutionDocument) async throws
+    {
         let scheme = ["ipfs://", "/ipfs/", "ipfs/"].first { argument.bytes.starts(with: $0.utf8) }
         let text = argument.bytes.dropFirst(scheme?.utf8.count ?? 0)
-        let parts = text.split(separator: slash)
-        guard let last = parts.last else {
+        let parts = text.split(separator: Self.slash)
+        guard let first = parts.first, let last = parts.last else {
             throw CommandOutcome(.local, "'\(argument)' has no root; specify a CID or dataset name")
         }
-        guard parts.allSatisfy({ PathSafety.isComponent(Array($0)) }) else {
+        // Text that is not a CID is a name.
+        if let cid = try? CID(String(decoding: first, as: UTF8.self)) {
+            (root, names) = (cid, parts.dropFirst().map { Array($0) })
+        } else {
+            // With a version, the scheme may be the beginning of a name, as in `ipfs/x@latest`.
+            let mayBeName = scheme != nil && text.contains(UInt8(ascii: "@"))
+            (root, names) = try await Self.find(
+                mayBeName ? [argument.bytes[...], text] : [text], resolve)
+        }
+        guard names.allSatisfy({ PathSafety.isComponent($0) }) else {
             throw CommandOutcome(.local, "'\(argument)' must not contain '.' or '..' components")
         }
-        let found = try await Self.findRoot(in: text, parts, resolve)
-        root = found.root
-        names = parts.dropFirst(found.partCount).map { Array($0) }
-        lastName = Array(last)
+        // A dataset may be named `..`.
+        lastName = PathSafety.isComponent(Array(last)) ? Array(last) : Array("\(root)".utf8)
     }
 
-    private static func findRoot(
-        in text: ArraySlice<UInt8>, _ parts: [ArraySlice<UInt8>],
-        _ resolve: (String) async throws -> CID
-    ) async throws -> (root: CID, partCount: Int) {
-        let first = String(decoding: parts[0], as: UTF8.self)
-        // Text that is not a CID is a name.
-        if let cid = try? CID(first) { return (cid, 1) }
-        var reason = "'\(first)' is not a CID or a dataset name"
-        for (index, part) in parts.enumerated() {
-            guard let name = String(validating: text[..<part.endIndex], as: UTF8.self),
-                name.utf8.count <= PinParameters.maximumNameByteCount
-            else { break }
+    /// Resolves the first of the spellings that the service knows.
+    private static func find(
+        _ spellings: [ArraySlice<UInt8>], _ resolve: (String) async throws -> ResolutionDocument
+    ) async throws -> (root: CID, names: [[UInt8]]) {
+        var reason = "the root is not a CID or a dataset name"
+        for text in spellings {
+            guard let reference = reference(in: text) else { continue }
             do {
-                let root = try await resolve(name)
-                return (root, index + 1)
+                let found = try await resolve(reference)
+                let path = Array(found.path.utf8) + text.dropFirst(reference.utf8.count)
+                return (try CID(found.root), path.split(separator: slash).map { Array($0) })
             } catch ClientError.refused(let document) where [400, 404].contains(document.status) {
-                if index == 0 { reason = document.message }
+                reason = document.message
             }
         }
         throw CommandOutcome(.local, reason)
+    }
+
+    /// The leading components that fit into a request: file names need not be UTF-8.
+    private static func reference(in text: ArraySlice<UInt8>) -> String? {
+        let ends = (text.indices.filter { text[$0] == slash } + [text.endIndex]).filter {
+            (1...referenceByteLimit).contains($0 - text.startIndex)
+        }
+        return ends.reversed().lazy.compactMap { String(validating: text[..<$0], as: UTF8.self) }
+            .first
     }
 
     /// Follows the path from the root, with one request for each block.

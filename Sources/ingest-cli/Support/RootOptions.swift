@@ -1,11 +1,11 @@
 import ArgumentParser
 
-/// Options of the commands that accept a pin name in place of a root CID.
+/// Options of the commands that accept a dataset name in place of a root CID.
 struct RootOptions: ParsableArguments {
     @Option(
         help: """
-            Owner of the pin name: a token ID, a token name, or 'none' for pins added without a \
-            token. Required if several owners use the name.
+            Owner of the dataset: a name, an ID, or 'none' for data added without a token. \
+            Default: your own dataset, or else the only one with that name.
             """)
     var owner: String?
 }

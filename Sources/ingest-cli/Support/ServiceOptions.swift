@@ -33,9 +33,9 @@ struct ServiceOptions: ParsableArguments {
 
     var isJSON: Bool { enc == .json }
 
-    /// Prints what was done: the fields of a JSON object, or a sentence.
-    func report(_ fields: [String: String], as text: String) throws {
-        try Console.shared.printLine(isJSON ? JSONBody.encode(fields) : Array(text.utf8))
+    /// Prints what was done: a JSON object, or a sentence.
+    func report(_ document: some Encodable, as text: String) throws {
+        try Console.shared.printLine(isJSON ? JSONBody.encode(document) : Array(text.utf8))
     }
 
     /// Makes a client for the length of `body`.

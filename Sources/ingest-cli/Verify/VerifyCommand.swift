@@ -49,17 +49,22 @@ struct VerifyCommand: AsyncParsableCommand {
     func run() async throws {
         try await service.withClient { client in
             guard let root else { return try await verifyAll(client) }
+            try await verify(try await resolve(root, client), client)
+        }
+    }
+
+    private func resolve(_ root: String, _ client: ServiceClient) async throws -> CID {
+        do {
+            // No path may follow, so the dataset "a" does not make the dataset "a/b" ambiguous.
+            return try await client.resolveRoot(root, owner: rootOptions.owner)
+        } catch ClientError.refused(let document) where [400, 404].contains(document.status) {
             let path = try await ContentPath(
                 RawArgument(argument: root), owner: rootOptions.owner, client)
-            if path.names.isEmpty { return try await verify(path.root, client) }
-            do {
-                // The dataset "a" must not hide the dataset "a/b".
-                let cid = try await client.resolveRoot(root, owner: rootOptions.owner)
-                try await verify(cid, client)
-            } catch ClientError.refused(let document) where [400, 404].contains(document.status) {
+            guard path.names.isEmpty else {
                 throw CommandOutcome(
                     .local, "'\(root)' is not a root; specify a CID or dataset name without a path")
             }
+            return path.root
         }
     }
 

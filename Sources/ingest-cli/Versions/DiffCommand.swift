@@ -12,8 +12,8 @@ struct DiffCommand: AsyncParsableCommand {
             imported with other CID options counts as modified.
 
             Examples:
-              ingest-cli diff OLD_CID photos
-              ingest-cli diff OLD_CID/2025 photos/2025
+              ingest-cli diff photos@6 photos
+              ingest-cli diff photos@paper/2025 photos/2025
             """)
 
     @Argument(help: "CID or dataset name of the old tree, with an optional path.")

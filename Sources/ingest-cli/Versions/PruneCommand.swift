@@ -6,71 +6,97 @@ struct PruneCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "prune", abstract: "Remove the older versions of a dataset.",
         discussion: """
-            Until --keep-for has passed, `pin restore` undoes a removal. Roots that were also added \
-            under another name or token are skipped. Blocks in shards that a remaining version \
-            uses stay on disk until compaction.
+            A version stays if any rule keeps it. Without --keep- options, the rules of the \
+            dataset's policy apply. Tagged versions, the newest permanent version and the newest \
+            one with files always stay, and the paths of one `add` count as one version.
+
+            Until --keep-for has passed, `dataset restore` undoes the removal. Blocks in shards \
+            that a remaining version uses stay on disk until compaction.
 
             Examples:
-              ingest-cli prune photos --keep-last 5 --dry-run
+              ingest-cli prune photos --keep-last 5 --keep-monthly 12 --dry-run
               ingest-cli prune photos --keep-last 5
             """)
 
     @Argument(help: "Dataset name.")
     var name: String
 
-    @Option(
-        help: ArgumentHelp("Number of newest versions to keep, at least 1.", valueName: "count"))
-    var keepLast: Int
+    @OptionGroup var retention: RetentionFlags
 
-    @Flag(help: "List the versions that would be removed.")
+    @Flag(help: "List what would happen to each version, and why.")
     var dryRun = false
 
-    @Option(help: "How long to keep the shards, e.g. 30m or 7d.")
-    var keepFor = "24h"
-
-    @Flag(help: "Delete the shards immediately.")
-    var now = false
-
+    @OptionGroup var removal: RemovalFlags
     @OptionGroup var rootOptions: RootOptions
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func validate() throws {
-        guard keepLast >= 1 else {
+        if let rule = retention.rules.first(where: { $0.count < 1 }) {
             throw ValidationError(
-                "--keep-last must be at least 1; use `pin rm` to remove the last version")
+                "--\(rule.name) must be at least 1; use `dataset rm` to remove every version")
         }
     }
 
     func run() async throws {
-        _ = try FlagValue.duration(keepFor, flag: "--keep-for")
-        try await service.withClient { client in
-            let versions = try await client.versions(of: name, owner: rootOptions.owner)
-            let (kept, older) = (versions.prefix(keepLast), versions.dropFirst(keepLast))
-            if !older.isEmpty, kept.allSatisfy({ $0.health == "unavailable" }) {
-                throw CommandOutcome(
-                    .refused,
-                    "every version that would remain is unavailable, so nothing was removed; "
-                        + "check ingest-cli health, or remove versions with pin rm")
+        _ = try FlagValue.duration(removal.keepFor, flag: "--keep-for")
+        let dataset = try DatasetAddress(nonEmpty: name, owner: rootOptions.owner)
+        try await service.withDatasetClient { client in
+            do {
+                try await prune(dataset, client)
+            } catch let error as ClientError where error.lacksDatasets {
+                guard retention.rules.count == 1, let count = retention.keepLast else {
+                    throw CommandOutcome(
+                        retention.rules.isEmpty ? .local : .refused,
+                        "specify --keep-last only; other rules require cluster version 3")
+                }
+                try await pruneUnnumbered(dataset, keeping: count, client)
             }
-            for version in kept { try report("kept", version) }
-            for version in older { try await remove(version, client) }
         }
     }
 
-    private func remove(_ version: DatasetDocument, _ client: ServiceClient) async throws {
-        guard version.isPrunable else {
-            return try report("skipped", version, ": it was also added under another name or token")
+    private func prune(_ dataset: DatasetAddress, _ client: ServiceClient) async throws {
+        let rules = retention.queryItems
+        if rules.isEmpty, try await client.catalogEntry(dataset).policy.retention?.text ?? "" == ""
+        {
+            throw CommandOutcome(
+                .local,
+                "'\(name)' has no retention policy; specify --keep-last, --keep-daily, "
+                    + "--keep-weekly or --keep-monthly")
         }
-        if dryRun { return try report("would-remove", version) }
-        let pin = try await client.removePin(
-            version.root, owner: nil, keepingFor: now ? nil : keepFor)
-        let undo = pin.expireAt.map { "; `pin restore` can undo this until \($0)" }
-        try report("removed", version, now ? "" : undo ?? "")
+        let verdicts = try await client.prune(
+            dataset, rules: rules, undoWindow: dryRun ? nil : removal.undoWindow, isDryRun: dryRun)
+        guard !verdicts.isEmpty else {
+            throw CommandOutcome(.refused, "'\(name)' has no version; see ingest-cli dataset ls")
+        }
+        for verdict in verdicts { try report(PruneLine(verdict, isDryRun: dryRun)) }
     }
 
-    private func report(_ action: String, _ version: DatasetDocument, _ note: String = "") throws {
-        try service.report(
-            ["action": action, "root": version.root, "created": "\(version.created)"],
-            as: "\(action.replacing("-", with: " ")) \(version.root) (\(version.created))\(note)")
+    /// Before cluster version 3, the client selects the versions and removes their roots.
+    private func pruneUnnumbered(
+        _ dataset: DatasetAddress, keeping count: Int, _ client: ServiceClient
+    ) async throws {
+        let versions = try await client.unnumberedVersions(of: dataset)
+        if versions.count > count, versions.prefix(count).allSatisfy({ $0.health == "unavailable" })
+        {
+            throw CommandOutcome(
+                .refused,
+                "every version that would remain is unavailable, so nothing was removed; "
+                    + "check ingest-cli health, or remove versions with pin rm")
+        }
+        for version in versions.prefix(count) { try report(PruneLine(.kept, version)) }
+        for version in versions.dropFirst(count) {
+            guard version.isPrunable, !dryRun else {
+                try report(PruneLine(version.isPrunable ? .wouldRemove : .skipped, version))
+                continue
+            }
+            let pin = try await client.removePin(
+                version.root, owner: nil, keepingFor: removal.undoWindow
+            ).pin
+            try report(PruneLine(.removed, version, undoEnd: removal.now ? nil : pin.expireAt))
+        }
+    }
+
+    private func report(_ line: PruneLine) throws {
+        try service.report(line, as: line.text(isDryRun: dryRun))
     }
 }

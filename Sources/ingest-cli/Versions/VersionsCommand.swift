@@ -8,7 +8,8 @@ struct VersionsCommand: AsyncParsableCommand {
         commandName: "versions", abstract: "List the versions of a dataset, newest first.",
         discussion: """
             SIZE is the file content of a version. UNIQUE is the size of the shards that no other \
-            root uses, before replication or parity.
+            root uses, before replication or parity. NAME@VERSION and NAME@TAG select a version in \
+            other commands.
 
             Examples:
               ingest-cli versions photos
@@ -17,39 +18,95 @@ struct VersionsCommand: AsyncParsableCommand {
     @Argument(help: "Dataset name.")
     var name: String
 
+    @Flag(help: "List the removed versions that can still be restored.")
+    var removed = false
+
     @OptionGroup var rootOptions: RootOptions
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func run() async throws {
-        let versions = try await service.withClient {
-            try await $0.versions(of: name, owner: rootOptions.owner)
-        }
-        if service.isJSON {
+        let dataset = try DatasetAddress(nonEmpty: name, owner: rootOptions.owner)
+        try await service.withDatasetClient { client in
+            let versions = try await list(dataset, client)
+            guard service.isJSON else { return try Self.table(versions).print() }
             for version in versions { try Console.shared.printLine(JSONBody.encode(version)) }
-            return
         }
-        var table = TextTable(["CID", "CREATED", "SIZE", "UNIQUE", "FILES", "REDUNDANCY", "HEALTH"])
-        table.rightAligned = [2, 3, 4]
+    }
+
+    private func list(_ dataset: DatasetAddress, _ client: ServiceClient) async throws
+        -> [ListedVersion]
+    {
+        do {
+            let versions = try await client.catalogVersions(of: dataset, removed: removed)
+            guard removed || !versions.isEmpty else {
+                throw CommandOutcome(
+                    .refused,
+                    "'\(name)' has no version; --removed lists those that can still be restored")
+            }
+            return versions.map { ListedVersion(pin: $0.pin, numbered: $0) }
+        } catch let error as ClientError where error.lacksDatasets && !removed {
+            return try await client.unnumberedVersions(of: dataset).map { ListedVersion(pin: $0) }
+        }
+    }
+
+    /// Scripts count columns, so new ones go to the end.
+    static func table(_ versions: [ListedVersion]) -> TextTable {
+        var table = TextTable([
+            "CID", "CREATED", "SIZE", "UNIQUE", "FILES", "REDUNDANCY", "HEALTH", "VERSION", "TAGS",
+            "MESSAGE",
+        ])
+        table.rightAligned = [2, 3, 4, 7]
         for version in versions {
+            let (pin, tags) = (version.pin, version.numbered?.tags ?? [])
             table.add([
-                version.root, "\(version.created)",
-                ByteCountText.text(Int(clamping: version.logicalBytes)),
-                ByteCountText.text(Int(clamping: version.uniqueBytes)),
-                version.files?.description ?? "-", "\(version.redundancy)", version.health,
+                pin.root, "\(pin.created)", pin.sizeText,
+                ByteCountText.text(Int(clamping: pin.uniqueBytes)), pin.files?.description ?? "-",
+                "\(pin.redundancy)", pin.health, version.numbered?.version.description ?? "-",
+                tags.isEmpty ? "-" : tags.joined(separator: ","), version.numbered?.message ?? "",
             ])
         }
-        try table.print()
+        return table
+    }
+}
+
+/// A line of `versions`. In JSON, the fields of the version stand beside those of its root.
+struct ListedVersion: Encodable {
+    var pin: DatasetDocument
+    /// `nil` before cluster version 3.
+    var numbered: CatalogVersion?
+
+    private enum CodingKeys: String, CodingKey {
+        case version, tags, message, author
+        case removedUntil = "removed_until"
+    }
+
+    func encode(to encoder: any Encoder) throws {
+        try pin.encode(to: encoder)
+        guard let numbered else { return }
+        var container = encoder.container(keyedBy: CodingKeys.self)
+        try container.encode(numbered.version, forKey: .version)
+        try container.encode(numbered.tags, forKey: .tags)
+        try container.encode(numbered.message, forKey: .message)
+        try container.encodeIfPresent(numbered.author, forKey: .author)
+        try container.encodeIfPresent(numbered.removedUntil, forKey: .removedUntil)
+    }
+}
+
+extension DatasetAddress {
+    init(nonEmpty name: String, owner: String?) throws {
+        // An empty filter would select every pin.
+        guard !name.isEmpty else { throw CommandOutcome(.local, "the dataset name is empty") }
+        self.init(name, owner: owner)
     }
 }
 
 extension ServiceClient {
-    /// The pins of one name and one owner, newest first; never empty.
-    func versions(of name: String, owner: String?) async throws -> [DatasetDocument] {
-        // An empty filter would select every pin.
-        guard !name.isEmpty else { throw CommandOutcome(.local, "the dataset name is empty") }
+    /// The versions before cluster version 3: the pins of one name and one owner, newest first.
+    func unnumberedVersions(of dataset: DatasetAddress) async throws -> [DatasetDocument] {
+        let name = dataset.name
         let versions: [DatasetDocument]
         do {
-            versions = try await datasets(named: name, owner: owner)
+            versions = try await datasets(named: name, owner: dataset.owner)
         } catch let error as ClientError where error.errorCode == .pathUnknown {
             throw CommandOutcome(.refused, "\(address) does not support versions; upgrade ingestd")
         }

@@ -1,0 +1,55 @@
+import IngestAPI
+
+/// What the service knows about the dataset that an add extends or creates.
+package struct TargetDataset: Sendable {
+    /// False without a name, and if the service has not confirmed cluster version 3.
+    package var hasNumberedVersions = false
+    /// `nil` for the first add.
+    package var entry: CatalogEntry?
+
+    package init(hasNumberedVersions: Bool = false, entry: CatalogEntry? = nil) {
+        self.hasNumberedVersions = hasNumberedVersions
+        self.entry = entry
+    }
+
+    /// Adds the CID options, which the service cannot derive from a partial CAR.
+    package func recordingCIDOptions(in parameters: AddParameters) -> AddParameters {
+        guard hasNumberedVersions, parameters.format == .unixfs else { return parameters }
+        var recorded = parameters
+        recorded.pin.version.cidOptions = parameters.cidOptions
+        return recorded
+    }
+
+    /// Warns that an add cannot reuse the blocks of the previous version.
+    package func cidOptionsWarning(for parameters: AddParameters) -> String? {
+        guard parameters.format == .unixfs, let previous = entry?.latest,
+            let options = previous.cidOptions, options != parameters.cidOptions
+        else { return nil }
+        return
+            "the CID options (\(parameters.cidOptions)) differ from those of \(previous.pin.name)@"
+            + "\(previous.version) (\(options)), so unchanged files may be stored again"
+    }
+}
+
+extension UploadContext {
+    /// - Throws: `upgradeRequired` if the options need numbered versions and the service has none.
+    package func targetDataset(of pin: PinParameters) async throws -> TargetDataset {
+        guard !pin.name.isEmpty else { return TargetDataset() }
+        var retries = self.retries
+        let request = { try await client.ownDataset(named: pin.name) }
+        do {
+            let entry = isResumable ? try await retries.run(request) : try await request()
+            return TargetDataset(hasNumberedVersions: true, entry: entry)
+        } catch let error as ClientError where !error.isPassing {
+            if error.lacksDatasets, let item = pin.version.itemsThatNeedADataset.first {
+                throw ClientError.refused(
+                    ErrorDocument(
+                        .upgradeRequired,
+                        "the option \(item.name) requires cluster version 3; upgrade every peer, or omit it"
+                    ))
+            }
+            // The upload itself reports errors of the address or the token.
+            return TargetDataset()
+        }
+    }
+}

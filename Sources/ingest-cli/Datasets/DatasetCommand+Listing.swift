@@ -1,0 +1,132 @@
+import ArgumentParser
+import IngestAPI
+import IngestClient
+import ShardPlanner
+
+extension DatasetCommand {
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "ls", abstract: "List datasets by name.",
+            discussion: """
+                LATEST is the number of the newest version. UPDATED, SIZE, REDUNDANCY and HEALTH \
+                describe that version.
+
+                Examples:
+                  ingest-cli dataset ls
+                  ingest-cli dataset ls --removed
+                """)
+
+        @Flag(help: "List the datasets that have restorable versions, or no version at all.")
+        var removed = false
+
+        @Option(help: "List only the datasets of this owner: a name, an ID, or 'none'.")
+        var owner: String?
+
+        @OptionGroup(title: "Service options") var service: ServiceOptions
+
+        func run() async throws {
+            try await service.withDatasetClient { client in
+                let entries = try await client.catalog(owner: owner, removed: removed)
+                if service.isJSON {
+                    for entry in entries { try Console.shared.printLine(JSONBody.encode(entry)) }
+                } else if !entries.isEmpty {
+                    try Self.table(entries).print()
+                }
+            }
+        }
+
+        static func table(_ entries: [CatalogEntry]) -> TextTable {
+            var table = TextTable([
+                "NAME", "OWNER", "VERSIONS", "LATEST", "UPDATED", "SIZE", "REDUNDANCY", "HEALTH",
+            ])
+            table.rightAligned = [2, 3, 5]
+            for entry in entries {
+                let pin = entry.latest?.pin
+                let cells: [String?] = [
+                    entry.name, entry.ownerName ?? entry.owner, "\(entry.versions)",
+                    entry.latest?.version.description, pin?.created.description, pin?.sizeText,
+                    pin?.redundancy.description, pin?.health,
+                ]
+                table.add(cells.map { $0 ?? "-" })
+            }
+            return table
+        }
+    }
+
+    struct Show: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "show", abstract: "Show a dataset with its policy, or one version.",
+            discussion: """
+                Examples:
+                  ingest-cli dataset show photos
+                  ingest-cli dataset show photos@7
+                """)
+
+        @Argument(help: "NAME for a dataset, or NAME@VERSION.")
+        var reference: String
+
+        @OptionGroup var rootOptions: RootOptions
+        @OptionGroup(title: "Service options") var service: ServiceOptions
+
+        func run() async throws {
+            try await service.withDatasetClient { client in
+                let target = try await DatasetTarget(reference, owner: rootOptions.owner, client)
+                if let version = target.version {
+                    try print(await client.catalogVersion(version, of: target.dataset))
+                } else {
+                    try Self.print(
+                        await client.catalogEntry(target.dataset), asJSON: service.isJSON)
+                }
+            }
+        }
+
+        static func print(_ entry: CatalogEntry, asJSON: Bool) throws {
+            if asJSON { return try Console.shared.printLine(JSONBody.encode(entry)) }
+            let policy = entry.policy
+            let removed = entry.removedVersions == 0 ? "" : ", \(entry.removedVersions) removed"
+            let tags = entry.tags.sorted { $0.key < $1.key }.map { "\($0.key) (\($0.value))" }
+            let shardSize = policy.shardSize.map {
+                $0 == 0 ? "unlimited" : ByteCountText.text(Int(clamping: $0))
+            }
+            let retention = policy.retention?.text ?? ""
+            var fields = FieldList(rows: [], metadata: policy.metadata)
+            fields.rows += [
+                ("name", entry.name), ("owner", entry.ownerName ?? entry.owner ?? ""),
+                ("created", "\(entry.created)"), ("versions", "\(entry.versions)\(removed)"),
+                ("latest", entry.latest.map { "\($0.version) \($0.pin.root)" } ?? ""),
+                ("tags", tags.joined(separator: ", ")),
+            ]
+            fields.rows += [
+                ("redundancy", policy.redundancy?.description ?? "default"),
+                ("allocations", policy.allocations.joined(separator: " ")),
+                ("shard size", shardSize ?? "default"),
+                ("retention", retention.isEmpty ? "all versions" : retention),
+            ]
+            try fields.print()
+        }
+
+        private func print(_ version: CatalogVersion) throws {
+            if service.isJSON { return try Console.shared.printLine(JSONBody.encode(version)) }
+            let pin = version.pin
+            var fields = FieldList(rows: [], metadata: version.metadata)
+            fields.rows += [
+                ("version", version.reference), ("cid", pin.root),
+                ("owner", pin.ownerName ?? pin.owner ?? ""), ("author", version.author ?? ""),
+                ("created", "\(pin.created)"), ("expires", pin.expireAt?.description ?? ""),
+                ("message", TerminalText.escaped(version.message)),
+                ("tags", version.tags.joined(separator: ", ")),
+            ]
+            fields.rows += [
+                ("size", pin.sizeText), ("files", pin.files?.description ?? ""),
+                ("redundancy", "\(pin.redundancy)"), ("health", pin.health),
+                ("CID options", version.cidOptions ?? ""),
+            ]
+            try fields.print()
+        }
+    }
+}
+
+extension DatasetDocument {
+    /// The size of the file content, for people.
+    var sizeText: String { ByteCountText.text(Int(clamping: logicalBytes)) }
+}
