@@ -5,15 +5,18 @@ import ShardPlanner
 struct TokensCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "tokens",
-        abstract: "List, create and revoke cluster-wide access tokens.",
+        abstract: "List, create, rotate and revoke cluster-wide access tokens.",
         discussion: """
             These commands do not cover the tokens in a peer's api.token-file.
 
             Examples:
               ingest-cli tokens add read,ingest --name lab --expire-in 90d > lab.token
+              ingest-cli tokens add read --name guest --dataset 'public/*' > guest.token
+              ingest-cli tokens rotate lab --overlap 1h --expire-in 90d > lab.token.new
               ingest-cli tokens rm lab
             """,
-        subcommands: [List.self, Add.self, Remove.self], defaultSubcommand: List.self)
+        subcommands: [List.self, Add.self, Rotate.self, Remove.self],
+        defaultSubcommand: List.self)
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
@@ -27,13 +30,14 @@ struct TokensCommand: AsyncParsableCommand {
                 for token in tokens { try Console.shared.printLine(JSONBody.encode(token)) }
                 return
             }
-            var table = TextTable(["TOKEN", "NAME", "FOR", "UNTIL", "QUOTA"])
+            var table = TextTable(["TOKEN", "NAME", "FOR", "UNTIL", "QUOTA", "OWNER", "DATASETS"])
             table.rightAligned = [4]
             for token in tokens {
                 table.add([
                     token.id, token.name, token.scopes.joined(separator: ","),
                     token.expireAt?.description ?? "-",
                     token.quotaBytes.map { ByteCountText.text(Int(clamping: $0)) } ?? "-",
+                    token.owner ?? token.id, token.datasets?.joined(separator: " ") ?? "*",
                 ])
             }
             try table.print()
@@ -45,17 +49,23 @@ struct TokensCommand: AsyncParsableCommand {
             commandName: "add",
             abstract: "Create a token and print its secret, which is shown only once.")
 
-        @Argument(help: "Comma-separated scopes: read, ingest, metrics or admin.")
+        @Argument(help: "Comma-separated scopes: read, ingest, manage, metrics or admin.")
         var scopes: String
 
-        @Option(help: "Name that identifies the token's user or purpose.")
+        @Option(help: "Owner name. Tokens with the same name share datasets and a quota.")
         var name = ""
 
         @Option(help: "Token lifetime, e.g. 30d. Default: valid until revoked.")
         var expireIn: String?
 
-        @Option(help: "Storage quota for the token, e.g. 500GiB.")
+        @Option(help: "Storage quota of the owner, e.g. 500GiB.")
         var quota: String?
+
+        @Option(
+            help: ArgumentHelp(
+                "Restrict the token to datasets that match, with * and ? as wildcards. Repeatable.",
+                valueName: "pattern"))
+        var dataset: [String] = []
 
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
@@ -64,15 +74,47 @@ struct TokensCommand: AsyncParsableCommand {
             let query = [
                 ("scopes", scopes), ("name", name), ("expire-in", expireIn), ("quota", byteCount),
             ].compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
-            let made = try await service.withClient { try await $0.addToken(query) }
-            try Console.shared.printLine(
-                service.isJSON ? JSONBody.encode(made) : Array((made.token ?? "").utf8))
+            let patterns = dataset.map { QueryItem(name: "dataset", value: $0) }
+            let made = try await service.withClient { try await $0.addToken(query + patterns) }
+            try printSecret(of: made, isJSON: service.isJSON)
+        }
+    }
+
+    struct Rotate: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "rotate",
+            abstract: "Replace a token and print the new secret, which is shown only once.",
+            discussion: "The new token has the same owner, scopes and dataset restriction.")
+
+        @Argument(
+            help: ArgumentHelp("Token ID or name, as shown by tokens ls.", valueName: "token"))
+        var id: String
+
+        @Option(help: "How long the previous token stays valid.")
+        var overlap = "1h"
+
+        @Option(
+            help: "Lifetime of the new token, e.g. 90d. Default: keep the previous expiry time.")
+        var expireIn: String?
+
+        @OptionGroup(title: "Service options") var service: ServiceOptions
+
+        func run() async throws {
+            _ = try FlagValue.duration(overlap, flag: "--overlap")
+            let query = [("overlap", overlap), ("expire-in", expireIn)]
+                .compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
+            let made = try await service.withClient { try await $0.rotateToken(id, query) }
+            try printSecret(of: made, isJSON: service.isJSON)
+            if expireIn == nil, let end = made.expireAt {
+                Console.notify("the new token also expires at \(end); --expire-in sets a lifetime")
+            }
         }
     }
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "rm", abstract: "Revoke a token on all peers.")
+            commandName: "rm", abstract: "Revoke a token on all peers.",
+            discussion: "A name also revokes the predecessors that a rotation left valid.")
 
         @Argument(
             help: ArgumentHelp("Token ID or name, as shown by tokens ls.", valueName: "token"))
@@ -86,5 +128,10 @@ struct TokensCommand: AsyncParsableCommand {
                 try service.report(["id": id], as: "revoked \(id)")
             }
         }
+    }
+
+    private static func printSecret(of token: TokenDocument, isJSON: Bool) throws {
+        try Console.shared.printLine(
+            isJSON ? JSONBody.encode(token) : Array((token.token ?? "").utf8))
     }
 }
