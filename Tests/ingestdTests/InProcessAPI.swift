@@ -58,7 +58,7 @@ struct InProcessAPI {
         // A leftover directory does not affect other tests.
         defer { try? FileManager.default.removeItem(atPath: directory) }
         try await InitCommand.parse(["--data", directory]).run()
-        try ["admin", "read", "ingest", "metrics"].map { "\(token($0)) \($0)\n" }.joined()
+        try ["admin", "read", "ingest", "manage", "metrics"].map { "\(token($0)) \($0)\n" }.joined()
             .write(toFile: directory + "/tokens", atomically: true, encoding: .utf8)
         let flags = ["--data", directory, "--token-file", directory + "/tokens", "--headroom", "0"]
         let daemon = try await Daemon(
@@ -113,15 +113,18 @@ struct InProcessAPI {
     }
 
     /// Uploads a directory and returns its root. File names are percent-encoded.
-    func add(_ files: KeyValuePairs<String, String>, _ query: String, as scope: String = "admin")
-        async throws -> String
-    {
+    func add(
+        _ files: KeyValuePairs<String, String>, _ query: String, as scope: String? = "admin",
+        headers: HTTPFields = [:]
+    ) async throws -> String {
         let parts = files.map { name, content in
             "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"d/\(name)\"\r\n\r\n\(content)\r\n"
         }
+        var headers = headers
+        headers[.contentType] = "multipart/form-data; boundary=b"
         let reply = try await send(
             .post, "/add?" + query, as: scope,
-            headers: [.contentType: "multipart/form-data; boundary=b"],
+            headers: headers,
             body: parts.joined() + "--b--\r\n")
         return try #require(try reply.json(AddedOutput.self).cid)
     }

@@ -11,8 +11,16 @@ struct Team {
     private let secret: String
 
     init(_ api: InProcessAPI, scopes: String = "ingest", quota: String = "") async throws {
-        let token = try await api.send(.post, "/tokens?scopes=\(scopes)&quota=\(quota)")
-            .json(TokenDocument.self)
+        try await self.init(api, query: "scopes=\(scopes)&quota=\(quota)")
+    }
+
+    /// - Parameter query: The parameters of `POST /tokens`.
+    init(_ api: InProcessAPI, query: String) async throws {
+        let reply = try await api.send(.post, "/tokens?" + query)
+        try self.init(api, token: reply.json(TokenDocument.self))
+    }
+
+    init(_ api: InProcessAPI, token: TokenDocument) throws {
         self.api = api
         id = token.id
         secret = try #require(token.token)
@@ -26,6 +34,11 @@ struct Team {
         headers[.authorization] = "Bearer " + secret
         headers[.contentLength] = "\(bytes.count)"
         return try await api.send(method, target, as: nil, headers: headers, bytes: bytes)
+    }
+
+    /// Uploads a directory and returns its root.
+    func add(_ files: KeyValuePairs<String, String>, _ query: String) async throws -> String {
+        try await api.add(files, query, as: nil, headers: [.authorization: "Bearer " + secret])
     }
 
     /// Opens a resumable upload and returns its path.

@@ -17,6 +17,8 @@ struct TestArchive {
         return try node(parts.map { ("", $0) }, data: [8, 2, 24] + total + sizes)
     }
 
+    func block(_ cid: CID) -> [UInt8]? { blocks.first { $0.cid == cid }?.bytes }
+
     func bytes(roots: [CID]) -> [UInt8] { CARWriter.archive(roots: roots, blocks: blocks) }
 
     private mutating func node(_ links: [(name: String, cid: CID)], data: [UInt8]) throws -> CID {

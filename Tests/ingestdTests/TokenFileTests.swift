@@ -82,6 +82,23 @@ struct TokenFileTests {
         }
     }
 
+    @Test func aLineCanNameItsOwnerAndDatasets() throws {
+        let line = "\(Self.kept) read quota=1 KiB dataset=lab/* owner=lab dataset=notes"
+        let token = try #require(try AccessTokens.parse(Array(line.utf8), path: "tokens").first)
+        #expect(token.name == "lab" && token.quotaByteCount == 1024 && token.scopes == [.read])
+        #expect(token.datasets.map(\.text) == ["lab/*", "notes"])
+    }
+
+    @Test(arguments: [
+        "dataset=a", "admin dataset=a", "read dataset=", "owner=lab", "read owner=",
+        "read owner=a owner=b", "read owner=lab quota=1\n\(leaked) read owner=lab",
+    ])
+    func anUnsafeOwnerOrRestrictionIsRejected(options: String) {
+        #expect(throws: ConfigurationError.self) {
+            try AccessTokens.parse(Array("\(Self.kept) \(options)".utf8), path: "tokens")
+        }
+    }
+
     @Test func aHalfWrittenFileRevokesNothing() async throws {
         let file = try File()
         try file.write("\(Self.kept) admin\n")

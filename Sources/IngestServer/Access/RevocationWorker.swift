@@ -42,14 +42,16 @@ struct RevocationWorker: BackgroundWorker {
     private func cancelFetches() async throws {
         let jobs = try await fetcher.jobs().filter { !$0.state.isFinal }
         // Newest first, so that no queued job takes the place of a cancelled one.
-        for job in jobs.reversed() {
-            guard
-                try await revocation(author: job.author, owner: job.owner, name: job.pin.name)
-                    != nil
-            else { continue }
+        for job in jobs.reversed() where try await isRevoked(job) {
             try await fetcher.cancel(job.id)
             monitor.recordSuccess()
         }
+    }
+
+    /// A fetch completes without a further request, so no other token takes it over.
+    private func isRevoked(_ job: FetchJob) async throws -> Bool {
+        if let author = job.author { return try await access.owners.isRevoked(token: author) }
+        return try await revocation(author: nil, owner: job.owner, name: job.pin.name) != nil
     }
 
     private func abortUploads() async throws {

@@ -35,7 +35,7 @@ struct ProviderRoutes: Sendable {
 
     var routes: [Route] {
         [
-            Route(.get, "/routing/v1/providers/{cid}", scopes: [.read]) {
+            Route(.get, "/routing/v1/providers/{cid}", scopes: [.read], traits: .filtersByToken) {
                 try await respond(to: $0)
             },
             Self.unimplemented(.get, "peers"), Self.unimplemented(.get, "ipns"),
@@ -71,7 +71,7 @@ struct ProviderRoutes: Sendable {
         else { return [] }
         if hidesRemovedBlocks, try await reader.isRemoved(cid) { return [] }
         do {
-            _ = try await reader.block(cid)
+            _ = try await reader.confined(to: call.token).block(cid)
         } catch BlockReadError.notFound {
             return []
         }

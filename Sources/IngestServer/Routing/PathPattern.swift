@@ -11,6 +11,8 @@ struct PathPattern: Equatable, Sendable {
     }
 
     private let segments: [Segment]
+    /// The pattern as it was declared.
+    let text: String
     let hasRoot: Bool
     /// The pattern without its subpath, and with `{cid}` for `{root}`.
     let label: String
@@ -23,6 +25,7 @@ struct PathPattern: Equatable, Sendable {
         }
         precondition(parsed.count { $0 == .argument } <= 2, "\(text) has too many arguments")
         precondition(!parsed.dropLast().contains(.subpath), "\(text) continues after its subpath")
+        self.text = text
         segments = parsed
         hasRoot = words.contains("{root}")
         label = words.filter { !$0.hasSuffix("*}") }.map { $0 == "{root}" ? "/{cid}" : "/\($0)" }

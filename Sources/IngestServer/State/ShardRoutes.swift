@@ -23,7 +23,10 @@ struct ShardRoutes: Sendable {
                 try .json(await why($0.cid(), $0.query()))
             },
             // A receipt must not vouch for files that have not been checked since the start.
-            Route(.get, "/receipts/{root}", scopes: [.read], availability: .whenReady) {
+            Route(
+                .get, "/receipts/{root}", scopes: [.read], availability: .whenReady,
+                traits: .needsVisibleRoot
+            ) {
                 try await receipt($0.cid())
             },
             Route(.get, "/placement", scopes: [.read]) { call in

@@ -8,6 +8,7 @@ info:
     Lists are newline-delimited JSON with the content type application/json, as in ipfs-cluster.
     If authentication is enabled, send a token as `Authorization: Bearer TOKEN` or as the Basic authentication
     password. An operation requires any one of its listed scopes; `admin` grants access to every operation.
+    A token that is restricted to datasets sees only those, and gets 403 from operations on the whole cluster.
 security: []
 tags:
   - {name: add, description: Single-request uploads}
@@ -1143,30 +1144,48 @@ paths:
       summary: Create a token. The secret value is returned only in this response.
       security: [{token: [admin]}]
       parameters:
-        - {name: scopes, in: query, required: true, description: 'Comma-separated scopes: read, ingest, metrics, admin', schema: {type: string}}
-        - {name: name, in: query, description: Label that identifies the token or its user, schema: {type: string, maxLength: 255}}
+        - {name: scopes, in: query, required: true, description: 'Comma-separated scopes: read, ingest, manage, metrics, admin', schema: {type: string}}
+        - {name: name, in: query, description: Owner name. Tokens with the same name share datasets and a quota, schema: {type: string, maxLength: 255}}
         - {name: expire-at, in: query, schema: {type: string}}
         - {name: expire-in, in: query, schema: {type: string, example: 720h}}
-        - {name: quota, in: query, description: 'Storage limit for this token, in bytes or with a unit, e.g. 500GiB', schema: {type: [integer, string], minimum: 0}}
+        - {name: quota, in: query, description: 'Storage limit of the owner, in bytes or with a unit, e.g. 500GiB', schema: {type: [integer, string], minimum: 0}}
+        - {name: dataset, in: query, description: 'Restricts the token to datasets whose names match a pattern, with * and ? as wildcards. Repeatable', schema: {type: string}}
       responses:
-        "200":
+        "200": &newToken
           description: The token.
           content:
             application/json:
               schema:
                 type: object
                 required: [id, name, scopes, token]
-                properties: {id: {type: string}, token: {type: string}, scopes: {type: array, items: {type: string}}}
+                properties:
+                  id: {type: string}
+                  token: {type: string}
+                  scopes: {type: array, items: {type: string}}
+                  owner: {type: string, description: The ID of the owner}
+                  datasets: {type: array, items: {type: string}, description: Omitted for an unrestricted token}
         4XX: *failure
         5XX: *unable
   /tokens/{id}:
     delete:
       tags: [service]
       operationId: removeToken
-      summary: Revoke a token on all peers, by ID or by name. Returns 409 if several tokens have the name.
+      summary: Revoke a token on all peers, by ID or by name. A name also revokes the token's predecessors. Returns 409 if the name is ambiguous.
       security: [{token: [admin]}]
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
       responses: {"204": {description: The token was revoked.}, 4XX: *failure, 5XX: *unable}
+  /tokens/{id}/rotate:
+    post:
+      tags: [service]
+      operationId: rotateToken
+      summary: Create the successor of a token, given by ID or name, with the same owner, scopes and restriction.
+      security: [{token: [admin]}]
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+        - {name: overlap, in: query, description: How long the previous token stays valid, schema: {type: string, default: 1h}}
+        - {name: expire-at, in: query, description: By default the successor keeps the expiry time of the previous token, schema: {type: string}}
+        - {name: expire-in, in: query, schema: {type: string, example: 720h}}
+      responses: {"200": *newToken, 4XX: *failure, 5XX: *unable}
   /plans:
     post:
       tags: [shards]

@@ -34,9 +34,10 @@ struct Setting: Sendable {
         name: "api.token-file", defaultValue: "",
         help: """
             File of bearer tokens, reloaded when it changes. Every route except /livez, /readyz
-            and /ui/ then requires a token. One per line: TOKEN [read,ingest,metrics,admin
-            [2030-01-31T00:00:00Z]] [quota=500GiB]. The default scope is admin; the quota limits
-            the data stored with the token. Create cluster-wide tokens with ingest-cli tokens.
+            and /ui/ then requires a token. One per line: TOKEN [SCOPES [2030-01-31T00:00:00Z]]
+            [owner=NAME] [dataset=PATTERN] [quota=500GiB]. SCOPES is a comma-separated list of
+            read, ingest, manage, metrics and admin; the default is admin.
+            Create cluster-wide tokens with ingest-cli tokens.
             Empty: no authentication.
             """)
     static let apiNames = Setting(
