@@ -101,7 +101,8 @@ def every_name_is_readable_with_a_version(bench):
 
 @mark('ci')
 def the_paths_of_a_resumed_add_count_as_one_version(bench):
-    paths = [write(bench.directory / 'small', {'f': b'a'}), write(bench.directory / 'large', {'f': random_bytes(1, 17 << 20)})]
+    contents = {'small': b'a', 'large': random_bytes(1, 17 << 20)}
+    paths = [write(bench.directory / name, {'f': content}) for name, content in contents.items()]
     with bench.daemon() as daemon:
         client = Client(bench, daemon.api)
         client.add('--name', 'survey', write(bench.directory / 'old', {'f': b'old'}))

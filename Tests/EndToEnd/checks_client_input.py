@@ -91,7 +91,7 @@ def commands_accept_dataset_names(bench):
                     (['ls', name], HELLO), (['verify', name], HELLO_AS_A), (['receipt', 'get', name], HELLO_AS_A)):
                 out = client.run(*words)[0]
                 expect(wanted in out, '%s printed %s', words, out)
-        for argument, message in (name, 'is a directory'), ('unknown/a', "'unknown'"):
+        for argument, message in (name, 'is a directory'), ('unknown/a', "'unknown/a'"):
             error = client.run('cat', argument, status=LOCAL)[1]
             expect(message in error, 'unexpected error: %s', error)
 
