@@ -1,22 +1,23 @@
-"""Random user operations on a cluster of four peers, compared after each step with a model of its pins.
+"""Random user operations on a cluster of four peers, compared after each step with a model of its datasets.
 
 The seed determines the operations, but neither their timing nor the placement of shards.
 """
-import dataclasses
 import io
 import random
 import tarfile
 
+import archives
 from catalog import mark
 from checks_damage import flip, scrub
 from client import DONE, PARTIAL, VERIFICATION_FAILED, Client
 from cluster import Cluster, VotingCluster, expect_in_time
 from cluster_version import expect_newest_version
 from daemon import CheckFailed, expect
+from dataset_model import REDUNDANCIES, Model
 from wire import WireError
 
 KIB = 1 << 10
-NAMES = ('alpha', 'beta')
+NAMES = ('alpha', 'beta', 'gamma')
 SETTINGS = {
     'INGESTD_CLUSTER_COPIES': '2', 'INGESTD_STORAGE_CAPACITY': '1GiB', 'INGESTD_STORAGE_SCRUB_RATE': '10GiB',
     'INGESTD_TIMERS_LIVENESS': '1s', 'INGESTD_TIMERS_REPAIR': '300ms', 'INGESTD_TIMERS_REPAIR_RETRY': '2s',
@@ -25,65 +26,6 @@ SETTINGS = {
 }
 # The reduced form has a fixed seed, with which each step of `User.every_operation` applies.
 SHORT_SEED = 31
-
-
-@dataclasses.dataclass
-class Redundancy:
-    flags: list
-    # As GET /datasets reports it.
-    description: dict
-    tolerated_failures: int
-
-
-TWO_REPLICAS = Redundancy(['--rmin', 2, '--rmax', 2], {'replicas_min': 2, 'replicas_max': 2}, 1)
-REDUNDANCIES = [
-    TWO_REPLICAS, Redundancy(['--rmin', 3, '--rmax', 3], {'replicas_min': 3, 'replicas_max': 3}, 2),
-    Redundancy(['--erasure', '2+1'], {'erasure': '2+1'}, 1)]
-
-
-@dataclasses.dataclass
-class Pin:
-    name: str
-    redundancy: Redundancy
-    # Orders the versions of a name.
-    sequence: int
-
-
-class Model:
-    """The pins that the acknowledged operations imply."""
-
-    def __init__(self):
-        # {root: (name, files)} of every root that was ever added.
-        self.contents = {}
-        # {root: Pin}, and {root: restorable Pins, oldest first}.
-        self.pins, self.removed = {}, {}
-        self._add_count = 0
-
-    def versions(self, name):
-        """Newest first."""
-        roots = [root for root, pin in self.pins.items() if pin.name == name]
-        return sorted(roots, key=lambda root: -self.pins[root].sequence)
-
-    def add(self, root, name, files, redundancy):
-        for other, (_, content) in self.contents.items():
-            expect((other == root) == (content == files), '%s does not identify its content', root)
-        self.contents[root] = name, dict(files)
-        self._add_count += 1
-        inherited = self.pins[root].redundancy if root in self.pins else TWO_REPLICAS
-        self.pins[root] = Pin(name, redundancy or inherited, self._add_count)
-
-    def remove(self, root, is_permanent):
-        if root not in self.pins:
-            del self.removed[root]
-        elif is_permanent:
-            del self.pins[root]
-        else:
-            self.removed.setdefault(root, []).append(self.pins.pop(root))
-
-    def restore(self, root):
-        self.pins[root] = self.removed[root].pop()
-        if not self.removed[root]:
-            del self.removed[root]
 
 
 class Comparison:
@@ -106,37 +48,54 @@ class Comparison:
             return str(error)
 
     def _compare_listings(self):
-        for name in NAMES:
-            found = [(version['root'], version['redundancy']) for version in self._get('/datasets?name=' + name)]
-            wanted = [(root, self._model.pins[root].redundancy.description) for root in self._model.versions(name)]
+        model = self._model
+        for name in model.datasets:
+            for removed in (False, True):
+                found = [
+                    (item['version'], item['pin']['root'], item['pin']['redundancy'], set(item['tags']),
+                     removed or 'expire_at' in item['pin'])
+                    for item in self._get(f'/catalog/{name}/versions?removed={str(removed).lower()}')]
+                wanted = [
+                    (claim.number, claim.root, claim.redundancy.description, claim.tags, removed or claim.expires)
+                    for claim in model.versions(name, removed)]
+                if found != wanted:
+                    return f'the {"removed " * removed}versions of {name} are {found}, expected {wanted}'
+            found = [pin['root'] for pin in self._get('/datasets?name=' + name)]
+            if found != list(dict.fromkeys(claim.root for claim in model.versions(name))):
+                return f'released clients see the roots {found} for {name}'
+        for kind, claims in [('meta-pin', model.live), ('unpinning', set(model.claims) - set(model.live))]:
+            found, wanted = {pin['cid'] for pin in self._get('/allocations?filter=' + kind)}, {c.root for c in claims}
             if found != wanted:
-                return f'the versions of {name} are {found}, expected {wanted}'
-        restorable = {pin['cid'] for pin in self._get('/allocations?filter=unpinning')}
-        if restorable != set(self._model.removed):
-            return f'the restorable roots are {sorted(restorable)}, expected {sorted(self._model.removed)}'
+                return f'the roots of kind {kind} are {sorted(found)}, expected {sorted(wanted)}'
         return None
 
     def redundancy_difference(self):
         """None once background work has finished. Counts the files on the disks as well as reading the health."""
-        stored = {peer.id: {name.split('.')[0] for name in peer.names('shards')} for peer in self._cluster.peers}
-        for root, pin in self._model.pins.items():
+        peers = self._cluster.peers
+        stored = {peer.id: {name.split('.')[0] for name in peer.names('shards')} for peer in peers}
+        hosts = {peer.id: peer.environment['INGESTD_PEER_HOST'] for peer in peers}
+        for root in self._model.pinned_roots:
             dataset, = self._get('/datasets/' + root)
             if dataset['health'] != 'healthy' or dataset['converting_shards']:
                 return f'{root} is {dataset["health"]}, with {dataset["converting_shards"]} shards in conversion'
+            wanted = max(claim.redundancy.tolerated_failures for claim in self._model.live if claim.root == root)
             for shard in self.shards(root):
                 holders = [
                     holder for holder in shard['peers']
                     if holder['state'] == 'stored' and holder.get('file', shard['cid']) in stored[holder['id']]]
-                replica_count = sum('fragment' not in holder for holder in holders)
-                fragment_peers = {holder['fragment']: holder['id'] for holder in holders if 'fragment' in holder}
-                if max(replica_count - 1, len(set(fragment_peers.values())) - 2) < pin.redundancy.tolerated_failures:
+                replica_hosts = {hosts[holder['id']] for holder in holders if 'fragment' not in holder}
+                fragment_hosts = {holder['fragment']: hosts[holder['id']] for holder in holders if 'fragment' in holder}
+                if max(len(replica_hosts) - 1, len(set(fragment_hosts.values())) - 2) < wanted:
                     return f'{root} is healthy, but shard {shard["cid"]} has only {holders}'
         return None
 
     def expect_content(self, root, peer):
         with tarfile.open(fileobj=io.BytesIO(peer.read_back(root + '?format=tar'))) as archive:
             files = {item.name.split('/', 1)[1]: archive.extractfile(item).read() for item in archive if item.isfile()}
-        expect(files == self._model.contents[root][1], '%s has wrong content on %s', root, peer.directory.name)
+        expect(files == self._model.contents[root], '%s has wrong content on %s', root, peer.directory.name)
+        for claim in self._model.live:
+            for cid, block in claim.extra_blocks.items() if claim.root == root else ():
+                expect(peer.read_back(cid) == block, 'block %s of %s is wrong', cid, claim.reference)
 
 
 class User:
@@ -152,39 +111,40 @@ class User:
     @property
     def random_operations(self):
         weights = {
-            self.add_version: 7, self.add_again: 3, self.update: 4, self.remove: 3, self.restore: 2, self.prune: 3,
-            self.compact: 4, self.crash: 1, self.damage: 2}
-        return [[operation for operation, weight in weights.items() for _ in range(weight)]] * 30
+            self.add_version: 7, self.add_again: 5, self.add_car: 3, self.update: 3, self.set_policy: 2, self.tag: 2,
+            self.untag: 1, self.rename: 1, self.remove: 3, self.remove_root: 1, self.expire: 1, self.restore: 2,
+            self.prune: 3, self.compact: 4, self.crash: 1, self.damage: 2, self.relabel: 1}
+        return [[operation for operation, weight in weights.items() for _ in range(weight)]] * 50
 
     @property
     def every_operation(self):
         return [[operation] for operation in (
-            self.add_version, self.add_version, self.add_version, self.add_version, self.remove, self.restore,
-            self.add_again, self.prune, self.compact, self.update, self.crash, self.damage)]
+            self.add_version, self.add_version, self.add_version, self.add_version, self.add_again, self.add_car,
+            self.tag, self.remove, self.restore, self.prune, self.rename, self.expire, self.compact, self.update,
+            self.set_policy, self.untag, self.crash, self.damage, self.relabel)]
 
     def run(self, steps):
         """Each step lists the operations to select from."""
         for operations in steps:
             self._step(operations)
-            if self._model.pins:
+            if self._model.live:
                 # Reads must also work during conversion and compaction.
-                self._expect_contents([self._random.choice(list(self._model.pins))])
+                self._expect_contents([self._random.choice(self._model.pinned_roots)])
 
     def finish(self):
         """Restores and reads everything, also with each peer stopped, and then removes everything."""
-        while description := self.restore():
+        while description := self.restore() or self.untag():
             self._record(description)
         expect_in_time(self._comparison.redundancy_difference)
-        self._expect_contents(self._model.pins)
+        self._expect_contents(self._model.pinned_roots)
         for peer in self._bench.sample(self._cluster.peers, reduced=1):
             peer.stop()
             self.history.append(f'stop {peer.directory.name}')
-            self._expect_contents(self._model.pins)
+            self._expect_contents(self._model.pinned_roots)
             self._cluster.start()
-        while roots := list(self._model.pins | self._model.removed):
-            self._cli('pin', 'rm', '--now', *roots)
-            for root in roots:
-                self._model.remove(root, is_permanent=True)
+        if self._model.live:
+            self._cli('pin', 'rm', '--now', *self._model.pinned_roots)
+        self._model.remove(self._model.live, is_permanent=True)
         self._record('remove everything')
         expect_in_time(lambda: [name for peer in self._cluster.peers for name in peer.names('shards')] or None)
 
@@ -195,60 +155,124 @@ class User:
             files[self._new_name()] = self._new_content()
         for file in self._random.sample(sorted(files), self._random.randint(1, 3)):
             self._edit(files, file)
-        return 'add ' + self._upload(name, files, self._random.choice(REDUNDANCIES))
+        return 'add ' + self._upload(name, files)
 
     def add_again(self):
+        """Adds earlier content under any name, or as a plain pin."""
         if not self._model.contents:
             return None
-        name, files = self._random.choice(list(self._model.contents.values()))
-        return 're-add ' + self._upload(name, files, self._random.choice([None, None, *REDUNDANCIES]))
+        files = self._random.choice(list(self._model.contents.values()))
+        return 're-add ' + self._upload(self._random.choice([*NAMES, '']), files)
+
+    def add_car(self):
+        """Adds a pinned root again, as a CAR with a block that the root does not link to."""
+        if not self._model.live:
+            return None
+        root, name = self._random.choice(self._model.pinned_roots), self._random.choice([*NAMES, ''])
+        cid, block = archives.block_of(archives.RAW, self._new_content())
+        path = self._bench.directory / 'extra.car'
+        section = archives.write_varint(len(cid + block)) + cid + block
+        path.write_bytes(self._cluster.running[0].read_back(root + '?format=car') + section)
+        claim, description = self._add(name, self._model.contents[root], '--format', 'car', path)
+        claim.extra_blocks[archives.text_of_cid(cid)] = block
+        return 'add a CAR ' + description
 
     def update(self):
-        if not self._model.pins:
+        if not (claim := self._version()):
             return None
-        root, pin = self._random.choice(list(self._model.pins.items()))
-        pin.redundancy = self._random.choice([other for other in REDUNDANCIES if other != pin.redundancy])
-        return self._cli('pin', 'update', root, *pin.redundancy.flags)
+        self._model.update(claim, self._random.choice([other for other in REDUNDANCIES if other != claim.redundancy]))
+        return self._cli('pin', 'update', claim.reference, *claim.redundancy.flags)
+
+    def set_policy(self):
+        if not (claim := self._version()):
+            return None
+        self._model.set_policy(claim.name, self._random.choice(REDUNDANCIES))
+        return self._cli('dataset', 'set', claim.name, *claim.redundancy.flags)
+
+    def tag(self):
+        if not (claim := self._version()):
+            return None
+        tag = self._new_name()
+        claim.tags, claim.expires = claim.tags | {tag}, False
+        return self._cli('dataset', 'tag', claim.reference, tag)
+
+    def untag(self):
+        if not (claim := self._version(lambda claim: claim.tags)):
+            return None
+        tag = min(claim.tags)
+        claim.tags.remove(tag)
+        return self._cli('dataset', 'untag', claim.name, tag)
+
+    def rename(self):
+        if not (claim := self._version()):
+            return None
+        name, new_name = claim.name, self._new_name()
+        self._model.rename(name, new_name)
+        return self._cli('dataset', 'rename', name, new_name)
 
     def remove(self):
-        model, is_permanent = self._model, self._random.random() < 0.6
-        if not (roots := list(model.pins | model.removed if is_permanent else model.pins)):
+        if not (claim := self._version(lambda claim: not claim.tags)):
             return None
-        # Only the removal of an early version leaves dead blocks for compaction.
-        root = self._random.choice([min(roots, key=list(model.contents).index), self._random.choice(roots)])
-        model.remove(root, is_permanent)
+        is_permanent = self._random.random() < 0.5
+        self._model.remove([claim], is_permanent)
+        return self._cli('pin', 'rm', *['--now'] * is_permanent, claim.reference)
+
+    def remove_root(self):
+        """A removal by CID applies to every claim."""
+        tagged = {claim.root for claim in self._model.live if claim.tags}
+        if not (roots := [root for root in self._model.pinned_roots if root not in tagged]):
+            return None
+        root, is_permanent = self._random.choice(roots), self._random.random() < 0.5
+        self._model.remove([claim for claim in self._model.live if claim.root == root], is_permanent)
         return self._cli('pin', 'rm', *['--now'] * is_permanent, root)
 
-    def restore(self):
-        if not (roots := [root for root in self._model.removed if root not in self._model.pins]):
+    def expire(self):
+        if not (claim := self._version(lambda claim: not claim.tags)):
             return None
-        root = self._random.choice(roots)
-        self._model.restore(root)
-        return self._cli('pin', 'restore', root)
+        description = self._cli('pin', 'update', claim.reference, '--expire-in', '2s')
+        self._model.remove([claim], is_permanent=True)
+        expect_in_time(self._comparison.pin_difference)
+        return description
+
+    def restore(self):
+        if not (removed := [claim for claim in self._model.claims if claim.removal]):
+            return None
+        claim = self._random.choice(removed)
+        self._model.restore([claim] if claim.name else [other for other in removed if other.root == claim.root])
+        return self._cli('pin', 'restore', claim.reference)
 
     def prune(self):
-        name, count, is_permanent = self._random.choice(NAMES), self._random.randint(1, 2), self._random.random() < 0.5
-        if not (older := self._model.versions(name)[count:]):
+        count, is_permanent = self._random.randint(1, 2), self._random.random() < 0.5
+        if not (claim := self._version(lambda claim: self._model.prunable(claim.name, count))):
             return None
-        for root in older:
-            self._model.remove(root, is_permanent)
-        return self._cli('prune', name, '--keep-last', count, *['--now'] * is_permanent)
+        self._model.remove(self._model.prunable(claim.name, count), is_permanent)
+        return self._cli('prune', claim.name, '--keep-last', count, *['--now'] * is_permanent)
 
     def compact(self):
-        model = self._model
-        if not model.pins or len(model.contents) == len(model.pins | model.removed):
+        if not self._model.live or set(self._model.contents) == {claim.root for claim in self._model.claims}:
             return None
         # PARTIAL: some shards were postponed.
         return self._cli('compact', '--all', status=(DONE, PARTIAL))
 
+    def relabel(self):
+        """Declares for a while that two peers share a host, so that repair must separate their files."""
+        peer, other = self._random.sample(self._cluster.peers, 2)
+        for host in (other.directory.name, peer.directory.name):
+            peer.stop()
+            peer.environment['INGESTD_PEER_HOST'] = host
+            self._cluster.start()
+            expect_in_time(self._comparison.pin_difference)
+            expect_in_time(self._comparison.redundancy_difference)
+        return f'label {peer.directory.name} as {other.directory.name}, and back'
+
     def crash(self):
         """Interrupts the background work of the previous operation, and performs another one without the peer."""
-        if not self._model.pins:
+        if not self._model.live:
             return None
         peer = self._random.choice(self._cluster.peers)
         peer.kill()
         self.history.append(f'kill {peer.directory.name}')
-        self._expect_contents(self._model.pins)
+        self._expect_contents(self._model.pinned_roots)
         # The listings fail during the election if the peer was the etcd leader.
         expect_in_time(self._comparison.pin_difference)
         self._step([self.add_version, self.add_again, self.update, self.remove, self.compact])
@@ -256,10 +280,10 @@ class User:
         return f'restart {peer.directory.name}'
 
     def damage(self):
-        if not self._model.pins:
+        if not self._model.live:
             return None
         expect_in_time(self._comparison.redundancy_difference)
-        shards = self._comparison.shards(self._random.choice(list(self._model.pins)))
+        shards = self._comparison.shards(self._random.choice(self._model.pinned_roots))
         # Placement differs between runs, so the numbers drawn must not depend on the counts of shards and holders.
         shard_share, holder_share, position, kind = (self._random.random() for _ in range(4))
         shard = shards[int(shard_share * len(shards))]
@@ -327,18 +351,31 @@ class User:
             case 'rename':
                 files[self._new_name()] = content
 
-    def _upload(self, name, files, redundancy):
-        options = ['--shard-size', self._random.choice([200, 400, 1200]) * KIB]
-        options += redundancy.flags if redundancy else []
+    def _version(self, is_eligible=lambda claim: True):
+        """A live version, or None."""
+        claims = [claim for claim in self._model.live if claim.name and is_eligible(claim)]
+        return self._random.choice(claims) if claims else None
+
+    def _upload(self, name, files):
+        options = ['--chunker', f'size-{32 * KIB}']
         if self._random.random() < 0.1:
             options.append('--no-base')
-        elif self._model.pins and self._random.random() < 0.2:
-            options += ['--base', self._random.choice(list(self._model.pins))]
-        source = self._bench.directory / name
+        elif self._model.live and self._random.random() < 0.2:
+            options += ['--base', self._random.choice(self._model.live).reference]
+        source = self._bench.directory / (name or 'unnamed')
         synchronize(source, files)
-        root = self._client().add('--name', name, '--chunker', f'size-{32 * KIB}', *options, source)
-        self._model.add(root, name, files, redundancy)
-        return ' '.join(map(str, [name, root, *options]))
+        return self._add(name, files, *options, source)[1]
+
+    def _add(self, name, files, *arguments):
+        """Returns the resulting claim and the options. Omits the redundancy of every second add."""
+        redundancy = self._random.choice([None, None, None, *REDUNDANCIES])
+        # An expiry is refused for a claim that exists and lasts longer.
+        expires = self._random.random() < 0.3 and files not in self._model.contents.values()
+        options = ['--name', name] * bool(name) + ['--expire-in', '10h'] * expires
+        options += ['--shard-size', self._random.choice([200, 400, 1200]) * KIB]
+        options += redundancy.flags if redundancy else []
+        root = self._client().add(*options, *arguments)
+        return self._model.add(root, name, files, redundancy, expires), ' '.join(map(str, [root, *options, *arguments]))
 
 
 def synchronize(directory, files):
