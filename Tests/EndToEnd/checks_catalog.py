@@ -1,0 +1,58 @@
+"""Datasets where several peers or an older cluster version matter: retention, health by version, and the upgrade."""
+from cluster import Cluster, copies, dataset, entries
+from daemon import eventually, expect
+from forms import add
+
+
+def one_peer_applies_retention_for_the_cluster(bench):
+    with Cluster(bench, peers=3) as cluster:
+        cluster.add(dataset('first', 100), name='d')
+        answer = cluster.running[1].api.request('POST', '/catalog/d?keep-last=1')
+        expect(answer.status == 200, 'the policy was not set: %s', answer)
+        cluster.add(dataset('second', 100), through=2, name='d')
+
+        def numbers():
+            return [line['version'] for line in cluster.running[2].api.get_lines('/catalog/d/versions')]
+
+        def logged():
+            return sum(peer.log_text.count('retention removed a version') for peer in cluster.running)
+        eventually(lambda: numbers() == [2], 'the first version was not removed')
+        eventually(lambda: logged() == 1, 'the removal was not logged once')
+
+
+def a_version_is_judged_by_its_own_policy(bench):
+    files = dataset('policy', 100)
+    with Cluster(bench, peers=3) as cluster:
+        cluster.add(files, name='archive', **copies(3))
+        cluster.add(files, name='scratch', **copies(1))
+        api = cluster.running[0].api
+        cluster.running[2].kill()
+
+        def named():
+            return {root['name'] for issue in api.get_json('/health/report')['issues'] for root in issue['roots']}
+        eventually(lambda: named() == {'archive'}, 'health does not name the version that needs three replicas')
+        health = [api.get_json('/pins/' + name)['health'] for name in ('archive', 'scratch')]
+        expect(health == ['degraded', 'healthy'], 'archive and scratch are %s', health)
+
+
+def cluster_version_2_resolves_names_but_has_no_catalog(bench):
+    daemon = bench.make_daemon(environment={'INGESTD_CLUSTER_MAX_VERSION': '2'}).start()
+    files = entries(dataset('old', 100))
+    root = add(daemon.api, files, name='scratch').root
+    expect(daemon.api.get_json('/resolve?ref=scratch')['root'] == root, 'the name does not resolve')
+    for path in ('/catalog', '/catalog/unknown', '/pins/scratch@1'):
+        answer = daemon.api.get(path)
+        expect(b'upgrade-required' in answer.body, '%s: %s', path, answer)
+
+    expect(daemon.api.request('DELETE', '/pins/scratch?keep-for=1h').status == 200, 'the pin was not removed')
+    add(daemon.api, files, name='archive')
+    answer = daemon.api.request('DELETE', '/pins/scratch')
+    expect(answer.status != 200, 'deleting a removed name deleted the pin that has its root now')
+    expect(daemon.api.get_json('/pins/archive')['cid'] == root, 'the live pin is gone')
+
+
+CHECKS = [
+    one_peer_applies_retention_for_the_cluster,
+    a_version_is_judged_by_its_own_policy,
+    cluster_version_2_resolves_names_but_has_no_catalog,
+]
