@@ -87,7 +87,8 @@ struct RebuildCommand: AsyncParsableCommand {
         let report = RecoveryReport(
             state: rebuild.state, previous: backup ?? loadPreviousState(in: directory),
             isFromBackup: backup != nil,
-            elapsed: rebuild.elapsed, present: Set(copies.map(\.shard)), time: time)
+            suspended: rebuild.suspended, conflicts: rebuild.conflicts,
+            present: Set(copies.map(\.shard)), time: time)
         for warning in selection.warnings { print("warning: \(warning)") }
         if selection.reassembledCount > 0 {
             print("reassembled \(selection.reassembledCount) erasure-coded shards")

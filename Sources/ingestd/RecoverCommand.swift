@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterCore
 import EtcdSupervisor
 import Foundation
 import Logging
@@ -138,7 +139,7 @@ struct RecoverCommand: AsyncParsableCommand {
         if let own = try Backup.loadUsableState(data.stateFile)?.appliedIndex, own > applied {
             throw RecoverError.newerState(path: data.stateFile, index: own, backupIndex: applied)
         }
-        let revived = state.discardDeadlines(elapsedAt: .wallClock())
+        let suspended = SuspendedDeletions(in: &state, at: .wallClock())
         let interrupted = try state.forgetOpenUploads()
         // This fails while the cluster has quorum, before the state is replaced.
         let history = try await startEtcd(after: applied, isEmpty: true, etcd, cluster)
@@ -147,11 +148,13 @@ struct RecoverCommand: AsyncParsableCommand {
         try store.setHistory(history)
         try store.close()
         if let former { print("moved the previous state to \(former)") }
-        for pin in revived.compactMap({ state.root($0) }) {
+        for pin in ReportedPin.all(in: state)
+        where pin.removedUntil == nil && pin.wasRevived(by: suspended) {
             print(
-                "revived pin \(RecoveryReport.label(SavedPin(pin))): its expiry or restore period "
-                    + "has elapsed and was discarded")
+                "revived pin \(pin.label): its expiry or restore period has elapsed and was discarded"
+            )
         }
+        for line in RecoveryReport.retentionLines(suspended) { print(line) }
         for upload in interrupted {
             print(
                 "lost upload \(upload.id) \(upload.options.name.debugDescription): it was open during "

@@ -1,16 +1,17 @@
+import ClusterCore
 import IngestAPI
 import Multiformats
 import Pinset
 import ShardPlanner
 
-/// Lists each pin, token and open upload that `restore` or `rebuild` recovered, revived or lost.
+/// Lists each pin, owner, token and open upload that `restore` or `rebuild` recovered, revived or lost.
 struct RecoveryReport {
     let state: PinsetState
     /// The backup or the replaced state, if one is readable.
     let previous: PinsetState?
     let isFromBackup: Bool
-    /// Roots whose expiry or restore period had elapsed and was discarded.
-    let elapsed: Set<CID>
+    let suspended: SuspendedDeletions
+    let conflicts: [RecoveryConflict]
     /// The shards on disk.
     let present: Set<CID>
     let time: LogTime
@@ -25,45 +26,93 @@ struct RecoveryReport {
             "\(state.rootCount) \(state.rootCount == 1 ? "root" : "roots") pinned, "
             + "\(state.allRemovedRoots.count) removed but restorable"
         let shardLines = missing.map { "missing shard \($0)" }
-        return [pinLines, tokenLines, uploadLines, shardLines, [summary], warnings].flatMap { $0 }
+        return [
+            pinLines, conflicts.map(Self.line), Self.retentionLines(suspended), ownerLines,
+            tokenLines, uploadLines, shardLines, [summary], warnings,
+        ].flatMap { $0 }
     }
 
     private var pinLines: [String] {
-        let wasRemoved = Set(previous?.allRemovedRoots.map(\.record.root) ?? [])
-        let pins = state.savedPins
-        let kept = Set(pins.map(\.record.root))
-        let lost = (previous?.savedPins ?? []).filter { !kept.contains($0.record.root) }
-        return pins.map { line(for: $0, wasRemoved: wasRemoved.contains($0.record.root)) }
-            + lost.map(line(forAbsent:))
+        let (pins, earlier) = (ReportedPin.all(in: state), ReportedPin.all(in: previous))
+        let (now, before) = (
+            Dictionary(grouping: pins, by: \.root), Dictionary(grouping: earlier, by: \.root)
+        )
+        let absent = earlier.filter { now[$0.root]?.contains(where: $0.corresponds) != true }
+        return pins.map { line(for: $0, before: before[$0.root]?.filter($0.corresponds) ?? []) }
+            + absent.map { line(forAbsent: $0, isRootStored: now[$0.root] != nil) }
     }
 
-    private func line(forAbsent pin: SavedPin) -> String {
+    private func line(forAbsent pin: ReportedPin, isRootStored: Bool) -> String {
+        let deleted = "deleted pin \(pin.label)"
+        if isRootStored { return "\(deleted): it was removed after \(previousName) was saved" }
         // A restore omits a pin only if the disk has neither its record nor a shard of its own.
-        isFromBackup
-            ? "deleted pin \(Self.label(pin)): its root record and shards were deleted after the backup"
-            : "lost pin \(Self.label(pin)): in \(previousName), but its root record is gone"
+        if isFromBackup {
+            return "\(deleted): its root record and shards were deleted after the backup"
+        }
+        if pin.removedUntil != nil { return "\(deleted): it was removed in \(previousName)" }
+        if let end = pin.expireAt, end <= time { return "\(deleted): it has expired" }
+        return "lost pin \(pin.label): in \(previousName), but its root record is gone"
     }
 
-    private func line(for pin: SavedPin, wasRemoved: Bool) -> String {
-        let root = pin.record.root
+    private func line(for pin: ReportedPin, before: [ReportedPin]) -> String {
         var verb = "recovered"
         var notes: [String] = []
         if let end = pin.removedUntil {
             verb = "removed"
             notes.append("restorable until \(Self.text(end))")
-        } else if elapsed.contains(root) {
+        } else if pin.wasRevived(by: suspended) {
             verb = "revived"
             notes.append("its expiry or restore period has elapsed and was discarded")
-        } else if let previous, previous.root(root) == nil {
-            if wasRemoved { verb = "revived" }
-            notes.append("\(wasRemoved ? "removed" : "not") in \(previousName)")
+        } else if previous != nil, before.allSatisfy({ $0.removedUntil != nil }) {
+            if !before.isEmpty { verb = "revived" }
+            notes.append("\(before.isEmpty ? "not" : "removed") in \(previousName)")
         }
-        if let end = pin.record.options.expireAt { notes.append("expires \(Self.text(end))") }
+        if let tags = pin.claim?.version?.tags, !tags.isEmpty {
+            notes.append("tagged \(TerminalText.escaped(tags.joined(separator: ", ")))")
+        }
+        if let end = pin.expireAt { notes.append("expires \(Self.text(end))") }
         let shards = pin.record.uploads.flatMap { state.shards(ofUpload: $0) }
         let missingCount = shards.count { !present.contains($0.description.cid) }
         if missingCount > 0 { notes.append("\(missingCount) of \(shards.count) shards missing") }
         let details = notes.isEmpty ? "" : ": " + notes.joined(separator: "; ")
-        return "\(verb) pin \(Self.label(pin))\(details)"
+        return "\(verb) pin \(pin.label)\(details)"
+    }
+
+    private static func line(for conflict: RecoveryConflict) -> String {
+        switch conflict {
+        case .renamed(let old, let new):
+            "conflict: dataset\(quoted(old)) is named\(quoted(new)) in a newer record"
+        case .nameTaken(let name, let new):
+            "conflict: two datasets are named\(quoted(name)); the older is now\(quoted(new))"
+        case .numberTaken(let reference, let new):
+            "conflict: an older record does not fit in as\(quoted(reference)); it is now\(quoted(new))"
+        case .tagTaken(let tag, let reference):
+            "conflict: tag\(quoted(tag)) is on two versions; removed it from\(quoted(reference))"
+        case .ownerJoined(let old, let new):
+            "conflict: owners\(quoted(old)) and\(quoted(new)) have one name; joined them as\(quoted(new))"
+        }
+    }
+
+    static func retentionLines(_ suspended: SuspendedDeletions) -> [String] {
+        suspended.retention.map { dataset in
+            let rules = dataset.policy.retention
+            let flags = [
+                ("last", rules.last), ("daily", rules.daily), ("weekly", rules.weekly),
+                ("monthly", rules.monthly),
+            ].filter { $0.1 > 0 }.map { " --keep-\($0.0) \($0.1)" }
+            let owner = dataset.owner.map { " --owner \(TerminalText.escaped($0))" } ?? ""
+            return
+                "suspended retention\(quoted(dataset.name)): it would remove versions; to resume "
+                + "it, run `ingest-cli dataset set` with\(flags.joined())\(owner)"
+        }
+    }
+
+    /// Only the owners that a new token can join, and that have no valid one.
+    private var ownerLines: [String] {
+        let served = Set(validTokens(in: state).map(\.owner))
+        return state.allOwners.filter { !$0.name.isEmpty && !served.contains($0.id) }.map {
+            "recovered owner \($0.id)\(Self.quoted($0.name)): a token with this name gets its datasets"
+        }
     }
 
     private var tokenLines: [String] {
@@ -102,16 +151,12 @@ struct RecoveryReport {
         (state?.allTokens ?? []).filter { token in token.end.map { $0 > time } ?? true }
     }
 
-    static func label(_ pin: SavedPin) -> String {
-        "\(pin.record.root)\(quoted(pin.record.options.name))"
-    }
-
     private static func label(_ token: TokenRecord) -> String {
         let scopes = token.scopes.map(\.rawValue).sorted().joined(separator: ",")
         return "\(token.id)\(quoted(token.name)) (\(scopes))"
     }
 
-    private static func quoted(_ name: String) -> String {
+    static func quoted(_ name: String) -> String {
         name.isEmpty ? "" : " \"\(TerminalText.escaped(name))\""
     }
 

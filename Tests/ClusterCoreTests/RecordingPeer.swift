@@ -35,7 +35,7 @@ struct RecordingPeer {
             group.addTask { try await peer.driver.run() }
             defer { group.cancelAll() }
             try await peer.perform(.joinPeer(peer.join))
-            if version == 2 { try await peer.activate() }
+            if version > 1 { try await peer.activate(version) }
             try await body(peer)
         }
     }
@@ -47,7 +47,9 @@ struct RecordingPeer {
         try #require(outcome.refusal == nil)
     }
 
-    func activate() async throws { try await perform(.activateVersion(2, members: [join.peer])) }
+    func activate(_ version: Int = 2) async throws {
+        try await perform(.activateVersion(version, members: [join.peer]))
+    }
 
     /// Uploads a root in one shard.
     ///
@@ -55,12 +57,13 @@ struct RecordingPeer {
     @discardableResult
     func add(
         _ content: String, name: String = "", layout: Int = 0, expireAt: LogTime? = nil,
-        intent: AddIntent? = nil, isAcknowledged: Bool = true
+        owner: String? = nil, request: ClaimRequest? = nil, intent: AddIntent? = nil,
+        isAcknowledged: Bool = true
     ) async throws -> CID {
         // Descending, so that the order of IDs cannot stand in for the order of uploads.
         let id = UploadID(high: 1, low: .max - driver.position.applied.rawValue)
         var options = try StoreFixture.options(name)
-        options.expireAt = expireAt
+        (options.expireAt, options.owner, options.request) = (expireAt, owner, request)
         let shard = ShardDescription(
             cid: try StoreFixture.block("\(content) \(layout)").cid, blockCount: 1,
             payloadByteCount: 5, fileByteCount: 50, depth: 1)

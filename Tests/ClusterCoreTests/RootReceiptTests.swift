@@ -31,6 +31,18 @@ struct RootReceiptTests {
         try read.check()
     }
 
+    @Test(arguments: ["photos", "a b%20@7", "Größe\nshard"])
+    func theSignaturesCoverTheVersion(name: String) throws {
+        var named = receipt
+        named.version = RootReceipt.Version(dataset: name, number: 7)
+        #expect(throws: RootReceiptError.badSignature(receipt.peers[0])) { try named.check() }
+        let message = Array(named.statement.utf8)
+        named.signatures = try peers.map { try $0.sign(message, for: .rootReceipt) }
+        #expect(try RootReceipt(parsing: named.text) == named)
+        try named.check()
+        #expect(named.format == 3 && receipt.format == 1)
+    }
+
     @Test func noChangedByteIsAccepted() {
         var random = SeededGenerator(seed: 1)
         let text = Array(receipt.text.utf8)

@@ -96,7 +96,7 @@ struct StateRebuildTests {
         }
     }
 
-    @Test(arguments: [1, 2], [false, true])
+    @Test(arguments: [1, 2, 3], [false, true])
     func elapsedDeadlinesAreNotRestored(version: Int, hasBackup: Bool) async throws {
         try await RecordingPeer.run(version: version) { peer in
             try await peer.add("a", expireAt: tomorrow)
@@ -110,7 +110,7 @@ struct StateRebuildTests {
         }
     }
 
-    @Test(arguments: [1, 2])
+    @Test(arguments: [1, 2, 3])
     func aCurrentBackupIsRestoredExactly(version: Int) async throws {
         try await RecordingPeer.run(version: version) { peer in
             try await peer.perform(.removeRoot(try await peer.add("a"), until: tomorrow))
@@ -123,7 +123,7 @@ struct StateRebuildTests {
         }
     }
 
-    @Test(arguments: [1, 2])
+    @Test(arguments: [1, 2, 3])
     func anOlderBackupIsCombinedWithNewerRecords(version: Int) async throws {
         try await RecordingPeer.run(version: version) { peer in
             try await peer.add("a", name: "old")

@@ -28,9 +28,12 @@ package struct ReceiptIssuer: Sendable {
 
     /// What all peers that are up and have shards of a root sign for now.
     ///
-    /// - Returns: `nil` when the root is not pinned.
+    /// - Parameter version: A version to name in the receipt.
+    /// - Returns: `nil` when the root is not pinned, or is not that of the version.
     /// - Throws: `ReceiptIncomplete` while nobody who answers has some shard.
-    package func receipt(of root: CID) async throws -> RootReceipt? {
+    package func receipt(of root: CID, naming version: RootReceipt.Version? = nil) async throws
+        -> RootReceipt?
+    {
         var excluded: Set<PeerID> = []
         while true {
             let (draft, members) = try await driver.read { [id, excluded] state in
@@ -42,7 +45,8 @@ package struct ReceiptIssuer: Sendable {
                     holders.isEmpty ? $0.peer == id : holders.contains($0.peer)
                 }
                 return (
-                    state.receipt(of: root, by: signers.map(\.peer), at: state.appliedIndex),
+                    state.receipt(
+                        of: root, naming: version, by: signers.map(\.peer), at: state.appliedIndex),
                     signers
                 )
             }
@@ -86,7 +90,8 @@ package struct ReceiptIssuer: Sendable {
         let (known, copies) = try await driver.read { [id] state in
             (
                 state.receipt(
-                    of: receipt.root, by: receipt.peers, at: LogIndex(rawValue: receipt.logIndex)),
+                    of: receipt.root, naming: receipt.version, by: receipt.peers,
+                    at: LogIndex(rawValue: receipt.logIndex)),
                 files.compactMap { cid in
                     state.shard(cid)?.copy(on: id).flatMap {
                         $0.isGood
@@ -99,6 +104,20 @@ package struct ReceiptIssuer: Sendable {
             throw ReceiptRefused(root: receipt.root)
         }
         return try identity.sign(Array(receipt.statement.utf8), for: .rootReceipt)
+    }
+}
+
+extension PinsetState {
+    fileprivate func receipt(
+        of root: CID, naming version: RootReceipt.Version?, by peers: [PeerID], at index: LogIndex
+    ) -> RootReceipt? {
+        guard var receipt = receipt(of: root, by: peers, at: index) else { return nil }
+        guard let version else { return receipt }
+        receipt.version = version
+        let exists = claims(on: receipt.root).contains {
+            $0.isLive && $0.options.name == version.dataset && $0.version?.number == version.number
+        }
+        return exists ? receipt : nil
     }
 }
 

@@ -102,7 +102,7 @@ package final class RootRecorder: BackgroundWorker {
     func note(_ changes: ChangeSet?) {
         updateBacklog { backlog in
             backlog.dirty.formUnion(changes?.layouts ?? [])
-            // The activation of version 2 outdates every record.
+            // The activation of a cluster version outdates every record.
             if changes?.settings ?? true { backlog.needsListing = true }
         }
     }
@@ -192,11 +192,10 @@ package final class RootRecorder: BackgroundWorker {
     }
 
     /// The pin that uses a layout, unless this process has already recorded it.
-    private func changedPin(using upload: UploadID, in state: PinsetState) -> SequencedPin? {
-        guard state.clusterVersion >= 2, let pin = state.savedPin(using: upload),
-            pin != recorded.withLock({ $0[upload, default: nil] })
-        else { return nil }
-        return SequencedPin(pin, in: state)
+    private func changedPin(using upload: UploadID, in state: PinsetState) -> WantedRecord? {
+        guard let wanted = WantedRecord(upload, in: state) else { return nil }
+        guard let known = recorded.withLock({ $0[upload, default: nil] }) else { return wanted }
+        return wanted.isSatisfied(by: known) ? nil : wanted
     }
 
     /// Writes a record if it is missing or outdated. After a failure, the worker retries.
@@ -206,16 +205,17 @@ package final class RootRecorder: BackgroundWorker {
         defer { stripe(of: upload).unlock() }
         guard let current = try await driver.read({ self.changedPin(using: upload, in: $0) })
         else { return }
-        if await isOutdated(upload, by: current) {
-            let isNew = !roots.contains(upload)
-            guard let shards = try await shards(of: upload) else { return }
-            try await write(RootRecordFile(upload, pin: current, shards: shards))
-            // The reconciler skips a layout that is released before its first record exists.
-            if isNew, try await !driver.read({ $0.hasContent(of: upload) }) {
-                return try await delete(upload)
-            }
+        if let stored = await storedPin(of: upload, satisfying: current) {
+            return recorded.withLock { $0[upload] = stored }
         }
-        recorded.withLock { $0[upload] = current.pin }
+        let isNew = !roots.contains(upload)
+        guard let shards = try await shards(of: upload) else { return }
+        try await write(RootRecordFile(upload, pin: current.sequenced, shards: shards))
+        // The reconciler skips a layout that is released before its first record exists.
+        if isNew, try await !driver.read({ $0.hasContent(of: upload) }) {
+            return try await delete(upload)
+        }
+        recorded.withLock { $0[upload] = current.sequenced.pin }
     }
 
     private func write(_ file: RootRecordFile) async throws {
@@ -249,13 +249,16 @@ package final class RootRecorder: BackgroundWorker {
         }
     }
 
-    private func isOutdated(_ upload: UploadID, by current: SequencedPin) async -> Bool {
-        if let known = recorded.withLock({ $0[upload] }) { return known != current.pin }
-        // Replacing an unreadable record is safe: the new one is complete before it takes its place.
-        guard roots.contains(upload), let stored = try? await roots.loadIfValid(upload)?.sequenced
-        else { return true }
-        // A sequence from the future belongs to a state that has been replaced.
-        return stored.pin != current.pin || stored.sequence > current.sequence
+    /// The pin in a record from an earlier process, unless the record must be written again.
+    private func storedPin(of upload: UploadID, satisfying wanted: WantedRecord) async -> SavedPin?
+    {
+        guard recorded.withLock({ $0.index(forKey: upload) == nil }), roots.contains(upload),
+            // Replacing an unreadable record is safe: the new one is complete before it takes its place.
+            let stored = try? await roots.loadIfValid(upload)?.sequenced,
+            // A sequence from the future belongs to a state that has been replaced.
+            stored.sequence <= wanted.sequenced.sequence, wanted.isSatisfied(by: stored.pin)
+        else { return nil }
+        return stored.pin
     }
 
     private func stripe(of upload: UploadID) -> AsyncLock {

@@ -9,12 +9,15 @@ struct PinRecovery {
     private(set) var files: [UploadID: RootRecordFile] = [:]
     /// Roots whose expiry or restore period had elapsed and was discarded.
     private(set) var elapsed: Set<CID> = []
+    /// `nil` unless a record or the backup is from cluster version 3.
+    private(set) var catalog: SavedCatalog?
+    private(set) var conflicts: [RecoveryConflict] = []
     private var pinned: [CID: SavedPin] = [:]
     private var removed: [SavedPin] = []
     private var usedUploads: Set<UploadID> = []
     private let present: Set<CID>
 
-    /// Removed roots come first.
+    /// Without a catalog, removed roots come first.
     var pins: [SavedPin] { removed + pinned.values.sorted { $0.record.root < $1.record.root } }
 
     /// - Parameter present: The shards on disk.
@@ -26,18 +29,35 @@ struct PinRecovery {
         for record in records { files[record.file.upload] = record.file }
         var sequenced = records.compactMap(\.file.sequenced)
         if let backup { sequenced += try adopt(backup, peer: peer) }
-        for saved in sequenced.sorted(by: { $0.sequence > $1.sequence }) { add(saved.pin) }
-        for record in records.sorted(by: { $0.writtenAt > $1.writtenAt })
-        where record.file.sequenced == nil && !usedUploads.contains(record.file.upload) {
+        sequenced.sort { $0.sequence > $1.sequence }
+        let unsequenced = records.sorted { $0.writtenAt > $1.writtenAt }.filter { record in
             let upload = record.file.upload
-            // The backup shows that this record was waiting to be deleted.
-            if let backup, backup.upload(upload)?.isOpen == false, !backup.hasContent(of: upload) {
-                continue
-            }
-            addUnsequenced(record.file.initialPin(at: min(record.writtenAt, time)))
+            // The backup can show that a record was waiting to be deleted.
+            let isUnused =
+                backup?.upload(upload)?.isOpen == false && backup?.hasContent(of: upload) == false
+            return record.file.sequenced == nil && !isUnused
+        }.map { record in
+            let written = min(record.writtenAt, time)
+            return CatalogRecovery.Source(
+                pin: record.file.initialPin(at: written), time: written,
+                request: record.file.options.request)
         }
-        preferCompleteLayouts()
-        discardDeadlines(elapsedAt: time)
+        if backup?.hasClaims == true || sequenced.contains(where: { $0.pin.catalog != nil })
+            || unsequenced.contains(where: { $0.request != nil })
+        {
+            let sources = sequenced.map {
+                CatalogRecovery.Source(pin: $0.pin, time: $0.time, sequence: $0.sequence)
+            }
+            addWithClaims(sources + unsequenced, backup: backup)
+            preferCompleteLayouts()
+        } else {
+            for saved in sequenced { add(saved.pin) }
+            for source in unsequenced where !usedUploads.contains(source.pin.record.upload) {
+                addUnsequenced(source.pin)
+            }
+            preferCompleteLayouts()
+            discardDeadlines(elapsedAt: time)
+        }
     }
 
     /// Returns the backup's pins, except those that were changed or deleted after it was taken.
@@ -62,17 +82,56 @@ struct PinRecovery {
         }
     }
 
+    /// Gives each root one pin. Its claims come from its newest source, and from those that share no
+    /// claim or layout with a newer one: an add that was not acknowledged, or another cluster.
+    ///
+    /// - Parameter sources: Newest first.
+    private mutating func addWithClaims(_ sources: [CatalogRecovery.Source], backup: PinsetState?) {
+        var accepted: [CatalogRecovery.Source] = []
+        var known: [CID: [Claim]] = [:]
+        for var source in sources {
+            let (root, claims) = (source.pin.record.root, source.pin.catalog?.claims ?? [])
+            let isSuperseded = claims.contains { claim in
+                known[root]?.contains { $0.id == claim.id && $0.createdAt == claim.createdAt }
+                    ?? false
+            }
+            guard !isSuperseded, let pin = takeLayouts(of: source.pin) else { continue }
+            source.pin = pin
+            known[root, default: []] += claims
+            accepted.append(source)
+        }
+        let recovery = CatalogRecovery(accepted, backup: backup)
+        (catalog, conflicts) = (recovery.catalog, recovery.conflicts)
+        for var pin in recovery.pins {
+            pin.catalog = nil
+            if pinned[pin.record.root] == nil {
+                pinned[pin.record.root] = pin
+            } else {
+                let complete = pin.record.layouts.filter { isComplete($0.upload) }
+                pinned[pin.record.root]?.record.retained += complete
+            }
+        }
+    }
+
     /// Accepts a pin unless a newer one has superseded it.
     private mutating func add(_ saved: SavedPin) {
-        var pin = saved
-        let layouts = ([pin.record.layout] + pin.record.retained).filter { files[$0.upload] != nil }
-        guard let current = layouts.first, usedUploads.isDisjoint(with: pin.record.uploads),
-            pin.removedUntil != nil || pinned[pin.record.root] == nil
+        guard saved.removedUntil != nil || pinned[saved.record.root] == nil,
+            let pin = takeLayouts(of: saved)
         else { return }
+        if pin.removedUntil == nil { pinned[pin.record.root] = pin } else { removed.append(pin) }
+    }
+
+    /// The pin with the layouts whose shards are known; `nil` without any, or if one is in use.
+    private mutating func takeLayouts(of saved: SavedPin) -> SavedPin? {
+        var pin = saved
+        let layouts = pin.record.layouts.filter { files[$0.upload] != nil }
+        guard let current = layouts.first, usedUploads.isDisjoint(with: pin.record.uploads) else {
+            return nil
+        }
         pin.record.layout = current
         pin.record.retained = Array(layouts.dropFirst())
         usedUploads.formUnion(pin.record.uploads)
-        if pin.removedUntil == nil { pinned[pin.record.root] = pin } else { removed.append(pin) }
+        return pin
     }
 
     /// Such a record precedes its commit, which may have failed, so it never weakens a pin.

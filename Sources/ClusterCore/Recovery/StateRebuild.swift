@@ -8,13 +8,9 @@ import ShardStorage
 ///
 /// It reads no shard: a file that exists counts as intact until the next scrub.
 package struct StateRebuild {
-    package private(set) var state: PinsetState
-    /// Roots whose expiry or restore period had elapsed and was discarded.
-    package let elapsed: Set<CID>
-    private let join: PeerJoin
-    private let time: LogTime
-    /// The generations of each shard on disk.
-    private let generations: [CID: [Int]]
+    package let state: PinsetState
+    package let suspended: SuspendedDeletions
+    package let conflicts: [RecoveryConflict]
 
     /// - Parameters:
     ///   - join: Describes the peer; its capacity must cover all shards.
@@ -24,24 +20,29 @@ package struct StateRebuild {
         _ join: PeerJoin, copies: [ShardCopyID], records: [StoredRootRecord],
         backup: PinsetState? = nil, at time: LogTime
     ) throws {
-        self.join = join
-        self.time = time
-        generations = Dictionary(grouping: copies, by: \.shard).mapValues { $0.map(\.generation) }
         let recovery = try PinRecovery(
             records: records, backup: backup, peer: join.peer, present: Set(copies.map(\.shard)),
             at: time)
-        elapsed = recovery.elapsed
         let sequence = records.compactMap { $0.file.sequenced?.sequence }.max()
         let recorded = records.flatMap(\.file.shards).map(\.generation)
-        state = PinsetState(
-            rebuildingAfter: sequence ?? .beforeFirst, version: sequence == nil ? 1 : 2,
-            lastGeneration: (recorded + copies.map(\.generation)).max() ?? 0, backup: backup)
-        if let backup, matches(backup, recovery.pins, copies) {
+        var builder = StateBuilder(
+            state: PinsetState(
+                rebuildingAfter: sequence ?? .beforeFirst,
+                version: recovery.catalog != nil ? 3 : sequence != nil ? 2 : 1,
+                lastGeneration: (recorded + copies.map(\.generation)).max() ?? 0, backup: backup),
+            join: join, time: time,
+            generations: Dictionary(grouping: copies, by: \.shard).mapValues {
+                $0.map(\.generation)
+            })
+        if let backup, builder.matches(backup, recovery, copies) {
             // Nothing on disk has changed, so the open uploads in the backup can resume too.
-            state = backup
+            builder.state = backup
         } else {
-            try build(recovery)
+            try builder.build(recovery)
         }
+        var suspended = SuspendedDeletions(in: &builder.state, at: time)
+        suspended.roots.formUnion(recovery.elapsed)
+        (state, self.suspended, conflicts) = (builder.state, suspended, recovery.conflicts)
     }
 
     /// Every data shard that a rebuild from these sources may need.
@@ -57,9 +58,18 @@ package struct StateRebuild {
         }
         return shards
     }
+}
 
-    private func matches(_ backup: PinsetState, _ pins: [SavedPin], _ copies: [ShardCopyID]) -> Bool
-    {
+/// Enters recovered pins and their shards into an empty state.
+private struct StateBuilder {
+    var state: PinsetState
+    let join: PeerJoin
+    let time: LogTime
+    /// The generations of each shard on disk.
+    let generations: [CID: [Int]]
+
+    func matches(_ backup: PinsetState, _ recovery: PinRecovery, _ copies: [ShardCopyID]) -> Bool {
+        let (pins, claims) = (recovery.pins, recovery.catalog?.claims ?? [])
         let held = backup.holdings(of: join.peer).copies.map {
             ShardCopyID(shard: $0.shard, generation: $0.generation)
         }
@@ -68,11 +78,14 @@ package struct StateRebuild {
             && backup.members.map(\.peer) == [join.peer]
             && backup.appliedIndex == state.appliedIndex && backup.savedPins.count == pins.count
             && pins.allSatisfy { backup.savedPin(using: $0.record.upload) == $0 }
+            && backup.clusterVersion == state.clusterVersion
+            && claims.allSatisfy { backup.claim($0.id) == $0 }
     }
 
-    private mutating func build(_ recovery: PinRecovery) throws {
+    mutating func build(_ recovery: PinRecovery) throws {
         try apply(.joinPeer(join))
-        let pins = try recovery.pins.map(standalone)
+        var pins = recovery.pins
+        for index in pins.indices { try makeStandalone(&pins[index].record.options) }
         for pin in pins {
             for upload in pin.record.uploads {
                 var options = pin.record.options
@@ -84,20 +97,34 @@ package struct StateRebuild {
         for copy in state.holdings(of: join.peer).copies where generations[copy.shard] == nil {
             try apply(.markDamaged(join.peer, shard: copy.shard, generation: copy.generation))
         }
-        for pin in pins { try state.install(pin) }
+        guard var catalog = recovery.catalog else {
+            for pin in pins { try state.install(pin) }
+            return
+        }
+        for index in catalog.claims.indices { try makeStandalone(&catalog.claims[index].options) }
+        for index in catalog.datasets.indices { makeStandalone(&catalog.datasets[index].policy) }
+        try state.install(pins.map(\.record), with: catalog)
     }
 
     /// Resets a policy from a cluster that one peer cannot satisfy.
-    private func standalone(_ saved: SavedPin) throws -> SavedPin {
-        var pin = saved
-        let options = pin.record.options
-        if options.coordinator != join.peer || options.policy.replicationMin > 1
-            || options.policy.userAllocations.contains(where: { $0 != join.peer })
+    private func makeStandalone(_ options: inout UploadOptions) throws {
+        if options.coordinator != join.peer
+            || !isStandalone(options.policy.redundancy, on: options.policy.userAllocations)
         {
-            pin.record.options.coordinator = join.peer
-            pin.record.options.policy = try AllocationPolicy()
+            options.coordinator = join.peer
+            options.policy = try AllocationPolicy()
         }
-        return pin
+    }
+
+    private func makeStandalone(_ policy: inout DatasetPolicy) {
+        if !isStandalone(policy.redundancy, on: policy.allocations) {
+            (policy.redundancy, policy.allocations) = (nil, [])
+        }
+    }
+
+    private func isStandalone(_ redundancy: Redundancy?, on allocations: [PeerID]) -> Bool {
+        redundancy?.scheme == nil && redundancy?.minimumFactor ?? 1 <= 1
+            && allocations.allSatisfy { $0 == join.peer }
     }
 
     private mutating func seal(_ shards: [RootRecordFile.Shard], of upload: UploadID) throws {

@@ -11,6 +11,8 @@ package struct RootRecordFile: Equatable, Sendable {
     package static let version: UInt64 = 2
     /// The format of a record that includes `sequenced`.
     package static let sequencedVersion: UInt64 = 3
+    /// The format of a record whose pin has claims.
+    package static let claimsVersion: UInt64 = 4
     /// The longest one read.
     package static let byteLimit = 1 << 30
 
@@ -78,6 +80,11 @@ package struct RootRecordFile: Equatable, Sendable {
             at: time)
     }
 
+    private var format: UInt64 {
+        guard let sequenced else { return Self.version }
+        return sequenced.pin.catalog == nil ? Self.sequencedVersion : Self.claimsVersion
+    }
+
     /// The file's bytes.
     package var encoded: [UInt8] {
         var entries = [
@@ -89,8 +96,7 @@ package struct RootRecordFile: Equatable, Sendable {
             CBOR.Entry("root", .cid(commit.root)),
             CBOR.Entry("shards", .array(shards.map(\.encoded))),
             CBOR.Entry("upload", .bytes(upload.bytes)),
-            CBOR.Entry(
-                "version", .unsigned(sequenced == nil ? Self.version : Self.sequencedVersion)),
+            CBOR.Entry("version", .unsigned(format)),
         ]
         if let sequenced { entries.append(CBOR.Entry("pin", .bytes(sequenced.encoded))) }
         let record = CBOR.map(entries).encoded
@@ -125,7 +131,7 @@ package struct RootRecordFile: Equatable, Sendable {
         try reader.finish()
         let record = try CBOR(decoding: blocks.popLast()?.bytes ?? [])
         let version = record["version"]?.unsignedValue ?? 0
-        guard version == Self.version || version == Self.sequencedVersion else {
+        guard (Self.version...Self.claimsVersion).contains(version) else {
             throw RootRecordError.version(version)
         }
         guard let root = record["root"]?.cidValue, let clusterDAG = record["clusterDAG"]?.cidValue,
@@ -140,7 +146,7 @@ package struct RootRecordFile: Equatable, Sendable {
                 root: root, clusterDAG: clusterDAG, shardCount: shards.count,
                 contentByteCount: content),
             clusterNodes: blocks, shards: try shards.map(Shard.init))
-        if version == Self.sequencedVersion {
+        if version >= Self.sequencedVersion {
             guard let pin = record["pin"]?.bytesValue else { throw RootRecordError.incomplete }
             sequenced = try SequencedPin(decoding: pin, root: root)
         }

@@ -1,0 +1,13 @@
+/// A disagreement between root records, or with a backup, that the newer one has decided.
+package enum RecoveryConflict: Hashable, Sendable {
+    /// An older record has another name for the dataset.
+    case renamed(from: String, to: String)
+    /// Two datasets of one owner have the same name. The older one has a new name.
+    case nameTaken(String, movedTo: String)
+    /// A version's number belongs to another root. Both texts are references, such as `NAME@7`.
+    case numberTaken(String, movedTo: String)
+    /// The tag was on two versions.
+    case tagTaken(String, removedFrom: String)
+    /// Two owners had the same name. Both texts are owner IDs.
+    case ownerJoined(String, with: String)
+}
