@@ -19,6 +19,9 @@ struct RebuildCommand: AsyncParsableCommand {
             directory. The output lists each pin that was recovered, revived or lost. An elapsed \
             expiry is discarded, so that its data is not deleted at the next start.
 
+            Datasets keep their versions, tags and policies, and a new token with an owner's name \
+            gets that owner's datasets. Retention that would remove a version is turned off.
+
             Tokens created with `ingest-cli tokens add`, open uploads, the upload history and \
             read-only mode are lost. If you have a backup, use `ingestd restore`, which keeps \
             tokens. On a cluster peer, use `ingestd state cleanup`.

@@ -277,7 +277,7 @@ def a_coded_root_is_rebuilt_from_the_disks_of_k_peers(bench):
         return run(daemon, 'rebuild')
     expect_report(rebuild(cluster.peers[:1]), '2 distinct intact fragments are required', '2 of 2 shards missing')
     output = rebuild(cluster.peers[:2])
-    expect_report(output, 'reassembled 2 erasure-coded shards', f'recovered pin {root} "coded"')
+    expect_report(output, 'reassembled 2 erasure-coded shards', f'recovered pin {root} "coded@1"')
     expect('missing' not in output, 'the rebuild is incomplete:\n%s', output)
     daemon.start()
     cluster.expect_reads(root, files, [daemon])

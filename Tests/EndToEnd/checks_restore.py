@@ -6,7 +6,7 @@ import time
 from checks_damage import forget_state
 from daemon import eventually, expect
 from forms import Entry, add
-from release_fixtures import call, expect_usable, populate, require_tokens
+from release_fixtures import call, expect_usable, populate, require_tokens, with_token
 
 
 def run(daemon, *words, status=0):
@@ -72,8 +72,11 @@ def restore_lists_the_differences_from_an_older_backup(bench):
 def rebuild_keeps_acknowledged_changes_and_discards_an_elapsed_expiry(bench):
     daemon, manifest, _ = populated_daemon(bench)
     roots, (token,) = manifest['roots'], manifest['listings']['/tokens']
-    for content, options in ((b'A', {'name': 'weekly'}), (b'B', {'name': 'weekly'}), (b'A', {'meta_week': '3'})):
+    for content, options in ((b'A', {'name': 'weekly'}), (b'B', {'name': 'weekly'}), (b'A', {'name': 'weekly'})):
         newest = add(daemon.api, [Entry('f', content)], **options).root
+    call(daemon.api, 'PUT', '/catalog/weekly/tags/paper', version=2)
+    call(daemon.api, 'POST', '/catalog/weekly', keep_last=3)
+    weekly = daemon.api.get_json('/catalog/weekly')
     call(daemon.api, 'POST', '/pins/' + roots['named'], update=True, name='renamed')
     pins = daemon.pins()
     expiring = roots['unnamed']
@@ -82,9 +85,14 @@ def rebuild_keeps_acknowledged_changes_and_discards_an_elapsed_expiry(bench):
     eventually(lambda: time.time() > datetime.datetime.fromisoformat(expiry).timestamp(), 'the expiry does not elapse')
     expect_report(
         run(daemon, 'rebuild'), f'revived pin {expiring}', f'removed pin {roots["removed"]}',
-        f'recovered pin {roots["named"]} "renamed"', f'lost token {token["id"]}')
+        f'recovered pin {roots["named"]} "renamed@1"', 'recovered owner', f'lost token {token["id"]}')
     expect(daemon.start().pins() == pins, 'the pins are %s, expected %s', daemon.pins(), pins)
     expect(daemon.api.get_json('/allocations/weekly')['cid'] == newest, 'the order of versions changed')
+    found = daemon.api.get_json('/catalog/weekly')
+    expect(found == weekly, 'the dataset is %s, expected %s', found, weekly)
+    successor = call(daemon.api, 'POST', '/tokens', name='uploader', scopes='ingest').json['token']
+    names = [entry['name'] for entry in with_token(daemon, successor).get_lines('/catalog')]
+    expect(names == ['owned'], 'a new token with the previous name has the datasets %s', names)
     daemon.stop()
     run(daemon, 'state', 'check')
 

@@ -98,10 +98,11 @@ struct CatalogRecovery {
 
     private mutating func addClaims(of saved: SavedPin) {
         var pin = saved
+        let isKnownRoot = claims[saved.record.root] != nil
         for var claim in saved.catalog?.claims ?? [] {
             let savedID = claim.id
             claim.options.owner = owners.current(claim.owner)
-            if claim.version == nil, let existing = extendEquivalent(of: claim) {
+            if isKnownRoot, claim.version == nil, let existing = extendEquivalent(of: claim) {
                 pin.replaceKeeper(savedID, with: existing)
                 continue
             }
