@@ -8,15 +8,17 @@ struct MirrorCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "mirror", abstract: "Copy pins from one cluster to another.",
         discussion: """
-            Pins keep their names, metadata, expiry and version order. A version transfers only the \
-            blocks that the previous one at the destination lacks. Nothing is removed there. Rerun \
-            an interrupted command to resume it. If some pins fail, the exit code is 3.
+            Versions keep their order, tags, messages, times, metadata and expiry, and their numbers \
+            unless the destination has used them. A version transfers only the blocks that the \
+            destination's newest one lacks. Nothing is removed there. Rerun an interrupted command \
+            to resume it. If some pins fail, the exit code is 3.
 
             Examples:
               ingest-cli mirror --from https://a:9094 --to https://b:9094 photos
+              ingest-cli mirror --from https://a:9094 --to https://b:9094 --dry-run photos@7
             """)
 
-    @Argument(help: "Dataset names or root CIDs. Default: all pins.")
+    @Argument(help: "Datasets, versions (NAME@7, NAME@TAG) or root CIDs. Default: all pins.")
     var names: [String] = []
 
     @Option(help: "URL of the source.")
@@ -42,6 +44,9 @@ struct MirrorCommand: AsyncParsableCommand {
 
     @Flag(help: "Copy only the newest version of each dataset.")
     var latest = false
+
+    @Flag(help: "Print what would be copied or updated, and change nothing.")
+    var dryRun = false
 
     @Option(parsing: .unconditional, help: "Minimum number of replicas of new pins.")
     var rmin: Int?
@@ -103,11 +108,13 @@ struct MirrorCommand: AsyncParsableCommand {
         context.progress = ProgressBar(isWanted: progress)
         var mirror = PinMirror(from: source, to: context, storage: try storage())
         (mirror.owner, mirror.copiesLatestOnly) = (rootOptions.owner, latest)
+        mirror.isDryRun = dryRun
         var failureCount = 0
-        try await mirror.run(names) { root, name, outcome in
+        try await mirror.run(names) { root, name, version, outcome in
             if case .failed = outcome { failureCount += 1 }
-            try report(root, name, outcome)
+            try report(root, name, version, outcome)
         }
+        if dryRun { Console.notify("dry run: nothing was changed") }
         guard failureCount == 0 else {
             throw CommandOutcome(.partial, "\(failureCount.counting("pin")) could not be mirrored")
         }
@@ -124,14 +131,17 @@ struct MirrorCommand: AsyncParsableCommand {
         return try AddParameters(parsing: items.filter { $0.value != nil }, now: .zero)
     }
 
-    private func report(_ root: CID, _ name: String, _ outcome: PinMirror.Outcome) throws {
+    private func report(_ root: CID, _ name: String, _ version: Int?, _ outcome: PinMirror.Outcome)
+        throws
+    {
         struct Line: Encodable {
             var root, name: String
+            var version: Int?
             var action = ""
             var sent = 0
             var error: String?
         }
-        var line = Line(root: "\(root)", name: name)
+        var line = Line(root: "\(root)", name: name, version: version)
         switch outcome {
         case .copied(let sentByteCount): (line.action, line.sent) = ("copied", sentByteCount)
         case .updated: line.action = "updated"

@@ -11,7 +11,8 @@ from checks_resume_client import CountingProxy
 from client import LOCAL, PARTIAL, Client
 from cluster import Cluster
 from daemon import eventually, expect
-from forms import random_bytes
+from forms import Entry, add, random_bytes
+from release_fixtures import call, require_tokens, with_token
 
 MIB = 1 << 20
 
@@ -61,6 +62,49 @@ def a_mirror_copies_pins_and_then_only_their_changes(bench):
         client.run('pin', 'update', second, '--metadata', 'state=withdrawn')
         expect_mirror({first: 'updated', second: 'updated', records: 'unchanged'}, *urls)
         expect_mirror({first: 'unchanged'}, *urls, '--latest', 'data')
+
+
+def history(api):
+    return [
+        (line['version'], line['pin']['root'], line['pin']['created'], line['message'], line['tags'], line.get('batch'))
+        for line in api.get_lines('/catalog/data/versions')]
+
+
+def a_mirror_reproduces_versions_for_an_owner_of_its_own(bench):
+    source, destination = bench.make_daemon(), bench.make_daemon()
+    require_tokens(bench, [destination])
+    source.start()
+    token = call(destination.start().api, 'POST', '/tokens', name='offsite', scopes='read,ingest').json['token']
+    (token_file := bench.directory / 'offsite').write_text(token)
+    own, client = with_token(destination, token), Client(bench, source.api)
+    first, second, _ = (
+        add(source.api, [Entry('f', content)], name='data', message=f'step {step}', batch=f'add-{step}').root
+        for step, content in enumerate((b'a', b'b', b'a')))
+    plain = add(source.api, [Entry('f', b'plain')]).root
+    call(source.api, 'PUT', '/catalog/data/tags/paper', version=2)
+    call(source.api, 'POST', '/catalog/data', keep_last=9)
+    add(destination.api, [Entry('f', b'b')], name='other')
+    add(destination.api, [Entry('f', b'plain')])
+
+    def expect_actions(wanted, *words):
+        found = mirror(client, source.api.url, destination.api.url, '--to-token-file', token_file, *words)
+        expect(found == wanted, 'mirror %s: expected %s, got %s', words, wanted, found)
+
+    expect_actions({first: 'copied'}, '--latest', 'data', '--dry-run')
+    expect(own.get('/catalog/data').status == 404, 'the dry run created the dataset')
+    expect_actions({first: 'copied'}, '--latest', 'data')
+    expect_actions({second: 'updated'}, 'data@paper')
+    expect_actions({first: 'unchanged', second: 'unchanged', plain: 'updated'})
+    expect_actions(dict.fromkeys((first, second, plain), 'unchanged'))
+    expect(history(own) == history(source.api), 'the versions are %s, expected %s', history(own), history(source.api))
+    expect('retention' not in own.get_json('/catalog/data')['policy'], 'the retention policy was copied')
+    pins = own.get_lines('/datasets?name=&owner=offsite')
+    expect([pin['root'] for pin in pins] == [plain], 'its plain pins are %s', pins)
+    call(source.api, 'DELETE', '/catalog/data/versions/3')
+    expect_actions({first: 'unchanged', second: 'updated'}, 'data')
+    expect(history(own)[0][:2] == (4, second), 'the withdrawn version is still the newest: %s', history(own))
+    source.stop()
+    destination.stop()
 
 
 @mark('ci')
@@ -113,4 +157,4 @@ def a_mirror_survives_kills_of_both_clusters_and_the_client(bench):
 
 CHECKS = [
     a_mirror_copies_pins_and_then_only_their_changes, a_mirror_continues_past_a_corrupt_pin,
-    a_mirror_survives_kills_of_both_clusters_and_the_client]
+    a_mirror_reproduces_versions_for_an_owner_of_its_own, a_mirror_survives_kills_of_both_clusters_and_the_client]

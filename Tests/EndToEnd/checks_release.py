@@ -1,12 +1,17 @@
 """Compatibility with earlier releases: their data directories, and their daemons beside this one."""
+import datetime
 import os
 import pathlib
+import re
 import subprocess
+import urllib.parse
 
 import archives
 from catalog import mark
 from checks_damage import forget_state
+from checks_mirror import mirror
 from checks_restore import run
+from client import Client
 from cluster import Cluster, VotingCluster, copies, dataset, entries, expect_in_time
 from cluster_version import NEWEST_VERSION, active_version, expect_newest_version
 from daemon import CheckSkipped, eventually, expect
@@ -17,7 +22,7 @@ HOLD_BACK = 'INGESTD_CLUSTER_MAX_VERSION'
 # The highest cluster version of each release.
 RELEASES = {'0.1.0': 1, '0.2.0': 2}
 # The format of the root records at each cluster version.
-RECORD_FORMATS = {1: 2, 2: 3, 3: 3}
+RECORD_FORMATS = {1: 2, 2: 3, 3: 4}
 
 
 def record_formats(daemons):
@@ -33,6 +38,35 @@ def expect_activated(daemons):
     for daemon in daemons:
         expect_newest_version(daemon)
     eventually(lambda: record_formats(daemons) == {RECORD_FORMATS[NEWEST_VERSION]}, 'the root records are not upgraded')
+
+
+def migrated_versions(manifest):
+    """For each (owner, name) that the release listed: the root, time, expiry and undo window of each version."""
+    live, removed = (manifest['listings'][path] for path in ('/allocations', '/allocations?filter=unpinning'))
+    datasets = {}
+    for pin in sorted(live + removed, key=lambda pin: datetime.datetime.fromisoformat(pin['timestamp'])):
+        if pin['type'] == 'meta-pin' and pin['name']:
+            end = None if pin['expire_at'].startswith('0001') else pin['expire_at']
+            deadlines = (None, end) if pin in removed else (end, None)
+            versions = datasets.setdefault((pin['metadata']['token'], pin['name']), [])
+            versions.append((pin['cid'], pin['timestamp'], *deadlines))
+    return datasets
+
+
+def expect_migrated(daemon, manifest):
+    """Every named pin of the release must be a version, numbered from 1 in the order of the adds."""
+    expect_newest_version(daemon)
+    found = {}
+    for entry in daemon.api.get_lines('/catalog') + daemon.api.get_lines('/catalog?removed=true'):
+        path = f'/catalog/{urllib.parse.quote(entry["name"], safe="")}/versions?owner={entry["owner"]}'
+        versions = daemon.api.get_lines(path) + daemon.api.get_lines(path + '&removed=true')
+        versions.sort(key=lambda version: version['version'])
+        expect([version['version'] for version in versions] == [*range(1, len(versions) + 1)], 'numbers: %s', versions)
+        found[entry['owner'], entry['name']] = [
+            (*map(version['pin'].get, ('root', 'created', 'expire_at')), version.get('removed_until'))
+            for version in versions]
+    wanted = migrated_versions(manifest)
+    expect(found == wanted, 'the datasets are %s, expected %s', found, wanted)
 
 
 def expect_upgraded(daemons, manifest):
@@ -62,7 +96,8 @@ def standalone_fixture(bench, release):
 def a_released_standalone_directory_opens_verifies_and_resumes(bench):
     for release in RELEASES:
         daemon, manifest = standalone_fixture(bench, release)
-        expect_usable(bench, [daemon.start()], manifest)
+        expect_migrated(daemon.start(), manifest)
+        expect_usable(bench, [daemon], manifest)
         daemon.expect_agreement()
         expect_upgraded([daemon], manifest)
         daemon.stop()
@@ -105,6 +140,7 @@ def open_cluster_fixture(bench, release):
     require_tokens(bench, cluster.peers)
     manifest = unpack(f'{release}-cluster', cluster.directory)
     with cluster:
+        expect_migrated(cluster.peers[0], manifest)
         expect_usable(bench, cluster.peers, manifest)
         cluster.expect_agreement()
         expect_upgraded(cluster.peers, manifest)
@@ -211,7 +247,63 @@ def a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer(bench):
         cluster.checked_states()
 
 
+def add_version(client, tree, content):
+    tree.mkdir(exist_ok=True)
+    (tree / 'f').write_text(content)
+    return client.add('--name', 'data', tree)
+
+
+def roots_of(daemon):
+    return [version['root'] for version in daemon.api.get_lines('/datasets?name=data')]
+
+
+def skip_before_release_0_2():
+    if released_version() < 2:
+        raise CheckSkipped('this release has no versions')
+
+
+@mark('full')
+def the_released_client_adds_lists_gets_prunes_and_mirrors(bench):
+    skip_before_release_0_2()
+    with bench.daemon() as daemon, bench.daemon() as copy:
+        client, urls = Client(bench, daemon.api), (daemon.api.url, copy.api.url)
+        client.program = pathlib.Path(released_daemon()).with_name('ingest-cli')
+        first, tagged, old, _ = (add_version(client, bench.directory / 'tree', text) for text in ('a', 'b', 'c', 'a'))
+        call(daemon.api, 'PUT', '/catalog/data/tags/paper', version=2)
+        listing = client.run('versions', 'data')[0]
+        expect(re.findall(f'{first}|{tagged}|{old}', listing) == [first, old, tagged], 'the versions are:\n%s', listing)
+        expect('f' in client.run('ls', 'data')[0].split(), 'the file is not listed')
+        client.run('get', 'data', '-o', bench.directory / 'copy')
+        expect((bench.directory / 'copy/f').read_text() == 'a', 'get returned another version')
+        client.run('receipt', 'get', 'data')
+        for action in ('copied', 'unchanged'):
+            found = mirror(client, *urls)
+            expect(found == dict.fromkeys((first, tagged, old), action), 'expected %s, got %s', action, found)
+        expect(roots_of(copy) == roots_of(daemon), 'the mirror has %s', roots_of(copy))
+        client.run('prune', 'data', '--keep-last', 1)
+        expect(roots_of(daemon) == [first, tagged], 'the versions after pruning are %s', roots_of(daemon))
+
+
+@mark('full')
+def a_mirror_follows_a_rollback_from_and_to_the_release(bench):
+    skip_before_release_0_2()
+    for side in (0, 1):
+        daemons = [bench.make_daemon(), bench.make_daemon()]
+        daemons[side].program = released_daemon()
+        source, destination = (daemon.start() for daemon in daemons)
+        client, urls = Client(bench, source.api), (source.api.url, destination.api.url)
+        for text in 'aba':
+            add_version(client, bench.directory / 'tree', text)
+            mirror(client, *urls, 'data')
+            expect(roots_of(destination) == roots_of(source), 'side %d: the mirror has %s', side, roots_of(destination))
+        found = mirror(client, *urls)
+        expect(set(found.values()) == {'unchanged'}, 'side %d: a second run reports %s', side, found)
+        for daemon in daemons:
+            daemon.stop()
+
+
 CHECKS = [
     a_released_standalone_directory_opens_verifies_and_resumes, a_released_standalone_directory_is_restored_and_rebuilt,
     released_cluster_directories_open_verify_and_resume, released_cluster_directories_keep_their_fragments_and_versions,
-    a_held_back_standalone_peer_can_be_downgraded, a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer]
+    a_held_back_standalone_peer_can_be_downgraded, a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer,
+    the_released_client_adds_lists_gets_prunes_and_mirrors, a_mirror_follows_a_rollback_from_and_to_the_release]

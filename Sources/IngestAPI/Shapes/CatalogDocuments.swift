@@ -27,6 +27,10 @@ package struct CatalogEntry: Equatable, Sendable, Codable {
     /// The numbers of live and of restorable versions.
     package var versions = 0
     package var removedVersions = 0
+    /// The highest number that a version has had, and the lower ones that none has had, as pairs of
+    /// inclusive bounds.
+    package var lastVersion = 0
+    package var skippedVersions: [[Int]] = []
     /// The version that each tag is on.
     package var tags: [String: Int] = [:]
     /// Absent if no version is live.
@@ -36,6 +40,8 @@ package struct CatalogEntry: Equatable, Sendable, Codable {
         case name, owner, created, policy, versions, tags, latest
         case ownerName = "owner_name"
         case removedVersions = "removed_versions"
+        case lastVersion = "last_version"
+        case skippedVersions = "skipped_versions"
     }
 
     package init(name: String, created: WallTime) {

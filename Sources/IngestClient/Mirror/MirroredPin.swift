@@ -1,24 +1,109 @@
 import IngestAPI
 import Multiformats
 
-/// A root in the listing of either side of a mirror.
+/// A version or a plain pin on either side of a mirror.
 struct MirroredPin {
+    /// What a daemon before cluster version 3 does not list.
+    struct Options: Equatable {
+        /// Without the owner entry.
+        var metadata: [String: String] = [:]
+        var expiry: WallTime?
+
+        /// These options with the keys of `other`, and the later expiry.
+        func merging(_ other: Options) -> Options {
+            Options(
+                metadata: metadata.merging(other.metadata) { $1 },
+                expiry: expiry.flatMap { end in other.expiry.map { max(end, $0) } })
+        }
+    }
+
     let root: CID
-    let name: String
-    let owner: String?
+    var name = ""
+    var owner: String?
     var totals = AddParameters().totals
+    /// The number is `nil` for a plain pin, and before cluster version 3.
+    var version = VersionParameters()
+    var tags: [String] = []
+    var options: Options?
+    /// Known even where `options` is not.
+    var listedExpiry: WallTime?
+    var isUnavailable = false
+}
+
+extension MirroredPin {
+    init(_ document: DatasetDocument) throws {
+        self.init(root: try CID(document.root), name: document.name, owner: document.owner)
+        totals.contentByteCount = Int(exactly: document.logicalBytes)
+        totals.fileCount = document.files.flatMap { Int(exactly: $0) }
+        version.createdAt = document.created
+        listedExpiry = document.expireAt
+        isUnavailable = document.health == "unavailable"
+    }
+
+    init(_ document: CatalogVersion) throws {
+        try self.init(document.pin)
+        version.number = document.version
+        version.message = document.message
+        version.batch = document.batch
+        version.cidOptions = document.cidOptions
+        tags = document.tags
+        options = Options(metadata: document.metadata, expiry: document.pin.expireAt)
+    }
+}
+
+extension MirroredPin.Options {
+    init(_ pin: PinDocument) {
+        self.init(metadata: pin.metadata.filter { $0.key != "token" }, expiry: pin.expireAt)
+    }
 }
 
 extension ServiceClient {
-    /// The versions of a name, oldest first; without a name, all pins in any order.
+    /// Whether the active cluster version has numbered versions.
+    func hasCatalog() async throws -> Bool {
+        do {
+            _ = try await ownDataset(named: "mirror")
+            return true
+        } catch let error as ClientError where error.lacksDatasets {
+            return false
+        }
+    }
+
+    /// The live or restorable versions of a dataset, oldest first.
+    func mirroredVersions(of dataset: DatasetAddress, removed: Bool = false) async throws
+        -> [MirroredPin]
+    {
+        do {
+            return try await catalogVersions(of: dataset, removed: removed).reversed().map {
+                try MirroredPin($0)
+            }
+        } catch let error as ClientError where error.errorCode == .pinNotFound {
+            return []
+        }
+    }
+
+    /// The options of plain pins by root. Needs cluster version 3.
+    ///
+    /// - Parameter selection: Parameters that select an owner.
+    func plainPinOptions(_ selection: [QueryItem]) async throws -> [CID: MirroredPin.Options] {
+        var options: [CID: MirroredPin.Options] = [:]
+        var next: String?
+        repeat {
+            let query = Self.items([
+                "filter": "meta-pin", "name": "", "limit": "1000", "after": next,
+            ])
+            let found: (values: [PinDocument], next: String?) = try await page(
+                APIPath.allocations, query + selection)
+            for pin in found.values { options[try CID(pin.cid)] = MirroredPin.Options(pin) }
+            next = found.next
+        } while next != nil
+        return options
+    }
+
+    /// The roots with a name, each once and oldest first; without a name, all roots in any order.
     func mirroredPins(named name: String?, owner: String?) async throws -> [MirroredPin] {
         do {
-            return try await datasets(named: name, owner: owner).reversed().map { dataset in
-                var pin = MirroredPin(
-                    root: try CID(dataset.root), name: dataset.name, owner: dataset.owner)
-                pin.totals.contentByteCount = Int(exactly: dataset.logicalBytes)
-                pin.totals.fileCount = dataset.files.flatMap { Int(exactly: $0) }
-                return pin
+            return try await datasets(named: name, owner: owner).reversed().map {
+                try MirroredPin($0)
             }
         } catch let error as ClientError where error.errorCode == .pathUnknown {
             return try await pinsByCreation().filter {

@@ -2,29 +2,34 @@ import FileImport
 import IngestAPI
 import Multiformats
 
-/// Copies pins to another service with their names, metadata, expiry and version order.
+/// Copies versions and plain pins to another service, and keeps the order of the versions.
 ///
-/// It removes nothing there: no pin, name, metadata key or lifetime.
+/// It removes nothing there: no version, pin, metadata key or lifetime.
 package struct PinMirror {
     package enum Outcome {
         case copied(sentByteCount: Int)
-        /// The options or the position among the versions changed.
+        /// The content was there, but a version, plain pin, tag or option was missing.
         case updated
         case unchanged
         /// The pin was removed from the source after it was listed.
         case vanished
         case failed(any Error)
+
+        var isUnchanged: Bool { if case .unchanged = self { true } else { false } }
+        var isVanished: Bool { if case .vanished = self { true } else { false } }
     }
 
-    package typealias Reporter = (_ root: CID, _ name: String, Outcome) throws -> Void
+    /// The version is the number at the source, if it has one.
+    package typealias Reporter = (_ root: CID, _ name: String, _ version: Int?, Outcome) throws ->
+        Void
 
     private let source: ServiceClient
     private let context: UploadContext
     private let storage: AddParameters
-    private var acceptsTotals = true
     /// Selects the pins of one owner at the source.
     package var owner: String?
     package var copiesLatestOnly = false
+    package var isDryRun = false
 
     /// - Parameter storage: The redundancy and shard size of new pins.
     package init(from source: ServiceClient, to context: UploadContext, storage: AddParameters) {
@@ -35,159 +40,122 @@ package struct PinMirror {
 
     /// Continues after the failure of a single pin.
     ///
-    /// - Parameter references: Dataset names or root CIDs; empty for all pins.
-    package mutating func run(_ references: [String], report: Reporter) async throws {
-        // One attempt for both, so that a mistyped address is not retried after the other responded.
-        let identities = try await retrying {
-            try await [source.identity(), context.client.identity()]
+    /// - Parameter references: Datasets, versions or root CIDs; empty for everything.
+    package func run(_ references: [String], report: Reporter) async throws {
+        var destination = try await connect()
+        let origin = MirrorSource(
+            client: source, hasCatalog: try await retrying { try await source.hasCatalog() },
+            owner: owner)
+        let selections = try await retrying { try await origin.select(references) }
+        for (name, selection) in selections.sorted(by: { $0.key < $1.key }) {
+            let pins = try await retrying { try await origin.pins(named: name, selection) }
+            let positions = selection.positions(
+                in: pins, latestOnly: copiesLatestOnly && !name.isEmpty)
+            let selected = positions.sorted().map { pins[$0] }
+            if name.isEmpty {
+                try await copyPlainPins(selected, to: &destination, report)
+            } else if selection.owners.count > 1 {
+                let error = SourceError(
+                    "several owners use this name, and their versions would merge; select one with --owner"
+                )
+                for pin in selected {
+                    try report(pin.root, name, pin.version.number, .failed(error))
+                }
+            } else {
+                try await copyVersions(pins, at: positions, of: name, to: &destination, report)
+            }
         }
-        let (origin, destination) = (identities[0], identities[1])
-        // Daemons that predate health reports also reject the totals of a CAR.
-        acceptsTotals = try await retrying { try await context.client.healthReport() } != nil
-        guard origin.id != destination.id, !destination.clusterPeers.contains(origin.id) else {
-            throw SourceError(
-                "\(source.address) and \(context.client.address) are the same cluster")
-        }
-        for versions in try await select(references) { try await copyVersions(versions, report) }
     }
 
-    /// Groups of pins with one name, oldest first.
-    private func select(_ references: [String]) async throws -> [[MirroredPin]] {
-        let all = try await retrying { try await source.mirroredPins(named: nil, owner: owner) }
-        var selected = references.isEmpty ? all : []
-        for reference in references {
-            // Text that is not a CID is a name.
-            let cid = try? CID(reference).asV1
-            let found = all.filter { cid == nil ? $0.name == reference : $0.root.asV1 == cid }
-            guard !found.isEmpty, !reference.isEmpty else {
-                throw SourceError(
-                    "'\(reference)' is neither a dataset nor a pinned root at \(source.address)")
-            }
-            selected += found
+    private func connect() async throws -> MirrorDestination {
+        let client = context.client
+        // One attempt for both, so that a mistyped address is not retried after the other responded.
+        let identities = try await retrying { try await [source.identity(), client.identity()] }
+        let (origin, target) = (identities[0], identities[1])
+        guard origin.id != target.id, !target.clusterPeers.contains(origin.id) else {
+            throw SourceError("\(source.address) and \(client.address) are the same cluster")
         }
-        var groups: [[MirroredPin]] = []
-        for (name, pins) in Dictionary(grouping: selected, by: \.name).sorted(by: {
-            $0.key < $1.key
-        }) {
-            guard !name.isEmpty, pins.count > 1 else {
-                groups += pins.map { [$0] }
+        let hasCatalog = try await retrying { try await client.hasCatalog() }
+        // Daemons that predate health reports also reject the totals of a CAR.
+        let acceptsTotals =
+            hasCatalog ? true : try await retrying { try await client.healthReport() } != nil
+        return MirrorDestination(
+            source: source, context: context, storage: storage, hasCatalog: hasCatalog,
+            acceptsTotals: acceptsTotals, isDryRun: isDryRun)
+    }
+
+    private func copyPlainPins(
+        _ pins: [MirroredPin], to destination: inout MirrorDestination, _ report: Reporter
+    ) async throws {
+        var own: [CID: MirroredPin.Options] = [:]
+        if destination.hasCatalog, !pins.isEmpty {
+            own = try await retrying {
+                try await context.client.plainPinOptions([QueryItem(name: "own", value: "true")])
+            }
+        }
+        for listed in pins {
+            let outcome = try await attempt(listed) { pin in
+                destination.hasCatalog
+                    ? try await destination.pin(pin, over: own[pin.root])
+                    : try await destination.copyUnnumbered(pin, isInOrder: true).0
+            }
+            try report(listed.root, "", nil, outcome)
+        }
+    }
+
+    private func copyVersions(
+        _ versions: [MirroredPin], at positions: Set<Int>, of name: String,
+        to destination: inout MirrorDestination, _ report: Reporter
+    ) async throws {
+        let (dataset, tags) = try await destination.dataset(named: name)
+        var plan = MirrorPlan(versions, selected: positions, at: dataset)
+        for entry in plan.entries {
+            let step = plan.step(for: entry)
+            if case .keep = step, !entry.isSelected {
+                plan.complete(step, for: entry)
                 continue
             }
-            let roots = Set(pins.map(\.root))
-            let ordered = try await retrying {
-                try await source.mirroredPins(named: name, owner: owner)
+            let outcome = try await attempt(entry.pin) { pin in
+                guard destination.hasCatalog else {
+                    // A transfer makes the root the newest version, even if it was in order.
+                    let added = MirrorPlan.Step.add(number: plan.nextNumber)
+                    let (outcome, isPlaced) = try await destination.copyUnnumbered(
+                        pin, isInOrder: step.number < added.number)
+                    let isMoved = if case .copied = outcome { true } else { false }
+                    if isPlaced { plan.complete(isMoved ? added : step, for: entry) }
+                    return outcome
+                }
+                let outcome = try await destination.perform(step, for: pin)
+                if outcome.isVanished { return outcome }
+                plan.complete(step, for: entry)
+                let missing = pin.tags.filter { tag in
+                    entry.isSelected && tags[tag].map { plan.isCopy($0, of: pin) } != true
+                }
+                for tag in missing {
+                    try await destination.tag(
+                        step.number, of: name, as: tag, isMoved: tags[tag] != nil)
+                }
+                return outcome.isUnchanged && !missing.isEmpty ? .updated : outcome
             }
-            groups.append(ordered.filter { roots.contains($0.root) })
+            try report(entry.pin.root, name, entry.pin.version.number, outcome)
         }
-        return groups
     }
 
-    private func copyVersions(_ versions: [MirroredPin], _ report: Reporter) async throws {
-        guard let name = versions.first?.name else { return }
-        guard Set(versions.map(\.owner)).count == 1 else {
-            let error = SourceError(
-                "several owners use this name, and their versions would merge; select one with --owner"
-            )
-            for pin in versions { try report(pin.root, name, .failed(error)) }
-            return
-        }
-        // The destination's versions that are newer than the last one handled.
-        var newer = versions.map(\.root)[...]
-        if versions.count > 1 {
-            let stored = try await retrying {
-                try await context.client.mirroredPins(named: name, owner: nil)
+    /// Completes a listed pin with its options, and turns an error of this pin alone into an outcome.
+    private func attempt(
+        _ listed: MirroredPin, _ body: (MirroredPin) async throws -> Outcome
+    ) async throws -> Outcome {
+        do {
+            var pin = listed
+            if pin.options == nil {
+                guard let found = try await retrying({ try await source.rootPin(listed.root) })
+                else { return .vanished }
+                pin.options = MirroredPin.Options(found)
             }
-            newer = stored.map(\.root).filter(Set(newer).contains)[...]
+            return try await body(pin)
+        } catch  where !Task.isCancelled && !Self.affectsAllPins(error) {
+            return .failed(error)
         }
-        if copiesLatestOnly { newer = newer.suffix(1) }
-        for pin in versions.suffix(copiesLatestOnly ? 1 : versions.count) {
-            let place = newer.firstIndex(of: pin.root)
-            var outcome: Outcome
-            do {
-                let (result, wasAdded) = try await copy(pin, isInOrder: place != nil)
-                outcome = result
-                if wasAdded { newer = [] } else if let place { newer = newer[(place + 1)...] }
-            } catch  where !Task.isCancelled && !Self.affectsAllPins(error) {
-                outcome = .failed(error)
-            }
-            try report(pin.root, name, outcome)
-        }
-    }
-
-    /// - Returns: The outcome, and whether the root became the newest version at the destination.
-    private func copy(_ pin: MirroredPin, isInOrder: Bool) async throws -> (Outcome, Bool) {
-        let destination = context.client
-        guard let original = try await retrying({ try await source.rootPin(pin.root) }) else {
-            return (.vanished, false)
-        }
-        guard let existing = try await retrying({ try await destination.rootPin(pin.root) }) else {
-            let sentByteCount = try await makeCopy(pin, original, over: nil).run()
-            // A resumed upload has the options that the pin had when the upload was opened.
-            if let stored = try await retrying({ try await destination.rootPin(pin.root) }) {
-                _ = try await update(stored, to: original)
-            }
-            return (.copied(sentByteCount: sentByteCount), true)
-        }
-        let isRenamed = !existing.name.isEmpty && existing.name != original.name
-        if isRenamed {
-            context.notify(
-                "warning: \(pin.root) keeps its name '\(existing.name)' at the destination")
-        }
-        let isLost = try await retrying {
-            try await destination.pin(existing.cid).health == "unavailable"
-        }
-        let copy = makeCopy(pin, original, over: existing)
-        if isLost || !isInOrder && !isRenamed {
-            let sentByteCount = try await copy.run()
-            return (isLost ? .copied(sentByteCount: sentByteCount) : .updated, true)
-        }
-        try await copy.discardEarlierAttempt()
-        let isChanged = try await update(existing, to: original)
-        return (isChanged ? .updated : .unchanged, false)
-    }
-
-    private func makeCopy(
-        _ pin: MirroredPin, _ original: PinDocument, over existing: PinDocument?
-    ) -> RootCopy {
-        var (parameters, context) = (existing == nil ? storage : AddParameters(), context)
-        parameters.format = .car
-        parameters.pin.name = original.name
-        parameters.pin.metadata = original.metadata.filter { $0.key != "token" }
-        parameters.pin.expiry = Self.laterExpiry(original, existing ?? original).map { .at($0) }
-        if acceptsTotals { parameters.totals = pin.totals }
-        if let existing {
-            if !existing.name.isEmpty { parameters.pin.name = existing.name }
-            context.base = .root(existing.cid)
-        }
-        return RootCopy(root: pin.root, source: source, parameters: parameters, context: context)
-    }
-
-    /// - Returns: Whether an option changed.
-    private func update(_ existing: PinDocument, to original: PinDocument) async throws -> Bool {
-        var changes = original.metadata.filter {
-            $0.key != "token" && existing.metadata[$0.key] != $0.value
-        }
-        .map { QueryItem(name: "meta-\($0.key)", value: $0.value) }
-        if existing.name.isEmpty, !original.name.isEmpty {
-            changes.append(QueryItem(name: "name", value: original.name))
-        }
-        let expiry = Self.laterExpiry(original, existing)
-        if expiry != existing.expireAt {
-            changes.append(
-                expiry.map { QueryItem(name: "expire-at", value: "\($0)") }
-                    ?? QueryItem(name: "unset", value: "expiry"))
-        }
-        if changes.isEmpty { return false }
-        _ = try await retrying {
-            try await context.client.updatePin(existing.cid, owner: nil, changes: changes)
-        }
-        return true
-    }
-
-    /// `nil` if either pin is permanent.
-    private static func laterExpiry(_ first: PinDocument, _ second: PinDocument) -> WallTime? {
-        guard let one = first.expireAt, let other = second.expireAt else { return nil }
-        return max(one, other)
     }
 
     private static func affectsAllPins(_ error: any Error) -> Bool {

@@ -16,7 +16,11 @@ struct RootCopy {
         let offset: UInt64
     }
 
-    private var identity: [String] { ["mirror", context.client.address, "\(root)"] }
+    /// An upload for another version of the same root must not be resumed.
+    private var identity: [String] {
+        let version = parameters.pin.version.number.map { [parameters.pin.name, "\($0)"] }
+        return ["mirror", context.client.address, "\(root)"] + (version ?? [])
+    }
 
     /// - Returns: The bytes that this process sent.
     func run() async throws -> Int {

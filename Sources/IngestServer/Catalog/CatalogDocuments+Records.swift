@@ -12,6 +12,8 @@ extension CatalogEntry {
         ownerName = state.ownerName(dataset.owner)
         policy = Policy(dataset.policy)
         (versions, removedVersions) = state.versionCount(of: dataset.id)
+        lastVersion = dataset.lastNumber
+        skippedVersions = dataset.gaps.map { [$0.lowerBound, $0.upperBound] }
         tags = state.tags(of: dataset.id)
         latest = state.version(.latest, of: dataset.id).flatMap {
             CatalogVersion($0, in: state, offline: offline)

@@ -2,7 +2,7 @@ import IngestAPI
 import Multiformats
 import Pinset
 
-/// The query of a list of pins: `filter`, `limit`, `after`, `cids`, `name`, `owner`.
+/// The query of a list of pins: `filter`, `limit`, `after`, `cids`, `name`, `owner`, `own`.
 struct ListQuery: Sendable {
     /// The largest page; the rest is requested with `after`.
     static let pageLimit = 100_000
@@ -15,6 +15,8 @@ struct ListQuery: Sendable {
     var cids: [CID]?
     var name: String?
     var owner: String?
+    /// Selects the token's owner, which a client does not otherwise know.
+    private var isOwn = false
     /// The list omits what this token may not see.
     var token: TokenRecord?
     /// Only what was removed and can be brought back.
@@ -28,7 +30,9 @@ struct ListQuery: Sendable {
     }
 
     func page(in state: PinsetState) -> PinPage {
-        state.pins(of: types, named: name, owner: owner, seenBy: token, after: after, limit: limit)
+        let owner = isOwn ? token?.owner ?? PinsetState.noOwner : owner
+        return state.pins(
+            of: types, named: name, owner: owner, seenBy: token, after: after, limit: limit)
     }
 
     mutating func read(_ query: [QueryItem]) throws {
@@ -43,6 +47,11 @@ struct ListQuery: Sendable {
             case "filter": types = try Self.types(value)
             case "name": name = value
             case "owner": owner = value
+            case "own":
+                guard let flag = Bool(value) else {
+                    throw Problem(.badParameter, "own '\(value.prefix(40))' is not true or false")
+                }
+                isOwn = flag
             case "limit":
                 guard let number = Int(value), (1...maximumLimit).contains(number) else {
                     throw Problem(

@@ -1,0 +1,178 @@
+import IngestAPI
+import Multiformats
+
+/// Makes the changes of a mirror, or only reports them in a dry run.
+struct MirrorDestination {
+    typealias Outcome = PinMirror.Outcome
+
+    let source: ServiceClient
+    let context: UploadContext
+    /// The redundancy and shard size of new pins.
+    let storage: AddParameters
+    let hasCatalog: Bool
+    let acceptsTotals: Bool
+    let isDryRun: Bool
+    /// The roots that a dry run has reported as copied.
+    var planned: Set<CID> = []
+
+    var client: ServiceClient { context.client }
+
+    /// The token's own dataset, and the version that each of its tags is on.
+    func dataset(named name: String) async throws -> (
+        MirrorPlan.Destination, tags: [String: MirroredPin]
+    ) {
+        var dataset = MirrorPlan.Destination()
+        guard hasCatalog else {
+            dataset.live = try await retrying {
+                try await client.mirroredPins(named: name, owner: nil)
+            }
+            for index in dataset.live.indices { dataset.live[index].version.number = index + 1 }
+            (dataset.lastNumber, dataset.isNumbered) = (dataset.live.count, false)
+            return (dataset, [:])
+        }
+        guard let entry = try await retrying({ try await client.ownDataset(named: name) }) else {
+            return (dataset, [:])
+        }
+        let address = DatasetAddress(name, owner: entry.owner ?? "none")
+        dataset.live = try await retrying { try await client.mirroredVersions(of: address) }
+        if entry.removedVersions > 0 {
+            dataset.removed = try await retrying {
+                try await client.mirroredVersions(of: address, removed: true)
+            }
+        }
+        dataset.lastNumber = entry.lastVersion
+        dataset.skipped = entry.skippedVersions.compactMap {
+            $0.count == 2 && $0[0] <= $0[1] ? $0[0]...$0[1] : nil
+        }
+        let tags = dataset.live.flatMap { pin in pin.tags.map { ($0, pin) } }
+        return (dataset, Dictionary(tags) { $1 })
+    }
+
+    /// Carries out a step at a destination with numbered versions.
+    mutating func perform(_ step: MirrorPlan.Step, for pin: MirroredPin) async throws -> Outcome {
+        var wanted = pin
+        wanted.version.number = step.number
+        switch step {
+        case .add: return try await add(wanted)
+        case .keep(let copy): return try await update(copy, to: wanted)
+        case .restore(let copy):
+            guard !isDryRun else { return .updated }
+            _ = try await retrying {
+                try await client.restoreVersion("\(copy.number)", of: address(of: copy))
+            }
+            let outcome = try await update(copy, to: wanted)
+            return outcome.isUnchanged ? .updated : outcome
+        }
+    }
+
+    /// Gives the token a plain pin of its own, at a destination with numbered versions.
+    ///
+    /// - Parameter existing: The options of the one that it has.
+    mutating func pin(_ pin: MirroredPin, over existing: MirroredPin.Options?) async throws
+        -> Outcome
+    {
+        guard let existing else { return try await add(pin) }
+        var copy = pin
+        copy.options = existing
+        copy.isUnavailable = try await isUnavailable(pin.root)
+        return try await update(copy, to: pin)
+    }
+
+    /// - Parameter isMoved: Another version has the tag.
+    func tag(_ number: Int, of name: String, as tag: String, isMoved: Bool) async throws {
+        guard !isDryRun else { return }
+        // The caller's own dataset takes precedence, and it has a version by now.
+        let dataset = DatasetAddress(name)
+        if isMoved { _ = try await retrying { try await client.removeTag(tag, from: dataset) } }
+        _ = try await retrying { try await client.addTag(tag, to: "\(number)", of: dataset) }
+    }
+
+    private mutating func add(_ pin: MirroredPin) async throws -> Outcome {
+        if planned.contains(pin.root) { return .updated }
+        let stored = try await retrying { try await client.rootPin(pin.root) }
+        guard let stored, try CID(stored.cid) == pin.root, try await !isUnavailable(pin.root) else {
+            return try await transfer(pin, parameters(for: pin, isNew: true), over: stored?.cid)
+        }
+        try await claim(pin, parameters(for: pin, isNew: true))
+        return .updated
+    }
+
+    /// Repeating an add changes the options of the same version or plain pin.
+    private mutating func update(_ copy: MirroredPin, to pin: MirroredPin) async throws -> Outcome {
+        var wanted = copy
+        wanted.totals = pin.totals
+        wanted.options = pin.options.map { copy.options?.merging($0) ?? $0 }
+        let parameters = self.parameters(for: wanted, isNew: false)
+        if copy.isUnavailable, !planned.contains(copy.root) {
+            return try await transfer(wanted, parameters, over: copy.root.description)
+        }
+        if !isDryRun {
+            try await makeCopy(copy.root, parameters, over: nil).discardEarlierAttempt()
+        }
+        guard wanted.options != copy.options else { return .unchanged }
+        try await claim(wanted, parameters)
+        return .updated
+    }
+
+    /// Adds a root that the destination stores.
+    private func claim(_ pin: MirroredPin, _ parameters: AddParameters) async throws {
+        guard !isDryRun else { return }
+        let copy = makeCopy(pin.root, parameters, over: pin.root.description)
+        guard !pin.name.isEmpty else {
+            // An upload with the root as its base sends no content.
+            _ = try await copy.run()
+            return
+        }
+        try await copy.discardEarlierAttempt()
+        let options = parameters.pin.queryItems.filter { $0.name != "name" }
+        _ = try await retrying {
+            try await client.addVersion(
+                root: pin.root.description, to: DatasetAddress(pin.name), options: options)
+        }
+    }
+
+    /// - Parameter existing: The destination's CID of the same root, which serves as the base.
+    mutating func transfer(_ pin: MirroredPin, _ parameters: AddParameters, over existing: String?)
+        async throws -> Outcome
+    {
+        guard try await retrying({ try await source.rootPin(pin.root) }) != nil else {
+            return .vanished
+        }
+        guard !isDryRun else {
+            planned.insert(pin.root)
+            return .copied(sentByteCount: 0)
+        }
+        return .copied(
+            sentByteCount: try await makeCopy(pin.root, parameters, over: existing).run())
+    }
+
+    func parameters(for pin: MirroredPin, isNew: Bool) -> AddParameters {
+        var parameters = isNew ? storage : AddParameters()
+        parameters.format = .car
+        parameters.pin.name = pin.name
+        parameters.pin.metadata = pin.options?.metadata ?? [:]
+        parameters.pin.expiry = pin.options?.expiry.map { .at($0) }
+        if hasCatalog { parameters.pin.version = pin.version }
+        if acceptsTotals { parameters.totals = pin.totals }
+        return parameters
+    }
+
+    func makeCopy(_ root: CID, _ parameters: AddParameters, over existing: String?) -> RootCopy {
+        var context = context
+        if let existing { context.base = .root(existing) }
+        return RootCopy(root: root, source: source, parameters: parameters, context: context)
+    }
+
+    func isUnavailable(_ root: CID) async throws -> Bool {
+        try await retrying { try await client.pin(root.description).health == "unavailable" }
+    }
+
+    func retrying<Value>(_ request: () async throws -> Value) async throws -> Value {
+        var retries = context.retries
+        return try await retries.run(request)
+    }
+
+    private func address(of copy: MirroredPin) -> DatasetAddress {
+        DatasetAddress(copy.name, owner: copy.owner ?? "none")
+    }
+}
