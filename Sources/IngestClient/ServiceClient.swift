@@ -154,9 +154,11 @@ package final class ServiceClient: Sendable {
         try await call(request(.GET, APIPath.metrics)).bytes
     }
 
-    /// What peers sign for of a root: the text of a `RootReceipt`.
-    package func receipt(_ root: String) async throws -> [UInt8] {
-        try await call(request(.GET, APIPath.receipt(of: escaped(root)))).bytes
+    /// The text of a `RootReceipt`. It names the version if the reference selected one.
+    package func receipt(_ found: ResolutionDocument) async throws -> [UInt8] {
+        let query = found.version.map { Self.items(["dataset": found.name, "version": "\($0)"]) }
+        return try await call(request(.GET, APIPath.receipt(of: escaped(found.root)), query ?? []))
+            .bytes
     }
 
     /// How far the peer has read its copies of shards.

@@ -33,7 +33,7 @@ struct ReceiptCommand: AsyncParsableCommand {
             commandName: "get",
             abstract: "Print a signed receipt that lists a root's shards and their peers.")
 
-        @Argument(help: "Root CID or dataset name.")
+        @Argument(help: "Root CID, or a dataset or version, which the receipt then names.")
         var root: String
 
         @OptionGroup var rootOptions: RootOptions
@@ -41,12 +41,24 @@ struct ReceiptCommand: AsyncParsableCommand {
 
         func run() async throws {
             let text = try await service.withClient { client in
-                let cid = try await client.resolveRoot(root, owner: rootOptions.owner)
-                return try await client.receipt(cid.description)
+                try await client.receipt(resolve(with: client))
             }
             // What cannot be checked is of no use to anybody later.
             try ReceiptCommand.check(text)
             try Console.shared.print(text)
+        }
+
+        private func resolve(with client: ServiceClient) async throws -> ResolutionDocument {
+            // Text that is not a CID is a name.
+            if !root.isEmpty, (try? CID(root)) == nil {
+                do {
+                    return try await client.resolve(root, owner: rootOptions.owner)
+                } catch let error as ClientError where error.errorCode == .pathUnknown {
+                    // An older daemon has no version to name.
+                }
+            }
+            let cid = try await client.resolveRoot(root, owner: rootOptions.owner)
+            return ResolutionDocument(root: cid.description)
         }
     }
 
@@ -76,7 +88,7 @@ struct ReceiptCommand: AsyncParsableCommand {
             let least =
                 receipt.shards.map { $0.strength(on: counted) }.min()
                 ?? counted.count
-            let isCoded = receipt.format >= 2
+            let isCoded = receipt.isErasureCoded
             guard least > 0 else {
                 let lack =
                     isCoded
@@ -84,9 +96,12 @@ struct ReceiptCommand: AsyncParsableCommand {
                 throw CommandOutcome(.verificationFailed, "at least one shard has \(lack)")
             }
             let redundancy = isCoded ? "readable without any \(least - 1)" : "on \(least) or more"
+            let version = receipt.version.map {
+                ", as \(TerminalText.escaped($0.dataset))@\($0.number)"
+            }
             try Console.shared.printLine(
                 "\(receipt.root): \(receipt.shards.count) shards, each \(redundancy) of "
-                    + "\(counted.count) signing peers")
+                    + "\(counted.count) signing peers\(version ?? "")")
         }
     }
 }

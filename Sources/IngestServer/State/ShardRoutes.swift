@@ -27,7 +27,7 @@ struct ShardRoutes: Sendable {
                 .get, "/receipts/{root}", scopes: [.read], availability: .whenReady,
                 traits: .needsVisibleRoot
             ) {
-                try await receipt($0.cid())
+                try await receipt($0)
             },
             Route(.get, "/placement", scopes: [.read]) { call in
                 try await unlessKnown(to: call.request) { try .json(await placement(call.query())) }
@@ -77,11 +77,35 @@ struct ShardRoutes: Sendable {
         return table
     }
 
-    private func receipt(_ cid: CID) async throws -> Response {
-        guard let receipt = try await receipts.receipt(of: cid) else {
+    private func receipt(_ call: APICall) async throws -> Response {
+        let (cid, version) = (try call.cid(), try await namedVersion(call))
+        guard let receipt = try await receipts.receipt(of: cid, naming: version) else {
             throw Problem(.pinNotFound, "\(cid) is not a pinned root; GET /pins lists the roots")
         }
         return .text(receipt.text)
+    }
+
+    /// Released verifiers reject a receipt that names a version, so a request has to ask for that.
+    private func namedVersion(_ call: APICall) async throws -> RootReceipt.Version? {
+        let query = try call.query()
+        let (name, text) = (
+            query.first { $0.name == "dataset" }?.value, query.first { $0.name == "version" }?.value
+        )
+        if name == nil, text == nil { return nil }
+        guard let name, let number = text.flatMap({ Int($0) }) else {
+            throw Problem(.badParameter, "specify both dataset=NAME and version=NUMBER, or neither")
+        }
+        let (cid, token) = (try call.cid(), call.token)
+        let claim = try await views.driver.read { state in
+            state.claims(on: state.storedCID(cid)).first {
+                $0.isLive && $0.options.name == name && $0.version?.number == number
+                    && token?.maySee($0.options) != false
+            }
+        }
+        guard let claim else {
+            throw Problem(.pinNotFound, "\(cid) is not the root of '\(name.prefix(255))@\(number)'")
+        }
+        return RootReceipt.Version(dataset: claim.options.name, number: number)
     }
 
     // MARK: Placement

@@ -389,6 +389,9 @@ paths:
       operationId: receipt
       summary: Get the signed storage receipt for a root. `ingest-cli receipt verify` checks it offline.
       security: [{token: [read]}]
+      parameters:
+        - {name: dataset, in: query, description: 'With version: name this version of the root in the receipt', schema: {type: string}}
+        - {name: version, in: query, schema: {type: integer, minimum: 1}}
       responses:
         "200": {description: The receipt., content: {text/plain: {}}}
         4XX: *failure
@@ -403,6 +406,7 @@ paths:
       parameters: &page
         - {name: name, in: query, description: 'List the versions with this name, newest first', schema: {type: string}}
         - *owner
+        - {name: own, in: query, description: List only the live pins of the token's owner, schema: {type: boolean}}
         - {name: filter, in: query, description: 'Comma-separated pin types: all, pin, meta-pin, clusterdag-pin, shard-pin. /pins also filters by status: error, cluster_error, pin_error', schema: {type: string}}
         - {name: limit, in: query, description: Page size. By default the entire list is streamed, schema: {type: integer, minimum: 1, maximum: 100000}}
         - {name: after, in: query, description: Pagination cursor from the X-Next-After response header, schema: {type: string}}
@@ -1602,6 +1606,8 @@ components:
             shard_size: {type: integer}
             retention: {type: object, required: [keep_last, keep_daily, keep_weekly, keep_monthly]}
         versions: {type: integer, description: The number of live versions.}
+        last_version: {type: integer, description: The highest number that a version has had.}
+        skipped_versions: {type: array, items: {type: array, items: {type: integer}}, description: 'Lower numbers that no version has had, as pairs of inclusive bounds.'}
         tags: {type: object, additionalProperties: {type: integer}, description: The version of each tag.}
         latest: {$ref: '#/components/schemas/CatalogVersion'}
     CatalogVersion:
