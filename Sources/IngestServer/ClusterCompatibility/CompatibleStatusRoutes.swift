@@ -17,17 +17,22 @@ struct CompatibleStatusRoutes: Sendable {
 
     var routes: [Route] {
         [
-            Route(.get, "/allocations", scopes: [.read]) { try await allocations($0) },
-            Route(.get, "/allocations/{root}", scopes: [.read]) {
-                try .json(await allocation($0.cid()))
+            Route(.get, "/allocations", scopes: [.read], traits: .filtersByToken) {
+                try await allocations($0)
             },
-            Route(.get, "/pins", scopes: [.read]) {
+            Route(.get, "/allocations/{root}", scopes: [.read], traits: .filtersByToken) {
+                try .json(await allocation($0.cid(), $0))
+            },
+            Route(.get, "/pins", scopes: [.read], traits: .filtersByToken) {
                 try await statuses($0, in: Self.filter($0.query()))
             },
-            Route(.get, "/pins/{root}", scopes: [.read]) {
+            Route(.get, "/pins/{root}", scopes: [.read], traits: .filtersByToken) {
                 try .json(await status(of: $0.cid(), $0))
             },
-            Route(.post, "/pins/{root}/recover", scopes: [.ingest], freshness: .current) { call in
+            Route(
+                .post, "/pins/{root}/recover", scopes: [.ingest], freshness: .current,
+                traits: .filtersByToken
+            ) { call in
                 try await recover(call.cid(), token: call.token)
                 return try .json(await status(of: call.cid(), call).redacted(for: call.token))
             },
@@ -45,22 +50,42 @@ struct CompatibleStatusRoutes: Sendable {
     private func allocations(_ call: APICall) async throws -> Response {
         var query = ListQuery(types: [.pin], limit: ListQuery.pageLimit)
         try query.read(call.query().filter { $0 != QueryItem(name: "filter", value: "all") })
+        query.token = call.token
         let isPlain = query.types.contains(.pin)
         if isPlain { query.types.insert(.meta) }
-        var listing = PinListing<PinDocument>(driver: driver, query: query) { pin, state in
-            isPlain ? PinDocument(plain: pin, in: state) : PinDocument(compatible: pin)
+        var listing = PinListing<PinDocument>(driver: driver, query: query) { [query] pin, state in
+            isPlain
+                ? PinDocument(plain: Self.own(pin, query, state), in: state)
+                : PinDocument(compatible: pin)
         }
-        if isPlain { listing.prefix = try await pendingJobs().map { PinDocument($0) } }
+        if isPlain {
+            listing.prefix = try await pendingJobs(seenBy: call.token).map { PinDocument($0) }
+        }
         return try await listing.response(on: call.context)
     }
 
-    private func allocation(_ cid: CID) async throws -> PinDocument {
-        if let job = try await pendingJobs(for: cid).first { return PinDocument(job) }
+    private func allocation(_ cid: CID, _ call: APICall) async throws -> PinDocument {
+        if let job = try await pendingJobs(for: cid, seenBy: call.token).first {
+            return PinDocument(job)
+        }
         let pin = try await driver.read { state in
-            state.pins(for: cid).first.map { PinDocument(plain: $0, in: state) }
+            Self.pin(cid, for: call, in: state).map { PinDocument(plain: $0, in: state) }
         }
         guard let pin else { throw Problem(.pinNotFound, "\(cid) is not pinned") }
         return pin
+    }
+
+    /// The caller's own claim describes a root, unless the request names a version.
+    private static func pin(_ cid: CID, for call: APICall, in state: PinsetState) -> PinRecord? {
+        let own = Claim.displayed(among: state.ownClaims(on: cid, of: call.token))?.id
+        return state.pin(for: cid, as: call.claim ?? own, seenBy: call.token)
+    }
+
+    /// Likewise for a listed pin, unless the list is selected by name or owner.
+    private static func own(_ pin: PinRecord, _ query: ListQuery, _ state: PinsetState) -> PinRecord
+    {
+        guard pin.type == .meta, query.name == nil, query.owner == nil else { return pin }
+        return state.ownPin(pin.root, of: query.token).map { state.pin(of: $0) } ?? pin
     }
 
     // MARK: Status
@@ -82,18 +107,18 @@ struct CompatibleStatusRoutes: Sendable {
             for cid in cids { infos.append(try await status(of: cid, call)) }
             return try .lines(infos)
         }
-        query.types = [.meta]
+        (query.types, query.token) = ([.meta], call.token)
         let offline = try await monitor.offlinePeers()
         let only = try onlyPeer(call)
         let select: @Sendable (GlobalPinInfo) -> GlobalPinInfo? = { native in
             let info = Self.visible(native, only: only)
             return info.peerMap.values.contains { states.contains($0.status) } ? info : nil
         }
-        var listing = PinListing<GlobalPinInfo>(driver: driver, query: query) {
-            select(Self.status(of: $0, in: $1, offline: offline))
+        var listing = PinListing<GlobalPinInfo>(driver: driver, query: query) { [query] in
+            select(Self.status(of: Self.own($0, query, $1), in: $1, offline: offline))
         }
         let members = try await driver.read { $0.members }
-        listing.prefix = try await pendingJobs().compactMap {
+        listing.prefix = try await pendingJobs(seenBy: call.token).compactMap {
             select(status(ofUnpinned: $0.root, job: $0, members))
         }
         return try await listing.response(on: call.context)
@@ -101,10 +126,12 @@ struct CompatibleStatusRoutes: Sendable {
 
     private func status(of cid: CID, _ call: APICall) async throws -> GlobalPinInfo {
         // The job is read first, so that a fetch that commits meanwhile never looks unpinned.
-        let job = try await pendingJobs(for: cid).first
+        let job = try await pendingJobs(for: cid, seenBy: call.token).first
         let offline = try await monitor.offlinePeers()
         let read: @Sendable (PinsetState) -> GlobalPinInfo = { state in
-            state.pins(for: cid).first.map { Self.status(of: $0, in: state, offline: offline) }
+            Self.pin(cid, for: call, in: state).map {
+                Self.status(of: $0, in: state, offline: offline)
+            }
                 ?? status(ofUnpinned: cid, job: job, state.members)
         }
         var info = try await driver.read(.plain, read)
@@ -159,19 +186,23 @@ struct CompatibleStatusRoutes: Sendable {
     // MARK: Fetches
 
     /// This peer's latest fetch of each root that is not pinned, if it is unfinished or has failed.
-    private func pendingJobs(for cid: CID? = nil) async throws -> [FetchJob] {
+    private func pendingJobs(for cid: CID? = nil, seenBy token: TokenRecord?) async throws
+        -> [FetchJob]
+    {
         var seen: Set<CID> = []
         let latest: [FetchJob] = try await fetcher.jobs().reversed().filter {
-            seen.insert($0.root.asV1).inserted
+            $0.isVisible(to: token) && seen.insert($0.root.asV1).inserted
         }
         let jobs = latest.filter { $0.pinState != nil && (cid == nil || $0.root.asV1 == cid?.asV1) }
-        return try await driver.read { state in jobs.filter { state.root($0.root) == nil } }
+        return try await driver.read { state in
+            jobs.filter { state.root($0.root, seenBy: token) == nil }
+        }
     }
 
     /// Starts a repair pass and retries the caller's failed fetches, which keep their owner.
     private func recover(_ cid: CID?, token: TokenRecord?) async throws {
         startRepair()
-        for job in try await pendingJobs(for: cid)
+        for job in try await pendingJobs(for: cid, seenBy: token)
         where job.state == .failed && job.owner == token?.owner {
             var pin = job.pin
             pin.metadata[PinMetadata.ownerKey] = nil
