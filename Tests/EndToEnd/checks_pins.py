@@ -1,4 +1,4 @@
-"""Pin merge, update and names, the cluster version gate, and clock jumps."""
+"""Adding a root again, pin update and names, the cluster version gate, and clock jumps."""
 import base64
 import datetime
 import glob
@@ -40,7 +40,8 @@ def names_select_the_newest_version(bench):
         expect(client.run('pin', 'restore', 'a/b c')[0] == f'restored {first}\n', 'the wrong version was restored')
         client.run('pin', 'rm', 'a/b c')
         client.run('pin', 'rm', '--now', 'a/b c')
-        expect(list(daemon.pins()) == [second], 'the previous version was removed')
+        expect(daemon.api.get('/ipfs/a%2Fb%20c').body == b'B', 'the previous version was removed')
+        expect(set(daemon.pins()) == {first, second}, 'the first version went with the third, which has its root')
         expect('no pin is named' in client.run('pin', 'ls', 'missing', status=REFUSED)[1], 'unclear error')
 
 
@@ -54,15 +55,18 @@ def only_the_owner_or_an_admin_changes_a_pin(bench):
         root = upload(alice, b'A', name='data', meta_team='north')
         before = daemon.pins()[root]
         upload(bob, b'A', name='other', meta_team='south')
-        expect(daemon.pins()[root] == before, 'another token changed the pin: %s', daemon.pins())
+        kept = daemon.api.get_json('/allocations/data')
+        expect(kept == before, 'another token changed the version: %s', kept)
+        bob.request('POST', f'/pins/{root}?update=true&meta-team=east')
+        expect(daemon.api.get_json('/allocations/data') == before, 'another token updated the version')
         for api, target, status in (
-                (bob, f'{root}?update=true&name=x', 403), (bob, 'data?update=true', 400),
+                (bob, 'data?update=true', 400),
                 (alice, 'data?update=true&expire-in=1h', 403), (daemon.api, 'data?update=true&meta-token=x', 400),
                 (daemon.api, 'data?update=true&unset=size', 400), (daemon.api, 'data?unset=name', 400),
                 (daemon.api, 'data?update=true&name=x&unset=name', 400), (daemon.api, 'data?name=x', 409)):
             response = api.request('POST', '/pins/' + target)
             expect(response.status == status, '%s: %s', target, response)
-        upload(daemon.api, b'A', meta_site='lab')
+        upload(alice, b'A', name='data', meta_site='lab')
         upload(bob, b'B', name='data')
         client, owner = Client(bench, daemon.api), before['metadata']['token']
         expect('--owner' in client.run('pin', 'ls', 'data', status=REFUSED)[1], 'an ambiguous name was resolved')
@@ -94,9 +98,9 @@ def replicas_follow_updates_and_survive_a_plain_add(bench):
         eventually(lambda: holders(cluster) == {second.id}, 'the replica did not move')
         client.run('pin', 'update', 'data', '--no-allocations', '--rmin', 2, '--rmax', 2)
         eventually(lambda: len(holders(cluster)) == 2, 'no replica was added')
-        upload(first.api, b'A')
+        upload(first.api, b'A', name='data')
         expect(first.pins()[root]['replication_factor_min'] == 2, 'a plain add lowered the replication')
-        upload(first.api, b'A', **copies(1))
+        upload(first.api, b'A', name='data', **copies(1))
         eventually(lambda: len(holders(cluster)) == 1, 'an explicit factor was ignored')
 
 
@@ -107,7 +111,9 @@ def one_peer_holds_back_the_cluster_version(bench):
         del first.environment[setting]
         first.restart()
         root = upload(first.api, b'A', name='data')
-        upload(first.api, b'A', name='data')
+        upload(first.api, b'A', name='data', batch='ignored')
+        error = add(first.api, [Entry('f', b'B')], name='data', if_version=1).error
+        expect(error and error['type'].endswith('upgrade-required'), 'a conditional add returned %s', error)
         error = add(first.api, [Entry('f', b'A')]).error
         expect(error and error['code'] == 409 and second.id in error['message'], 'a plain add returned %s', error)
         client = Client(bench, first.api)
