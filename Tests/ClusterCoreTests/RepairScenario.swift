@@ -26,14 +26,15 @@ struct RepairScenario {
     private var workflows: [PeerID: RepairWorkflow] = [:]
     private var now = Duration.zero
 
-    init(peerCount: Int, version: Int = 3) throws {
+    /// - Parameter hosts: The host labels of the first peers.
+    init(peerCount: Int, hosts: [String] = [], version: Int = 3) throws {
         peers = try (1...peerCount).map {
             try PeerID(publicKey: [UInt8](repeating: UInt8($0), count: 32))
         }
-        for peer in peers {
+        for (number, peer) in peers.enumerated() {
             let join = PeerJoin(
-                peer: peer, name: "\(peer)", storageID: Self.storageID(of: peer),
-                capacityByteCount: 1 << 30)
+                peer: peer, name: "\(peer)", host: hosts.dropFirst(number).first,
+                storageID: Self.storageID(of: peer), capacityByteCount: 1 << 30)
             try apply(.joinPeer(join))
         }
         if version > 1 { try apply(.activateVersion(version, members: peers)) }

@@ -61,6 +61,22 @@ struct RepairWorkflowTests {
         #expect(cluster.holders(of: shard).count == 2)
     }
 
+    @Test func encodingRetriesAFailedTargetIfTheOthersAreOnTooFewHosts() throws {
+        var cluster = try RepairScenario(peerCount: 4, hosts: ["x", "x", "y", "z"])
+        let shard = try cluster.add("a", replicas: 1)
+        let onlyPeerOfItsHost = cluster.peers[3]
+        var attemptCount = 0
+        cluster.intervention = { action in
+            guard case .encode = action else { return nil }
+            attemptCount += 1
+            return attemptCount > 1 ? nil : .failed(.init("disk error", target: onlyPeerOfItsHost))
+        }
+        try cluster.convert(shard, to: "2+1")
+        try cluster.run(seconds: 200)
+        #expect(attemptCount == 2)
+        #expect(cluster.state.shard(shard)?.isConverting == false)
+    }
+
     @Test(arguments: [0, 1, 2])
     func theMostEndangeredShardIsRebuiltFirst(endangered: Int) throws {
         var cluster = try RepairScenario(peerCount: 4)

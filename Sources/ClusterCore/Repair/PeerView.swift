@@ -51,10 +51,10 @@ struct PeerView: Sendable {
     /// it cannot store anything.
     var avoided: Set<PeerID> { unreachable.union(avoidedUntil.keys) }
 
-    /// Omits the avoided targets, if `count` others remain.
-    func preferred(among targets: [PeerID], count: Int) -> [PeerID] {
+    /// Omits the avoided targets, if the others are on at least `hostCount` hosts.
+    func preferred(among targets: [PeerID], hostCount: Int, in state: PinsetState) -> [PeerID] {
         let healthy = targets.filter { !avoided.contains($0) }
-        return healthy.count >= count ? healthy : targets
+        return state.hostCount(of: healthy) >= hostCount ? healthy : targets
     }
 
     /// The open uploads of lost coordinators, if this peer is the one to abort them.

@@ -132,7 +132,7 @@ extension PinsetState {
 
     // MARK: - Spread
 
-    func hostCount(of ids: some Sequence<PeerID>) -> Int {
+    package func hostCount(of ids: some Sequence<PeerID>) -> Int {
         Set(ids.compactMap { peers[$0]?.machine }).count
     }
 
