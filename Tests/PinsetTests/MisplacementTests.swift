@@ -118,6 +118,26 @@ struct MisplacementTests {
         #expect(try cluster.holderNames("s").hasPrefix("ab") && cluster.holders("s").count == 3)
     }
 
+    @Test(arguments: ["2", "2+1"])
+    func aShardStaysReplicatedIfAUserAllowsEnoughPeersButTooFewHosts(redundancy: String) throws {
+        var cluster = try DatasetCluster(hosts: "wwxyz")
+        let base = try cluster.add("wide", ["s"], as: "2+2")
+        try cluster.add(
+            "narrow", ["t"], as: redundancy, allowed: "abcd", base: base, reusing: ["s"])
+        try cluster.converge()
+        #expect(try cluster.record("s").codings.isEmpty)
+        #expect(cluster.health("wide") == .healthy && cluster.health("narrow") == .healthy)
+    }
+
+    @Test func aShardIsCodedIfEveryUserAllowsThePeersOfTheCodedOne() throws {
+        var cluster = try DatasetCluster(hosts: "vwxyz")
+        let base = try cluster.add("coded", ["s"], as: "2+2", allowed: "abcd")
+        try cluster.add("plain", ["t"], as: "2", allowed: "abcde", base: base, reusing: ["s"])
+        try cluster.converge()
+        #expect(try cluster.record("s").copies.isEmpty)
+        #expect(cluster.health("coded") == .healthy && cluster.health("plain") == .healthy)
+    }
+
     @Test func anAddCannotGiveAPinACodeThatItsAllocationsCannotHold() throws {
         var cluster = try DatasetCluster(hosts: "wxyz")
         try cluster.add("r", ["s"], as: "2", allowed: "ab")

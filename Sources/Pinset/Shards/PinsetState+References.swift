@@ -26,13 +26,28 @@ extension PinsetState {
         let strictest = policies.reduce(Redundancy.replicas(min: 1, max: 1)) {
             $1.redundancy.stricter(than: $0)
         }
-        // Fragments would take the data of a user with few allowed peers out of its allocations.
         if clusterVersion >= 3, let count = strictest.scheme?.fragmentCount,
-            policies.contains(where: { (1..<count).contains($0.userAllocations.count) })
+            !Self.allocations(of: policies, holdFragments: count)
         {
             return strictest.asReplicas
         }
         return strictest.forShard(fileByteCount: shard.description.fileByteCount)
+    }
+
+    /// Whether every policy allows enough hosts for `count` fragments.
+    ///
+    /// A changed label must not convert data, so this counts no hosts. It relies on the check that
+    /// a coded policy passed when it was accepted, which also holds for any superset of its peers.
+    private static func allocations(
+        of policies: [AllocationPolicy], holdFragments count: Int
+    ) -> Bool {
+        let checked = policies.filter {
+            min($0.erasure?.fragmentCount ?? 0, $0.userAllocations.count) >= count
+        }
+        let sufficient = Set(checked.map(\.userAllocations))
+        return Set(policies.map(\.userAllocations)).allSatisfy { allowed in
+            allowed.isEmpty || sufficient.contains { $0.allSatisfy(allowed.contains) }
+        }
     }
 
     mutating func addUse(_ use: ShardUse, of cid: CID) {
