@@ -55,6 +55,15 @@ struct MisplacementTests {
         #expect(try cluster.tolerance("r")?.hosts == 1)
     }
 
+    @Test func aCorruptFragmentIsRebuiltInPlaceAlthoughItsHostHasAnother() throws {
+        var cluster = try DatasetCluster(hosts: "xyz")
+        try cluster.add("r", ["s"], as: "2+1")
+        for name in ["b", "c"] { try cluster.label(name, host: "x") }
+        try cluster.corrupt(cluster.state.files(of: cluster.record("s"))[1])
+        try cluster.converge()
+        #expect(cluster.state.strength(of: try cluster.record("s")) == 2)
+    }
+
     @Test func aShardThatCannotBeSpreadIsHealthyAndCounted() throws {
         var cluster = try DatasetCluster(hosts: "xx")
         try cluster.add("r", ["s"], as: "2", on: "")

@@ -230,7 +230,9 @@ extension PinsetState {
     func peersWithSpace(for file: ShardRecord) -> [PeerRecord] {
         let taken = siblingHosts(of: file)
         return members.filter {
-            $0.isReliable && !file.hasGoodCopy(on: $0.peer) && !taken.contains($0.machine)
+            // Replacing a corrupt fragment adds none to a host that a changed label has crowded.
+            let keepsSpread = !taken.contains($0.machine) || file.copy(on: $0.peer) != nil
+            return $0.isReliable && !file.hasGoodCopy(on: $0.peer) && keepsSpread
                 && $0.freeByteCount >= file.description.fileByteCount
         }
     }
