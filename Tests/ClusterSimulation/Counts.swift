@@ -13,6 +13,8 @@ struct Counts: CustomStringConvertible {
         case codedShard, encodedShard, decodedShard, retiredForm, read, degradedRead
         case attachedIndex, backfilledIndex, reusedShards, compaction
         case unpin, expiry, restoredRoot, updatedPin
+        case claimedRoot, updatedClaim, removedClaim, restoredClaim, addedTag, changedDataset
+        case rootWithSeveralPolicies
         case election, voterStep, join, removedPeer, returnedPeer, lostPeer, foundPeer, lostEtcd
         case freedPeer
     }
@@ -56,6 +58,12 @@ extension Counts.Kind {
         case .restoreRoot: self = .restoredRoot
         case .confirmLayout: self = .confirmedLayout
         case .updatePin: self = .updatedPin
+        case .catalog(.claimRoot): self = .claimedRoot
+        case .catalog(.updateClaims): self = .updatedClaim
+        case .catalog(.removeClaims), .catalog(.removeDataset): self = .removedClaim
+        case .catalog(.restoreClaims): self = .restoredClaim
+        case .catalog(.addTag): self = .addedTag
+        case .catalog(.changeDataset): self = .changedDataset
         case .forgetPeer: self = .removedPeer
         default: return nil
         }

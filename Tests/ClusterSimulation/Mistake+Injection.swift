@@ -12,6 +12,7 @@ extension Mistake {
         case .neverRebuilds, .retiresUnverified, .trustsSwappedFragments:
             return scenario.disksRot && scenario.redundancies.contains(where: { $0.scheme != nil })
         case .repairIgnoresHosts: return scenario.hostCount < scenario.peerCount
+        case .removesOtherClaims: return scenario.sharesRoots
         case .neverScrubs, .dropsUnverified: return scenario.disksRot
         case .omitsReusedShard, .neverCompacts, .compactionOmitsShard, .compactionKeepsIndex:
             return scenario.usesBases
@@ -20,6 +21,14 @@ extension Mistake {
             return scenario.hasOperator
         default: return true
         }
+    }
+
+    func alter(_ command: Command, in state: PinsetState) -> Command {
+        guard self == .removesOtherClaims,
+            case .catalog(.removeClaims(let ids, let end, let kept)) = command
+        else { return command }
+        let others = ids.compactMap(state.claim).flatMap { state.claims(on: $0.root) }
+        return .catalog(.removeClaims(ids + others.map(\.id), until: end, keeping: kept))
     }
 
     func alter(_ event: CommitMachine.Event) -> CommitMachine.Event {

@@ -34,6 +34,7 @@ enum Mistake: String, CaseIterable, Sendable {
     case neverBackfills
     case omitsReusedShard
     case neverExpires
+    case removesOtherClaims
     case neverCompacts
     case compactionOmitsShard
     case compactionKeepsIndex
@@ -88,6 +89,7 @@ enum Mistake: String, CaseIterable, Sendable {
         case .neverBackfills: "missing indexes are not rebuilt"
         case .omitsReusedShard: "a version does not reference a shard that it reuses"
         case .neverExpires: "expired pins stay"
+        case .removesOtherClaims: "removing a claim removes all claims on its root"
         case .neverCompacts: "compaction measures every block as live"
         case .compactionOmitsShard: "a compacted layout lacks one of its shards"
         case .compactionKeepsIndex: "a compacted layout keeps the old block locations"

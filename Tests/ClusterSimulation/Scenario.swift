@@ -24,11 +24,14 @@ struct Scenario {
     /// Peers restart with other labels.
     let changesLabels: Bool
     let usesAllocations: Bool
+    /// Several owners add the same roots under several names, and use the commands on claims.
+    let sharesRoots: Bool
     /// Few, so that the same shards are added, removed and added again.
     let datasets: [Dataset]
     let redundancies: [Redundancy]
 
-    init(using random: inout SeededGenerator) {
+    init(sharingRoots: Bool, using random: inout SeededGenerator) {
+        sharesRoots = sharingRoots
         func draw(_ count: Int) -> Int { Int.random(in: 0..<count, using: &random) }
         let (peers, changes, bases) = (4 + draw(3), draw(2) == 0, draw(2) == 0)
         peerCount = peers
@@ -44,9 +47,10 @@ struct Scenario {
         calm = [1, 3, 3, 8, 8][draw(5)]
         capacityFactor = draw(3) == 0 ? 1 : 4
         upgradeTime = draw(4) == 0 ? draw(80_000) : 0
-        datasets = (0...draw(3)).flatMap { family in
+        let contents = (0...draw(3)).flatMap { family in
             (0..<(bases ? 3 : 1)).map { Dataset(family: family, version: $0) }
         }
+        datasets = sharingRoots ? Array(contents.prefix(3)) : contents
         var choices: [Redundancy] = (1...3).map { .replicas(min: 1, max: $0) }
         choices.append(.replicas(min: 2, max: 2))
         if draw(2) == 0 {

@@ -9,7 +9,7 @@ final class SimulatedClient {
     let tasks: TaskScope
     let number: Int
     private(set) var isDone = false
-    private unowned let world: World
+    unowned let world: World
 
     init(_ number: Int, in world: World) {
         self.number = number
@@ -30,11 +30,14 @@ final class SimulatedClient {
     private func runJob() async throws {
         let pinned = world.truth.allRoots.map(\.root)
         guard !pinned.isEmpty else { return try await add() }
+        if world.scenario.sharesRoots, world.truth.hasClaims, world.random(0...1) == 0 {
+            return try await runClaimJob(on: world.pick(world.claims))
+        }
         let root = world.pick(pinned)
         switch world.random(0...11) {
         case 0: try await perform(.unpin(root))
         case 1:
-            try await perform(.removeRoot(root, until: world.anyAddress().time(in: 10_000)))
+            try await perform(.removeRoot(root, until: undoDeadline))
             try await tasks.sleep(world.random(0...15_000), "undo")
             try await perform(.restoreRoot(root))
         case 2, 3, 7: try await update(root, to: world.pick(world.scenario.redundancies))
@@ -49,7 +52,9 @@ final class SimulatedClient {
         }
     }
 
-    private func perform(_ command: Command) async throws {
+    var undoDeadline: LogTime { world.anyAddress().time(in: 10_000) }
+
+    func perform(_ command: Command) async throws {
         _ = try await tasks.call(world.anyAddress(), "command", timeout: 4000) {
             try await $0.perform(command)
         }
@@ -57,6 +62,11 @@ final class SimulatedClient {
 
     private func update(_ root: CID, to redundancy: Redundancy) async throws {
         guard world.truth.clusterVersion >= 2 else { return }
+        let admin = PinCaller(token: nil, isAdmin: true)
+        try await perform(.updatePin(root, makeChange(to: redundancy), by: admin))
+    }
+
+    func makeChange(to redundancy: Redundancy) -> PinChange {
         var change = PinChange()
         switch redundancy {
         case .replicas(let min, let max):
@@ -67,11 +77,11 @@ final class SimulatedClient {
             change.minimumFragments = minimum
         }
         if world.scenario.usesAllocations { change.allocations = allocations(for: redundancy) }
-        try await perform(.updatePin(root, change, by: PinCaller(token: nil, isAdmin: true)))
+        return change
     }
 
     /// Empty, or enough members for the redundancy.
-    private func allocations(for redundancy: Redundancy) -> [PeerID] {
+    func allocations(for redundancy: Redundancy) -> [PeerID] {
         guard world.scenario.usesAllocations, world.random(0...2) > 0 else { return [] }
         let members = world.truth.members.map(\.peer).shuffled(using: &world.random)
         return Array(members.prefix(redundancy.targetFileCount + world.random(0...1)))
@@ -90,7 +100,7 @@ final class SimulatedClient {
                 world.checkCommitted(upload, root: root, of: dataset)
                 // Pruning the previous version leaves dead blocks to compact.
                 if let base = request.base, base != root, world.random(0...1) == 0 {
-                    try await perform(.unpin(base))
+                    try await prune(base)
                 }
                 return
             case .failure(let failure) where Self.isRefusal(failure): refusalCount += 1
@@ -102,12 +112,24 @@ final class SimulatedClient {
         world.report("client \(number) cannot add \(dataset.root)")
     }
 
+    private func prune(_ root: CID) async throws {
+        guard world.scenario.sharesRoots, world.truth.hasClaims else {
+            return try await perform(.unpin(root))
+        }
+        try await pruneClaim(on: root)
+    }
+
     private func makeRequest(for dataset: Dataset) -> SimulatedUploads.Request {
-        let versions = world.truth.versions(named: dataset.name, owner: nil).map(\.root)
+        let (name, owner) = world.scenario.sharesRoots ? pickClaimant() : (dataset.name, nil)
+        let versions =
+            world.scenario.sharesRoots
+            ? world.truth.allRoots.map(\.root)
+            : world.truth.versions(named: name, owner: nil).map(\.root)
         let hasBase = world.scenario.usesBases && !versions.isEmpty && world.random(0...5) > 0
         let redundancy = world.pick(world.scenario.redundancies)
         return SimulatedUploads.Request(
-            dataset: dataset, redundancy: redundancy, allocations: allocations(for: redundancy),
+            dataset: dataset, name: name, owner: owner, redundancy: redundancy,
+            allocations: allocations(for: redundancy),
             base: hasBase ? world.pick(versions) : nil,
             declaresLength: !hasBase && world.random(0...1) == 0,
             lifetime: world.random(0...5) == 0 ? world.random(10_000...40_000) : nil)

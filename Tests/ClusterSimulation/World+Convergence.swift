@@ -35,7 +35,7 @@ extension World {
         }
         // Redundancy, indexes and compaction need readable data and enough hosts.
         guard lost.isEmpty, truth.members.count >= 3 else { return unrest }
-        guard truth.savedPins.allSatisfy({ isSatisfiable($0.record.options.policy) }) else {
+        guard truth.savedPins.flatMap({ policies(of: $0.record) }).allSatisfy(isSatisfiable) else {
             return []
         }
         return truth.allRoots.flatMap { findUnrest(of: $0) } + findSparseShards()
@@ -59,7 +59,7 @@ extension World {
         }
         for shard in truth.shards(ofUpload: root.upload) {
             let cid = shard.description.cid
-            if strength(of: shard) < policy.replicationMax {
+            if policies(of: root).contains(where: { strength(of: shard) < $0.replicationMax }) {
                 unrest.append("shard \(cid) lacks redundancy")
             }
             if !hasOnlyWantedForm(shard) { unrest.append("shard \(cid) is not converted") }

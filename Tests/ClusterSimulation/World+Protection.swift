@@ -16,8 +16,13 @@ extension World {
     }
 
     func findUnprotectedShards(of root: RootRecord) -> [String] {
-        let policy = root.options.policy
-        return truth.shards(ofUpload: root.upload).compactMap { shard in
+        policies(of: root).flatMap { findUnprotectedShards(of: root, for: $0) }
+    }
+
+    private func findUnprotectedShards(of root: RootRecord, for policy: AllocationPolicy)
+        -> [String]
+    {
+        truth.shards(ofUpload: root.upload).compactMap { shard in
             // Only the wanted form is repaired, and it needs enough hosts.
             guard hasOnlyWantedForm(shard) else { return nil }
             let holders = truth.files(of: shard).map { file in

@@ -71,7 +71,7 @@ final class World {
         self.mistake = mistake
         self.isTraced = isTraced
         var generator = SeededGenerator(seed: seed)
-        let scenario = Scenario(using: &generator)
+        let scenario = Scenario(sharingRoots: !seed.isMultiple(of: 2), using: &generator)
         self.scenario = scenario
         random = generator
         hosts = (0..<scenario.peerCount).map { $0 % scenario.hostCount }
@@ -209,10 +209,12 @@ final class World {
         let index = LogIndex(rawValue: newestIndex.rawValue + UInt64(2 + random(0...2)))
         log.append(
             LogEntry(index: index, place: place, requestID: id, time: time, command: command))
-        let before = truth.members
-        let (outcome, effects) = truth.apply(command, requestID: id, logTime: time, logIndex: index)
+        let (before, earlierClaims) = (truth.members, claims)
+        let applied = mistake?.alter(command, in: truth) ?? command
+        let (outcome, effects) = truth.apply(applied, requestID: id, logTime: time, logIndex: index)
         trace.add(id, at: index, isRefused: outcome.refusal != nil)
         if isTraced { print("\(now) log \(index) \(command) -> \(outcome)") }
+        checkClaims(after: command, isRefused: outcome.refusal != nil, since: earlierClaims)
         if outcome.refusal == nil {
             let changes = ChangeSet(effects)
             if case .forgetPeer(_, acceptingLoss: true) = command {
@@ -306,6 +308,7 @@ final class World {
             isEmptying = true
         }
         if isEmptying {
+            removeTags()
             for root in truth.allRoots { anyPeer()?.perform(.unpin(root.root)) { _ in } }
         }
         if isOver { return report("no rest: \(unrest.joined(separator: "; "))") }

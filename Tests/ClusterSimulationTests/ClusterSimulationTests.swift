@@ -13,6 +13,11 @@ struct ClusterSimulationTests {
         #expect(run.counts[.election] > 0 && run.counts[.voterStep] >= 4)
     }
 
+    @Test(arguments: [167, 174, 183] as [UInt64])
+    func seedsThatFoundBugsPass(seed: UInt64) {
+        #expect(Run(seed: seed).finding == nil)
+    }
+
     @Test func twoRunsOfOneSeedAreTheSame() {
         let (first, second) = (Run(seed: 7), Run(seed: 7))
         #expect(first.trace == second.trace)

@@ -8,6 +8,8 @@ import ShardStorage
 final class SimulatedUploads: Adapter {
     struct Request {
         let dataset: Dataset
+        let name: String
+        let owner: String?
         let redundancy: Redundancy
         let allocations: [PeerID]
         let base: CID?
@@ -138,11 +140,12 @@ final class SimulatedUploads: Adapter {
             throw Failure.refused(.badArgument("erasure coding requires cluster version 2"))
         }
         var options = UploadOptions(
-            name: request.dataset.name,
+            name: request.name,
             policy: try AllocationPolicy(request.redundancy, userAllocations: request.allocations),
             shardLimitByteCount: Dataset.shardLimitByteCount, coordinator: peer.id,
             expireAt: request.lifetime.map { peer.time(in: $0) },
             expectedByteCount: request.declaresLength ? request.dataset.blocks.fileByteCount : nil)
+        options.owner = request.owner
         var reusable = BlockIndex()
         if isUpgraded, let root = request.base, let layout = peer.state.root(root)?.upload {
             let shards = peer.state.shardCIDs(ofUpload: layout)
@@ -156,7 +159,7 @@ final class SimulatedUploads: Adapter {
             world.provokeRemoval(ofRoot: root)
         }
         var plan = CommitMachine.Plan(upload: world.makeUploadID(), options: options)
-        plan.intent = AddIntent(isAdmin: true, setsReplicationMin: true, setsReplicationMax: true)
+        plan.intent = AddIntent(by: request.owner)
         return SimulatedSession.Plan(commit: plan, reusable: reusable)
     }
 }
