@@ -181,9 +181,9 @@ struct UploadRoutes: Sendable {
                 .badParameter,
                 "file_bytes must list at most \(Self.plannedShardLimit) sizes, each at least 1")
         }
-        let policy = try await maker.options(
-            for: PinParameters(parsing: query, now: .now), by: token
-        ).policy
+        let pin = try PinParameters(parsing: query, now: .now)
+        // Without a name no dataset is involved, so a restricted token may plan too.
+        let policy = try await maker.options(for: pin, by: pin.name.isEmpty ? nil : token).policy
         // The log does not wait for it, nor does who has hung up.
         var plan = try await driver.read { $0.planner }
         let upload = UploadID.random()
