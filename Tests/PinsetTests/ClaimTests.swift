@@ -40,6 +40,12 @@ struct ClaimTests {
         #expect(cluster.refusal(of: again) == .catalog(.numberUnavailable(2)))
     }
 
+    @Test mutating func aMirroredVersionInheritsNoMetadata() throws {
+        cluster.add("one", as: "set") { $0.metadata = ["run": "1"] }
+        cluster.add("two", as: "set") { $0.request = ClaimRequest { $0.number = 2 } }
+        #expect(try cluster.claim("set").options.metadata["run"] == nil)
+    }
+
     @Test mutating func ofTwoAddsThatExpectOneVersionOnlyTheFirstCommits() throws {
         cluster.add("one", as: "set")
         let request = ClaimRequest { $0.expectedVersion = 1 }

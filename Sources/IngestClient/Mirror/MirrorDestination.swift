@@ -78,15 +78,6 @@ struct MirrorDestination {
         return try await update(copy, to: pin)
     }
 
-    /// Removes metadata that a version has just inherited from the copy of an earlier one.
-    func disinherit(_ number: Int, of name: String, keys: Set<String>) async throws {
-        guard !isDryRun, !keys.isEmpty else { return }
-        let changes = keys.sorted().map { QueryItem(name: "unset", value: "meta-\($0)") }
-        _ = try await retrying {
-            try await client.updatePin("\(name)@\(number)", owner: nil, changes: changes)
-        }
-    }
-
     /// - Parameter isMoved: Another version has the tag.
     func tag(_ number: Int, of name: String, as tag: String, isMoved: Bool) async throws {
         guard !isDryRun else { return }

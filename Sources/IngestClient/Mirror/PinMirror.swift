@@ -109,8 +109,6 @@ package struct PinMirror {
     ) async throws {
         let (dataset, tags) = try await destination.dataset(named: name)
         var plan = MirrorPlan(versions, selected: positions, at: dataset)
-        var keys: Set<String> = []
-        for version in versions { keys.formUnion((version.options?.metadata ?? [:]).keys) }
         for entry in plan.entries {
             let step = plan.step(for: entry)
             if case .keep = step, !entry.isSelected {
@@ -130,10 +128,6 @@ package struct PinMirror {
                 let outcome = try await destination.perform(step, for: pin)
                 if outcome.isVanished { return outcome }
                 plan.complete(step, for: entry)
-                if case .add = step {
-                    let foreign = keys.filter { pin.options?.metadata[$0] == nil }
-                    try await destination.disinherit(step.number, of: name, keys: foreign)
-                }
                 let missing = pin.tags.filter { tag in
                     entry.isSelected && tags[tag].map { plan.isCopy($0, of: pin) } != true
                 }

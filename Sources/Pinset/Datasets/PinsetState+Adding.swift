@@ -157,6 +157,8 @@ extension PinsetState {
             allocations = inherited.allocations
         }
         plan.claim.options.policy = given.policy.with(redundancy, on: allocations)
+        // A copy from another cluster brings all of its metadata.
+        guard request.number == nil else { return }
         // Inherited entries must not make an add fail, so they are dropped if they do not fit.
         let own = given.metadata.dictionary
         let merged = PinMetadata(inherited.metadata.dictionary.merging(own) { $1 })
