@@ -48,9 +48,6 @@ extension TokenRecord {
         isAdmin || scopes.contains(.manage) && mayChange(name: name, owner: owner)
     }
 
-    /// Whether the token may see the name, metadata and progress of what `owner` has created.
-    package func maySee(ownedBy owner: String?) -> Bool { mayListAllPins || owner == self.owner }
-
     /// Whether the token may continue or abort an upload or a fetch of `owner`.
     package func mayControl(ownedBy owner: String?) -> Bool { isAdmin || owner == self.owner }
 
@@ -61,9 +58,6 @@ extension TokenRecord {
 }
 
 extension PinsetState {
-    /// The cluster-wide token that has an owner's scopes and quota, even if it has been revoked.
-    package func token(ofOwner owner: String) -> TokenRecord? { token(id: owner) }
-
     /// The open uploads of clients that satisfy a condition, in no particular order.
     package func clientUploads(where isIncluded: (UploadOptions) -> Bool) -> [UploadRecord] {
         openUploads.compactMap { id in
