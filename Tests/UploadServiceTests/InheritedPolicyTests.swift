@@ -50,7 +50,7 @@ struct InheritedPolicyTests {
         let members = Array(peers[(2 - remaining)...])
         let error = UploadServiceError.inheritedPolicyUnmet(
             dataset: "photos", found: remaining, required: 2)
-        #expect(throws: error) { [self] in try policy("", members: members) }
+        #expect(throws: error) { _ = try policy("", members: members) }
         let explicit = try policy("user-allocations=\(peers[2]),\(peers[3])", members: members)
         #expect(Set(explicit.userAllocations) == Set(peers[2...]))
     }
