@@ -474,7 +474,10 @@ def option_cases():
         'error',
         lambda t: t.add(form(part('f', b'12345678' * 128)), 'hash=identity&cid-version=1'),
     )
-    case('option-shard-size-8EiB', 'either', lambda t: t.add(ONE, 'shard=true&shard-size=9223372036854775807'))
+    # Without the name, because the later versions of a dataset inherit its shard size.
+    huge_shards = '?shard=true&shard-size=9223372036854775807'
+    case('option-shard-size-8EiB', 'either',
+         lambda t: t.send('POST', t.add_path.split('?')[0] + huge_shards, (FORM,), ONE))
     case('option-unknown-name', 'either', lambda t: t.add(ONE, 'no-such-option=1'))
     case('option-name-3000-bytes', 'either', lambda t: t.send('POST', '/add?name=' + 'n' * 3000, (FORM,), ONE))
     case('option-rmin-larger-than-rmax', 'error', lambda t: t.add(ONE, 'replication-min=2&replication-max=1'))
