@@ -35,7 +35,8 @@ extension MirrorDestination {
             return (.updated, true)
         }
         if !isDryRun { try await copy.discardEarlierAttempt() }
-        return (try await update(existing, to: pin) ? .updated : .unchanged, !isRenamed)
+        let isUpdated = try await update(existing, to: pin)
+        return (isUpdated ? .updated : .unchanged, !isRenamed)
     }
 
     /// - Returns: Whether an option differs.

@@ -43,10 +43,6 @@ struct AddCommand: AsyncParsableCommand {
         case auto, never
     }
 
-    enum Format: String, ExpressibleByArgument, CaseIterable {
-        case unixfs, car
-    }
-
     @Argument(
         help: "Files, directories or pipes to upload; - for standard input.", completion: .file())
     var paths: [RawArgument]
@@ -85,7 +81,7 @@ struct AddCommand: AsyncParsableCommand {
     var stdinName: RawArgument?
 
     @Option(help: "Input format: unixfs for files and directories, car for CAR files.")
-    var format = Format.unixfs
+    var format = ContentFormat.unixfs
 
     @Option(
         help: ArgumentHelp(

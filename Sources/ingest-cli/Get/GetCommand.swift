@@ -37,7 +37,7 @@ struct GetCommand: AsyncParsableCommand {
     var output: RawArgument?
 
     @Option(help: "Save files and directories (unixfs) or one CAR file (car).")
-    var format = AddCommand.Format.unixfs
+    var format = ContentFormat.unixfs
 
     @Flag(
         help: ArgumentHelp(
