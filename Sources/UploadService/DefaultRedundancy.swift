@@ -26,7 +26,7 @@ package struct DefaultRedundancy: Sendable {
     ) throws -> AllocationPolicy {
         var policy = try policy(for: pin)
         let inherited = dataset.policy
-        let inheritsAllocations = pin.userAllocations.isEmpty && !inherited.allocations.isEmpty
+        let inheritsAllocations = !pin.setsAllocations && !inherited.allocations.isEmpty
         let allocations =
             inheritsAllocations
             ? inherited.allocations.filter(members.contains) : pin.userAllocations
@@ -60,5 +60,12 @@ package struct DefaultRedundancy: Sendable {
         }
         let scheme = try ErasureScheme(dataCount: code.dataCount, parityCount: code.parityCount)
         return .erasure(scheme, minimumFragments: code.minimum ?? scheme.fragmentCount)
+    }
+}
+
+extension PinParameters {
+    /// A request for a replica on every peer selects all peers, unless it lists some.
+    var setsAllocations: Bool {
+        !userAllocations.isEmpty || replication.minimum == AllocationPolicy.everywhere
     }
 }

@@ -70,7 +70,7 @@ extension UploadMaker {
         if let dataset = state.dataset(named: pin.name, owner: options.owner) {
             options.policy = try defaults.policy(
                 for: pin, continuing: dataset, members: state.members.map(\.peer))
-            request.inheritsAllocations = pin.userAllocations.isEmpty
+            request.inheritsAllocations = !pin.setsAllocations
             if !request.setsShardLimit, let limit = dataset.policy.shardLimitByteCount {
                 options.shardLimitByteCount = limit == 0 ? nil : limit
             }

@@ -69,6 +69,13 @@ struct ClaimTests {
         #expect(try cluster.claim("set@2").options.policy.replicationMin == 3)
     }
 
+    @Test mutating func aRequestForEveryPeerLiftsInheritedAllocations() throws {
+        cluster.add("one", as: "set") { $0.allowed = ["c"] }
+        cluster.add("two", as: "set") { ($0.min, $0.max) = (-1, -1) }
+        #expect(try cluster.claim("set").options.policy.userAllocations.isEmpty)
+        #expect(try cluster.dataset("set").policy.allocations.isEmpty)
+    }
+
     @Test mutating func aPolicyChangeCoversEarlierVersionsAndOpenUploads() throws {
         cluster.add("one", as: "set")
         let open = cluster.prepare(TestAdd(root: "two", name: "set"))

@@ -44,6 +44,11 @@ struct InheritedPolicyTests {
         #expect(Set(inherited.userAllocations) == Set(peers[1..<3]))
     }
 
+    @Test mutating func aRequestForEveryPeerInheritsNoAllocations() throws {
+        dataset.policy.allocations = [peers[0]]
+        #expect(try policy("replication=-1").userAllocations.isEmpty)
+    }
+
     @Test(arguments: [0, 1])
     mutating func tooFewRemainingAllocationsAreAnError(remaining: Int) throws {
         dataset.policy.allocations = Array(peers[..<2])

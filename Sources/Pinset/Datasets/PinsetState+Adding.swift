@@ -153,7 +153,7 @@ extension PinsetState {
         let given = plan.claim.options
         var (redundancy, allocations) = (given.policy.redundancy, given.policy.userAllocations)
         if intent?.setsRedundancy != true { redundancy = inherited.redundancy ?? redundancy }
-        if request.inheritsAllocations || allocations.isEmpty {
+        if !request.setsAllocations(of: given, intent: intent) {
             allocations = inherited.allocations
         }
         plan.claim.options.policy = given.policy.with(redundancy, on: allocations)
@@ -174,10 +174,18 @@ extension DatasetPolicy {
         _ result: UploadOptions, _ request: ClaimRequest, intent: AddIntent?, given: UploadOptions
     ) {
         if intent?.setsRedundancy == true { redundancy = result.policy.redundancy }
-        if !request.inheritsAllocations, !given.policy.userAllocations.isEmpty {
+        if request.setsAllocations(of: given, intent: intent) {
             allocations = result.policy.userAllocations
         }
         if request.setsShardLimit { shardLimitByteCount = result.shardLimitByteCount ?? 0 }
         if !given.metadata.withoutOwner.entries.isEmpty { metadata = result.metadata.withoutOwner }
+    }
+}
+
+extension ClaimRequest {
+    /// An empty list counts only together with an explicit request for every peer.
+    fileprivate func setsAllocations(of options: UploadOptions, intent: AddIntent?) -> Bool {
+        let isOnEveryPeer = options.policy.isEverywhere && intent?.setsRedundancy == true
+        return !inheritsAllocations && (isOnEveryPeer || !options.policy.userAllocations.isEmpty)
     }
 }
