@@ -50,10 +50,23 @@ struct ResolutionTests {
                 reference, for: .reader(.alice), allowingPath: true)
             #expect(found.map(\.root) == [Names.cid("mine")])
         }
-        cluster.run(.removeRoot(Names.cid("mine"), until: cluster.later))
+        cluster.run(.unpin(Names.cid("mine")))
         #expect(throws: ReferenceError.unknownVersion(name: "lab/photos", .latest)) {
             try meanings("lab/photos")
         }
+    }
+
+    @Test mutating func noOwnerCanRedirectAThirdPartysReference() throws {
+        cluster.add("real", as: "set")
+        for name in ["set@1", "set@latest", "set/f"] { cluster.add("fake", as: name, by: .bob) }
+        let third = TokenRecord.reader(.admin)
+        for name in ["set@1", "set@latest"] {
+            #expect(throws: ReferenceError.severalOwners(name: name, owners: ["alice", "bob"])) {
+                try meanings(name + "/f", for: third)
+            }
+        }
+        #expect(try meanings("set@1", for: third, owner: "alice") == ["set@1:"])
+        #expect(try meanings("set/f@1", for: third) == ["set@1:f@1", "set/f@1:"])
     }
 
     @Test mutating func aNameOfSeveralOtherOwnersNeedsAnOwner() throws {

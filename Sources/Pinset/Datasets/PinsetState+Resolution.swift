@@ -57,9 +57,9 @@ extension PinsetState {
             readings.removeAll { !$0.owners.contains(caller) }
             for index in readings.indices { readings[index].owners = [caller] }
         }
-        if readings.contains(where: { $0.selector != nil }) {
-            readings.removeAll { $0.selector == nil }
-        }
+        // A version marks the end of a name, but must not hide another owner's dataset.
+        let versioned = Set(readings.filter { $0.selector != nil }.flatMap(\.owners))
+        readings.removeAll { $0.selector == nil && versioned.isSuperset(of: $0.owners) }
         var (found, failure) = ([Resolution](), ReferenceError.unknown)
         for reading in readings {
             do {
@@ -82,9 +82,9 @@ extension PinsetState {
             selected?.contains($0.owner ?? Self.noOwner) != false
                 && token?.maySee(name: name, owner: $0.owner) != false
         }
+        if let own = all.first(where: { $0.owner == token?.owner }) { return own }
         let stored = all.filter { !catalog.isEmpty($0.id) }
         let candidates = stored.isEmpty ? all : stored
-        if let own = candidates.first(where: { $0.owner == token?.owner }) { return own }
         guard candidates.count <= 1 else {
             throw .severalOwners(name: name, owners: Self.sortedIDs(candidates.map(\.owner)))
         }
@@ -112,7 +112,7 @@ extension PinsetState {
             root: claim.root, name: name, owner: owner, claim: claim, path: reading.path)
     }
 
-    /// An exact name wins over `NAME@VERSION`, unless only the latter is the caller's own.
+    /// An exact name wins over the same owner's `NAME@VERSION`. It competes with another owner's.
     private func reading(
         _ split: (head: String, path: String), owner: String?, for token: TokenRecord?,
         in scope: VersionScope
@@ -135,10 +135,21 @@ extension PinsetState {
             readings.append(make(String(decoding: bytes[..<at], as: UTF8.self), selector))
         }
         let found = readings.compactMap(\.self)
-        return found.first { $0.owners.contains(token?.owner) } ?? found.first
+        if let own = found.first(where: { $0.owners.contains(token?.owner) }) { return own }
+        guard var exact = found.first, let versioned = found.dropFirst().first else {
+            return found.first
+        }
+        let competitors = versioned.owners.filter { owner in
+            var candidate = versioned
+            candidate.owners = [owner]
+            // An owner without that version does not compete.
+            return !exact.owners.contains(owner) && (try? resolve(candidate, in: scope)) != nil
+        }
+        exact.owners += competitors
+        return exact
     }
 
-    /// The caller's removed dataset counts, so that its name does not fall to another owner.
+    /// The caller's dataset counts even without a version, so that its name does not fall to another owner.
     private func owners(
         ofName name: String, for token: TokenRecord?, in scope: VersionScope
     ) -> [String?] {
@@ -147,8 +158,8 @@ extension PinsetState {
         }
         return datasets(named: name).filter {
             let count = versionCount(of: $0.id)
-            return count.live > 0
-                || count.removed > 0 && (scope != .pinned || $0.owner == token?.owner)
+            return count.live > 0 || count.removed > 0 && scope != .pinned
+                || $0.owner == token?.owner
         }.map(\.owner)
     }
 
