@@ -37,7 +37,7 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
             "the tag '\(tag)' is already on \(reference); choose another tag, or untag that version"
         case .invalidTag(let tag):
             "\(tag.debugDescription) is not a valid tag; use up to \(VersionTag.byteLimit) letters, "
-                + "digits, '.', '_' and '-', but neither a number nor '\(VersionTag.latest)'"
+                + "digits, '.', '_' and '-', but not a number, '\(VersionTag.latest)', '.' or '..'"
         case .unknownTag(let tag):
             "no version has the tag \(tag.debugDescription); `ingest-cli versions` lists the tags"
         case .tooManyTags(let reference):

@@ -80,14 +80,15 @@ package enum VersionTag {
     /// Selects the newest version.
     package static let latest = "latest"
 
-    /// ASCII letters, digits, `.`, `_` and `-`, but neither a number nor `latest`.
+    /// ASCII letters, digits, `.`, `_` and `-`, but not a number, `latest`, `.` or `..`.
     package static func isValid(_ tag: String) -> Bool {
         let isDigit = { (byte: UInt8) in (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte) }
         let isAllowed = { (byte: UInt8) in
             isDigit(byte) || (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte | 0x20)
                 || "._-".utf8.contains(byte)
         }
-        return tag.utf8.count <= byteLimit && tag != latest && tag.utf8.allSatisfy(isAllowed)
+        return tag.utf8.count <= byteLimit && ![latest, ".", ".."].contains(tag)
+            && tag.utf8.allSatisfy(isAllowed)
             && !tag.utf8.allSatisfy(isDigit)
     }
 }

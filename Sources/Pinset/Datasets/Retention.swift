@@ -24,6 +24,8 @@ package struct Retention: Equatable, Sendable {
 package enum RetentionReason: String, CaseIterable, Sendable {
     case last, daily, weekly, monthly, tagged
     case newestPermanent = "newest-permanent"
+    /// No version is permanent, and this one expires last.
+    case lastToExpire = "last-to-expire"
     case newestWithFiles = "newest-with-files"
     case newestAvailable = "newest-available"
     /// See `Claim.wasShared`.
@@ -56,16 +58,25 @@ extension PinsetState {
             claim.isTagged ? [.tagged] : claim.wasShared ? [.shared] : []
         }
         let adds = Self.adds(of: versions)
+        // A request can set a version's time, which must not create periods before those of older versions.
+        var times = versions.map(\.createdAt)
+        for index in times.indices.dropLast().reversed() {
+            times[index] = max(times[index], times[index + 1])
+        }
         for (reason, count, period) in retention.rules {
             var seen: Set<Int> = []
             for add in adds where seen.count < count {
-                guard seen.insert(period(versions[add[0]])).inserted else { continue }
+                guard seen.insert(period?(times[add[0]]) ?? add[0]).inserted else { continue }
                 for index in add { reasons[index].append(reason) }
             }
         }
         let isPermanent = { (claim: Claim) in claim.options.expireAt == nil }
+        let lastExpiry =
+            versions.contains(where: isPermanent)
+            ? nil : versions.compactMap(\.options.expireAt).max()
         let safeguards: [(RetentionReason, (Claim) -> Bool)] = [
             (.newestPermanent, isPermanent),
+            (.lastToExpire, { lastExpiry != nil && $0.options.expireAt == lastExpiry }),
             (.newestWithFiles, hasFiles),
             (.newestPermanent, { isPermanent($0) && hasFiles($0) }),
             (.newestAvailable, { health(ofRoot: $0.root, offline: offline) != .unavailable }),
@@ -83,7 +94,7 @@ extension PinsetState {
     }
 
     private func hasFiles(_ claim: Claim) -> Bool {
-        roots[claim.root].map { ($0.fileCount ?? $0.contentByteCount) > 0 } ?? false
+        record(of: claim).map { ($0.fileCount ?? $0.contentByteCount) > 0 } ?? false
     }
 
     /// The positions of the versions that each add created.
@@ -102,14 +113,14 @@ extension PinsetState {
 }
 
 extension Retention {
-    /// Each rule keeps the newest add of `count` periods.
-    fileprivate var rules: [(RetentionReason, count: Int, period: (Claim) -> Int)] {
+    /// Each rule keeps the newest add of `count` periods. Without a period, every add is one.
+    fileprivate var rules: [(RetentionReason, count: Int, period: ((LogTime) -> Int)?)] {
         [
-            (.last, last, { $0.id.rawValue }),
-            (.daily, daily, { $0.createdAt.day }),
+            (.last, last, nil),
+            (.daily, daily, { $0.day }),
             // Day 0 was a Thursday.
-            (.weekly, weekly, { ($0.createdAt.day + 3) / 7 }),
-            (.monthly, monthly, { $0.createdAt.month }),
+            (.weekly, weekly, { ($0.day + 3) / 7 }),
+            (.monthly, monthly, { $0.month }),
         ]
     }
 }

@@ -1621,7 +1621,7 @@ components:
         cid_options: {type: string, description: 'The options that determined the CIDs, as a query string.'}
         removed_until: {type: string, description: The end of the undo window of a removed version.}
         kept: {type: boolean}
-        reasons: {type: array, items: {enum: [last, daily, weekly, monthly, tagged, newest-permanent, newest-with-files, newest-available, shared, same-add]}}
+        reasons: {type: array, items: {enum: [last, daily, weekly, monthly, tagged, newest-permanent, last-to-expire, newest-with-files, newest-available, shared, same-add]}}
     Resolution:
       type: object
       required: [root, path]

@@ -12,6 +12,7 @@ struct PruneLine: Encodable {
 
     private static let explanations = [
         "newest-permanent": "the newest version that does not expire",
+        "last-to-expire": "the version that expires last",
         "newest-with-files": "the newest version with files",
         "newest-available": "the newest readable version",
         "same-add": "added together with a kept version",
