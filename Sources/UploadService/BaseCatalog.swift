@@ -104,7 +104,9 @@ package struct BaseCatalog: Sendable {
             {
                 return pin
             }
-            if let pin = state.root(found.root, seenBy: token) { return pin }
+            // A version's own layout shares shards with the other versions of its dataset.
+            if let pin = found.claim.flatMap({ state.record(of: $0) }) { return pin }
+            if let pin = state.ownPin(found.root, of: token) { return pin }
             // A restricted token must not learn which other roots exist.
             let exists = token?.isRestricted != true && state.root(found.root) != nil
             throw exists ? .forbidden(text) : .notFound(text)
@@ -134,7 +136,7 @@ extension PinsetState {
         }
         // The usual case must not cost time for each version.
         if let id = dataset(named: name, owner: owner)?.id,
-            let newest = version(.latest, of: id).flatMap({ root($0.root) }), isReusable(newest)
+            let newest = version(.latest, of: id).flatMap({ record(of: $0) }), isReusable(newest)
         {
             return newest
         }

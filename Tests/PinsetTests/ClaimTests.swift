@@ -143,7 +143,31 @@ struct ClaimTests {
             ($0.shards, $0.hasUnreachableBlocks) = (["x", "y", "z"], true)
         }
         #expect(cluster.state.charge(ofOwner: "alice") == before)
+        let own = try #require(cluster.state.record(of: cluster.claim("set")))
+        #expect(cluster.state.sizes(of: own).referencedByteCount == 80)
         #expect(cluster.state.charge(ofOwner: "bob").blockByteCount == 3 * 80)
+    }
+
+    @Test mutating func ownersKeepTheirOwnLayoutsIfOneSharesShardsWithOtherVersions() throws {
+        cluster.add("large", as: "set") { $0.shards = ["x", "y", "z"] }
+        var request = TestAdd(root: "r", name: "set", shards: ["x", "y", "z"])
+        request.base = try cluster.record("large").upload
+        var second = cluster.prepare(request)
+        second.commit.liveByteCount = 80
+        cluster.run(.commitUpload(second.id, second.commit))
+        let before = cluster.state.charge(ofOwner: "alice")
+        cluster.add("r", as: "small", by: .bob)
+        cluster.converge()
+        #expect(cluster.state.charge(ofOwner: "alice") == before)
+        #expect(cluster.state.charge(ofOwner: "bob").blockByteCount == 80)
+        #expect(try cluster.state.record(of: cluster.claim("small", for: .bob))?.shardCount == 1)
+
+        cluster.run(.removeDataset(try cluster.dataset("set").id, until: nil))
+        for layout in cluster.state.unverifiedLayouts {
+            cluster.run(.confirmLayout(layout.root, layout: layout.layout))
+        }
+        #expect(cluster.state.shardCount == 1 && cluster.state.checkInvariants().isEmpty)
+        #expect(cluster.state.charge(ofOwner: "bob").blockByteCount == 80)
     }
 
     @Test mutating func aTaggedVersionCannotBeRemovedOrExpire() throws {
@@ -164,7 +188,9 @@ struct ClaimTests {
         #expect(try cluster.claim("set@paper").id == claim)
     }
 
-    @Test(arguments: ["", "7", "latest", "a/b", "a@b", "é", String(repeating: "a", count: 65)])
+    @Test(arguments: [
+        "", "7", "..", "latest", "a/b", "a@b", "é", String(repeating: "a", count: 65),
+    ])
     mutating func anInvalidTagIsRefused(tag: String) throws {
         cluster.add("r", as: "set")
         let outcome = cluster.run(.addTag(try cluster.claim("set").id, tag))

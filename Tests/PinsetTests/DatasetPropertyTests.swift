@@ -129,6 +129,11 @@ private struct DatasetWorld {
             add.shards.append(root + pick(["-extra1", "-extra2"]))
             add.hasUnreachableBlocks = true
         }
+        if !add.hasUnreachableBlocks, chance(30), let base = cluster.state.allRoots.first {
+            // The layout also has a shard with the dead blocks of another version.
+            add.base = base.upload
+            add.shards.append(owner + "-dead")
+        }
         let upload = cluster.prepare(add)
         if cluster.run(.commitUpload(upload.id, upload.commit)).refusal == nil {
             acceptedCount += 1

@@ -62,7 +62,7 @@ struct MigrationTests {
             ])
     }
 
-    @Test mutating func aRootThatAnotherTokenReliedOnStaysProtectedFromPruning() throws {
+    @Test mutating func aRootThatAnotherTokenReliedOnSurvivesPruningAndItsOwner() throws {
         cluster.add("one", as: "set")
         cluster.add("one", as: "", by: .bob)
         cluster.add("two", as: "set") { ($0.min, $0.max) = (3, 3) }
@@ -71,6 +71,8 @@ struct MigrationTests {
         let verdicts = cluster.state.retentionVerdicts(for: dataset.id, Retention(last: 1))
         #expect(verdicts.map(\.reasons) == [[.last], [.shared]])
         #expect(dataset.policy.redundancy == .replicas(min: 3, max: 3))
+        cluster.run(.removeDataset(dataset.id, until: nil))
+        #expect(cluster.state.allRoots.map(\.root) == [Names.cid("one")])
     }
 
     @Test(arguments: 0..<8 as Range<UInt64>)

@@ -48,6 +48,32 @@ struct RetentionTests {
             ])
     }
 
+    @Test mutating func backdatedVersionsDoNotDisplaceAHistory() throws {
+        try add(on: ["2024-01-15T00", "2024-02-15T00", "2024-03-15T00"])
+        try add(on: ["1990-01-15T00", "1990-02-15T00", "1990-03-15T00"])
+        #expect(
+            try reasons(Retention(monthly: 3)) == [[.monthly], [.monthly], [], [], [], [.monthly]])
+    }
+
+    @Test mutating func ifAllVersionsExpireTheLongestLivedIsKept() throws {
+        cluster.add("long", as: "set") { $0.lifetime = 9_000_000 }
+        cluster.add("short", as: "set") { $0.lifetime = 100_000 }
+        #expect(try reasons(Retention(last: 1)) == [[.lastToExpire], [.last]])
+    }
+
+    @Test(arguments: [false, true])
+    mutating func anotherOwnersFileCountDoesNotAffectRetention(isLater: Bool) throws {
+        if isLater { cluster.add("data", as: "set") }
+        for (root, caller) in [("data", PinCaller.bob), ("empty", .alice)] {
+            if !isLater, caller == .alice { cluster.add("data", as: "set") }
+            var upload = cluster.prepare(
+                TestAdd(root: root, caller: caller, name: "set", shards: ["shard of \(root)"]))
+            upload.commit.fileCount = 0
+            cluster.run(.commitUpload(upload.id, upload.commit))
+        }
+        #expect(try reasons(Retention(last: 1)) == [[.newestWithFiles], [.last]])
+    }
+
     @Test mutating func theNewestReadableVersionIsKept() throws {
         cluster.add("readable", as: "set") { $0.allowed = ["a"] }
         cluster.add("offline", as: "set") { $0.allowed = ["b"] }

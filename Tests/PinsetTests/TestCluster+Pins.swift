@@ -23,6 +23,7 @@ struct TestAdd {
     var shards = ["s"]
     var hasUnreachableBlocks = false
     var request: ClaimRequest?
+    var base: UploadID?
 }
 
 extension TestCluster {
@@ -47,6 +48,7 @@ extension TestCluster {
         options.metadata = PinMetadata(metadata)
         options.lifetime = add.lifetime
         options.request = add.request
+        options.base = add.base
         run(.openUpload(id, options))
         for (number, name) in add.shards.enumerated() {
             run(.reserveShard(id, number: number, byteCount: 100))

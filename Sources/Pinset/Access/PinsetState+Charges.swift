@@ -64,12 +64,15 @@ extension PinsetState {
         var charges: [String: Charge] = [:]
         for case (let owner?, let own) in Dictionary(grouping: claims, by: \.owner) {
             let ids = Set(own.map(\.id))
-            let layouts = Set(own.map(\.root)).compactMap(storedRoot).flatMap { root in
-                root.layouts.filter { layout in
-                    let isCharged = layout.claims?.owners.contains(owner) == true
-                    return !isCharged
-                        && (layout.upload == root.upload
-                            || !ids.isDisjoint(with: layout.claims?.keepers ?? []))
+            let layouts = Set(own.map(\.root)).compactMap(storedRoot).flatMap {
+                root -> [ShardLayout] in
+                let users = root.retained.flatMap { $0.claims?.users ?? [] }
+                return root.layouts.filter { layout in
+                    guard let listed = layout.claims, !listed.owners.contains(owner) else {
+                        return false
+                    }
+                    return !ids.isDisjoint(with: listed.keepers + listed.users)
+                        || layout.upload == root.upload && ids.isDisjoint(with: users)
                 }
             }
             charges[owner] = own.reduce(charge(of: layouts, for: owner)) {

@@ -30,6 +30,12 @@ package struct Claim: Equatable, Sendable {
         package var index: LogIndex
     }
 
+    /// What an upload counted. A client can state these figures, so they belong to its claim.
+    struct Content: Equatable, Sendable {
+        var byteCount: Int
+        var fileCount: Int?
+    }
+
     package var id: ClaimID
     package var root: CID
     /// The name is the dataset's, and empty for a plain pin. The metadata has the owner entry.
@@ -45,6 +51,8 @@ package struct Claim: Equatable, Sendable {
     /// Before cluster version 3, the root was also added under another name or token, which was not
     /// recorded. Retention keeps such a version.
     package var wasShared = false
+    /// `nil` takes the root's figures.
+    var content: Content?
 
     package var owner: String? { options.owner }
     package var isLive: Bool { removal == nil }

@@ -46,9 +46,12 @@ extension PinsetState {
     mutating func claimRoot(
         _ cid: CID, _ options: UploadOptions, intent: AddIntent
     ) throws(Refusal) -> ClaimResult {
-        guard roots[cid] != nil else { throw .notPinned(cid) }
-        let plan = try planClaim(on: cid, options, intent: intent)
-        if plan.isNew { try checkIsSatisfiable(plan.claim.options.policy) }
+        guard let root = roots[cid] else { throw .notPinned(cid) }
+        var plan = try planClaim(on: cid, options, intent: intent)
+        if plan.isNew {
+            try checkIsSatisfiable(plan.claim.options.policy)
+            plan.claim.content = ownContent(of: plan.claim) ?? root.content
+        }
         let result = save(plan)
         updateRoot(cid)
         return result

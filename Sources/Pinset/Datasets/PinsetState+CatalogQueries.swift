@@ -124,13 +124,20 @@ extension PinsetState {
         return selector == .latest || newest?.version?.number == bound - 1 ? newest : nil
     }
 
-    /// The root as one claim describes it: with its name, owner, metadata, time and lifetime.
+    /// The root as one claim describes it: with its name, owner, metadata, time and lifetime, and
+    /// with only the layouts that it uses.
     ///
     /// - Parameter withOwnPolicy: Also with its redundancy, instead of the effective one.
     package func record(of claim: Claim, withOwnPolicy: Bool = false) -> RootRecord? {
         guard var record = storedRoot(claim.root) else { return nil }
         record.describe(claim)
         record.pinnedAt = claim.createdAt
+        if let own = record.retained.first(where: { $0.claims?.users.contains(claim.id) == true }) {
+            record.layout = own
+        }
+        record.retained.removeAll {
+            !$0.isDispensable && $0.claims?.keepers.contains(claim.id) == false
+        }
         if withOwnPolicy {
             record.options.policy = claim.options.policy
             record.summary?.policies = []

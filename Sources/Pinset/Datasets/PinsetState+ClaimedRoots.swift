@@ -54,13 +54,7 @@ extension PinsetState {
         if let stored = storedRoot(commit.root) {
             record = stored
             if roots[commit.root] == nil { record.pinnedAt = logTime }
-            let twins = layouts(of: stored, withBlocksOmittedBy: added.layout)
-            record.addLayout(
-                of: added,
-                asCurrent: replacesLayout(
-                    of: stored, with: added.layout, for: claim, commit.intent),
-                keepsEqualShards: !twins.isEmpty,
-                coveredBy: twins.first { covers($0, added.layout) })
+            add(added, to: &record, for: claim, isAdmin: commit.intent?.isAdmin == true)
         }
         truncate(id, to: commit.shardCount)
         end(id, .committed(root: commit.root, at: logTime))
@@ -75,19 +69,41 @@ extension PinsetState {
         _ id: UploadID, _ commit: UploadCommit
     ) throws(Refusal) -> (root: RootRecord, claim: PlannedClaim) {
         let root = try rootRecord(id, commit)
-        return (root, try planClaim(on: commit.root, openRecord(id).options, intent: commit.intent))
+        var plan = try planClaim(on: commit.root, openRecord(id).options, intent: commit.intent)
+        plan.claim.content = Claim.Content(
+            byteCount: root.contentByteCount,
+            fileCount: root.fileCount ?? ownContent(of: plan.claim)?.fileCount)
+        return (root, plan)
     }
 
-    /// Every owner is charged for the current layout, so one owner must not impose extra CAR blocks
-    /// or its shard size on the others.
-    private func replacesLayout(
-        of root: RootRecord, with new: ShardLayout, for claim: Claim, _ intent: AddIntent?
-    ) -> Bool {
-        let isAlone = claims(on: root.root).allSatisfy { !$0.isLive || $0.owner == claim.owner }
-        if isAlone || leastStrength(of: root.layout) == 0 { return true }
-        guard new.hasOnlyReachableBlocks else { return false }
-        return intent?.isAdmin == true
-            || !root.hasOnlyReachableBlocks && !root.layout.hasSameBlocks(as: new)
+    /// What the claim's owner last counted for its root.
+    func ownContent(of claim: Claim) -> Claim.Content? {
+        claims(on: claim.root).first { $0.owner == claim.owner }?.content
+    }
+
+    /// An owner pays for the layout that it uses, so owners share one only if that costs neither of
+    /// them more than its own would.
+    private func add(
+        _ upload: RootRecord, to root: inout RootRecord, for claim: Claim, isAdmin: Bool
+    ) {
+        let all = claims(on: root.root)
+        let own = Set(all.filter { $0.owner == claim.owner }.map(\.id))
+        var added = upload
+        let isEquivalent =
+            added.clusterDAG == root.clusterDAG
+            || added.layout.isExact && root.layout.hasSameBlocks(as: added.layout)
+        let asCurrent =
+            own.count == all.count || isAdmin && isEquivalent || leastStrength(of: root.layout) == 0
+        if added.hasOnlyReachableBlocks {
+            for index in root.retained.indices {
+                root.retained[index].claims?.users.removeAll(where: own.contains)
+            }
+            if !asCurrent, !isEquivalent { added.layoutClaims?.users = [claim.id] }
+        }
+        let twins = layouts(of: root, withBlocksOmittedBy: added.layout)
+        root.addLayout(
+            of: added, asCurrent: asCurrent, keepsEqualShards: !twins.isEmpty,
+            coveredBy: twins.first { covers($0, added.layout) })
     }
 }
 
@@ -111,33 +127,46 @@ extension RootRecord {
             owners: Self.owners(of: live), policies: policies.count > 1 ? policies : [])
         addedIndex = nil
 
-        let withOwnLayout = Set(retained.flatMap { $0.claims?.keepers ?? [] })
-        let withoutOwnLayout = live.filter { !withOwnLayout.contains($0.id) }
-        let charged = layouts.map { original in
-            var layout = original
-            let keepers = claims.filter {
-                !layout.hasOnlyReachableBlocks && layout.claims?.keepers.contains($0.id) == true
-            }
-            var users = keepers
-            if layout.upload == upload {
-                users += withoutOwnLayout.isEmpty ? live : withoutOwnLayout
-            }
-            layout.chargedToken = nil
-            layout.claims = LayoutClaims(
-                keepers: keepers.map(\.id).sorted(), owners: Self.owners(of: users.filter(\.isLive))
-            )
-            return layout
-        }
-        (layout, retained) = (charged[0], Array(charged.dropFirst()))
+        assignLayouts(to: claims)
     }
 
-    /// Takes the name, owner, metadata and lifetime of one claim.
+    /// Forgets the claims that are gone, and decides whose quota each layout counts against.
+    private mutating func assignLayouts(to claims: [Claim]) {
+        var all = layouts
+        var elsewhere: Set<ClaimID> = []
+        for index in all.indices {
+            let listed = all[index].claims
+            let keepers = claims.filter {
+                !all[index].hasOnlyReachableBlocks && listed?.keepers.contains($0.id) == true
+            }
+            // All claims of an owner use the same layout.
+            let owners = claims.filter { index > 0 && listed?.users.contains($0.id) == true }
+                .map(\.owner)
+            let users = claims.filter { owners.contains($0.owner) }
+            if index > 0 { elsewhere.formUnion((keepers + users).map(\.id)) }
+            all[index].chargedToken = nil
+            all[index].claims = LayoutClaims(
+                keepers: keepers.map(\.id).sorted(), users: users.map(\.id).sorted(),
+                owners: Self.owners(of: (keepers + users).filter(\.isLive)))
+        }
+        // If every claim has a CAR of its own, all of them pay for the current layout.
+        let (live, isUnused) = (claims.filter(\.isLive), elsewhere.count == claims.count)
+        let keepers = all[0].claims?.keepers ?? []
+        all[0].claims?.owners = Self.owners(
+            of: live.filter { isUnused || keepers.contains($0.id) || !elsewhere.contains($0.id) })
+        (layout, retained) = (all[0], Array(all.dropFirst()))
+    }
+
+    /// Takes the name, owner, metadata, lifetime and size of one claim.
     mutating func describe(_ claim: Claim) {
         options.name = claim.options.name
         options.metadata = claim.options.metadata
         options.origins = claim.options.origins
         options.mode = claim.options.mode
         options.expireAt = claim.options.expireAt
+        if let content = claim.content {
+            (contentByteCount, fileCount) = (content.byteCount, content.fileCount)
+        }
     }
 
     private static func owners(of claims: [Claim]) -> [String] {
@@ -162,4 +191,8 @@ extension AllocationPolicy {
             redundancy.stricter(than: other.redundancy),
             on: isRestricted ? userAllocations + other.userAllocations : [])
     }
+}
+
+extension RootRecord {
+    var content: Claim.Content { Claim.Content(byteCount: contentByteCount, fileCount: fileCount) }
 }

@@ -49,6 +49,8 @@ extension Claim: WireValue {
         fields.put("removedUntil", optional: removal?.until)
         fields.put("removalIndex", optional: removal?.index)
         fields.put("shared", flag: wasShared)
+        fields.put("content", optional: content?.byteCount)
+        fields.put("files", optional: content?.fileCount)
         return fields.wire
     }
 
@@ -65,6 +67,9 @@ extension Claim: WireValue {
             removal = Removal(until: end, index: try fields.take("removalIndex"))
         }
         wasShared = try fields.takeOptional("shared") ?? false
+        if let byteCount: Int = try fields.takeOptional("content") {
+            content = Content(byteCount: byteCount, fileCount: try fields.takeOptional("files"))
+        }
         try fields.finish()
     }
 }
@@ -251,11 +256,12 @@ extension ClaimSummary: WireValue {
 }
 
 extension LayoutClaims: WireValue {
-    var wire: CBOR { .array([keepers.wire, owners.wire]) }
+    var wire: CBOR { .array([keepers.wire, users.wire, owners.wire]) }
 
     init(wire: CBOR) throws(WireError) {
         var arguments = ArgumentReader(wire.arrayValue ?? [], "claims of a layout")
         keepers = try arguments.take()
+        users = try arguments.take()
         owners = try arguments.take()
         try arguments.finish()
     }

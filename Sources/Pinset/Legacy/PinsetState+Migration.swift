@@ -33,11 +33,15 @@ extension PinsetState {
         let removals = ends.sorted().enumerated().map { ($1.key, LogIndex(rawValue: UInt64($0))) }
         let removalIndexes = Dictionary(removals, uniquingKeysWith: max)
         for pin in ordered {
-            let id = save(claimFor: pin, removalIndex: removalIndexes[pin.record.upload])
+            var keepers: [ClaimID] = []
+            if pin.record.isShared, pin.removedUntil == nil {
+                keepers.append(saveClaimOfOtherTokens(on: pin))
+            }
+            keepers.append(save(claimFor: pin, removalIndex: removalIndexes[pin.record.upload]))
             var record = pin.record
             let layouts = record.layouts.map { original in
                 var layout = original
-                layout.claims = LayoutClaims(keepers: [id])
+                layout.claims = LayoutClaims(keepers: keepers)
                 return layout
             }
             (record.layout, record.retained) = (layouts[0], Array(layouts.dropFirst()))
@@ -62,13 +66,8 @@ extension PinsetState {
     }
 
     private mutating func save(claimFor pin: SavedPin, removalIndex: LogIndex?) -> ClaimID {
-        let id = ClaimID(rawValue: catalog.lastID + 1)
-        var claim = Claim(
-            id: id, root: pin.record.root, options: pin.record.options,
-            createdAt: pin.record.pinnedAt, author: pin.record.owner, rank: id.rawValue)
+        var claim = Claim(ClaimID(rawValue: catalog.lastID + 1), for: pin)
         claim.options.owner = pin.record.owner.map(currentOwner)
-        claim.options.expectedByteCount = nil
-        claim.wasShared = pin.record.isShared || pin.record.hasOtherNames
         if let end = pin.removedUntil, let removalIndex {
             claim.removal = Claim.Removal(until: end, index: removalIndex)
         }
@@ -81,7 +80,19 @@ extension PinsetState {
             }
         }
         save(plan)
-        return id
+        return claim.id
+    }
+
+    /// Version 2 did not record which other tokens added a root. A plain pin without an owner stands
+    /// for them, so that only an admin can remove or weaken what they rely on.
+    private mutating func saveClaimOfOtherTokens(on pin: SavedPin) -> ClaimID {
+        var claim = Claim(ClaimID(rawValue: catalog.lastID + 1), for: pin)
+        (claim.options.name, claim.options.origins, claim.options.metadata) = (
+            "", [], PinMetadata()
+        )
+        claim.author = nil
+        catalog.save(claim)
+        return claim.id
     }
 
     /// The owner takes the ID of a valid token if there is one, and the sum of the valid tokens'

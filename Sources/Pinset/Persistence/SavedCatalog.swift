@@ -61,6 +61,7 @@ extension Claim {
             id: id, root: pin.record.root, options: pin.record.options,
             createdAt: pin.record.pinnedAt, author: pin.record.owner, rank: id.rawValue)
         options.expectedByteCount = nil
+        content = pin.record.content
         wasShared = pin.record.isShared || pin.record.hasOtherNames
         removal = pin.removedUntil.map { Removal(until: $0, index: .beforeFirst) }
     }

@@ -194,7 +194,7 @@ extension PinsetState {
         else { throw .notSoleOwner(pin.root) }
     }
 
-    func checkIsSatisfiable(_ policy: AllocationPolicy) throws(Refusal) {
+    package func checkIsSatisfiable(_ policy: AllocationPolicy) throws(Refusal) {
         try checkHosts(for: policy)
         let allowed = policy.userAllocations
         let count = allowed.isEmpty ? peers.count : allowed.count { peers[$0] != nil }

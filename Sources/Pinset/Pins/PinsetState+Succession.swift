@@ -47,6 +47,7 @@ extension PinsetState {
         {
             (pin.layout, pin.retained[index]) = (record.retained[index], record.layout)
         }
+        if hasClaims { settleLayoutsOfOwners(&pin) }
         pin.retained = pin.retained.filter { layout in
             guard isReplaceable(layout, in: pin) else { return true }
             return clusterVersion >= 3 && pin.upload != verified
@@ -79,6 +80,24 @@ extension PinsetState {
     func leastStrength(of layout: ShardLayout, offline: Set<PeerID>) -> Int {
         samples(ofUpload: layout.upload).map { strength(of: $0.shard, offline: offline) }.min()
             ?? .max
+    }
+
+    /// Owners whose layout is lost return to the current one. If no claim uses the current one, an
+    /// owner's layout takes its place.
+    private func settleLayoutsOfOwners(_ pin: inout RootRecord) {
+        for index in pin.retained.indices where pin.retained[index].claims?.users.isEmpty == false {
+            guard leastStrength(of: pin.retained[index], offline: []) == 0 else { continue }
+            pin.retained[index].claims?.users = []
+        }
+        let users = Set(pin.retained.flatMap { $0.claims?.users ?? [] })
+        guard !users.isEmpty, users.isSuperset(of: catalog.claimsOfRoot[pin.root] ?? []),
+            let index = pin.retained.firstIndex(where: {
+                $0.claims?.users.isEmpty == false && leastStrength(of: $0) > 0
+            })
+        else { return }
+        let previous = pin.layout
+        pin.layout = pin.retained[index]
+        pin.retained[index] = previous
     }
 
     /// Whether releasing a retained layout costs no block, and no replica that the pin asks for.
@@ -125,9 +144,10 @@ extension RootRecord {
         let isReplaced = { (layout: ShardLayout) in
             keepsEqualShards ? layout == existing : layout.clusterDAG == added.clusterDAG
         }
-        let keepers = ([new] + layouts.filter(isReplaced)).flatMap { $0.claims?.keepers ?? [] }
+        let merged = ([new] + layouts.filter(isReplaced)).compactMap(\.claims)
         new = existing ?? new
-        new.claims?.keepers = keepers
+        new.claims?.keepers = merged.flatMap(\.keepers)
+        new.claims?.users = merged.flatMap(\.users)
         layouts.removeAll(where: isReplaced)
         if asCurrent {
             options.shardLimitByteCount = added.options.shardLimitByteCount

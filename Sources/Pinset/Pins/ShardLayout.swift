@@ -19,8 +19,11 @@ package struct ShardLayout: Equatable, Sendable {
     /// Replaces `chargedToken` from cluster version 3 on.
     var claims: LayoutClaims?
 
-    /// Whether no claim needs a block of this layout that another layout lacks.
-    var isDispensable: Bool { hasOnlyReachableBlocks || claims?.keepers.isEmpty == true }
+    /// Whether the current layout can take the place of this one for every claim.
+    var isDispensable: Bool {
+        guard let claims else { return hasOnlyReachableBlocks }
+        return claims.users.isEmpty && (hasOnlyReachableBlocks || claims.keepers.isEmpty)
+    }
 
     /// Whether the layout is known to hold neither extra CAR blocks nor dead blocks.
     var isExact: Bool { hasOnlyReachableBlocks && liveByteCount == nil }
@@ -38,6 +41,9 @@ package struct ShardLayout: Equatable, Sendable {
 struct LayoutClaims: Equatable, Sendable {
     /// The claims whose CARs brought the layout's unreachable blocks, ascending.
     var keepers: [ClaimID]
+    /// The claims that use this retained layout instead of the current one, ascending. A layout that
+    /// shares shards with other versions is economical only for the owner of those.
+    var users: [ClaimID] = []
     /// The owners whose quotas the layout counts against, ascending.
     var owners: [String] = []
 }
