@@ -49,8 +49,14 @@ extension PinsetState {
     }
 
     /// A pinned root as the caller's own claim describes it, or else as the caller may see it.
-    package func ownPin(_ cid: CID, of token: TokenRecord?) -> RootRecord? {
-        Claim.displayed(among: ownClaims(on: cid, of: token))
+    ///
+    /// - Parameter name: Selects among the caller's claims, if one of them has it.
+    package func ownPin(_ cid: CID, of token: TokenRecord?, preferring name: String = "")
+        -> RootRecord?
+    {
+        let own = ownClaims(on: cid, of: token)
+        return
+            (own.first { !name.isEmpty && $0.options.name == name } ?? Claim.displayed(among: own))
             .flatMap { record(of: $0, withOwnPolicy: true) } ?? root(cid, seenBy: token)
     }
 

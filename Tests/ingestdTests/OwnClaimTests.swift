@@ -37,14 +37,34 @@ import UploadService
         }
     }
 
-    @Test func aRootThatTheTokenCannotSeeOrThatIsTooWeakIsFetched() async throws {
+    @Test func aRootThatTheTokenCannotSeeIsFetched() async throws {
+        try await InProcessAPI.run { api in
+            let root = try await Team(api).store(one, "name=a")
+            _ = try await Team(api).send(.post, "/pins/\(root)?fetch=true")
+            #expect(try await api.fetcher.jobs().map(\.state) == [.queued])
+            #expect(try await api.references(to: root) == ["a@1"])
+        }
+    }
+
+    @Test func moreReplicasOfAStoredRootThanThereArePeersAreRefused() async throws {
         try await InProcessAPI.run { api in
             let owner = try await Team(api)
             let root = try await owner.store(one, "name=a")
-            _ = try await Team(api).send(.post, "/pins/\(root)?fetch=true")
-            _ = try await owner.send(.post, "/pins/\(root)?fetch=true&replication=2")
-            #expect(try await api.fetcher.jobs().map(\.state) == [.queued, .queued])
-            #expect(try await api.references(to: root) == ["a@1"])
+            #expect(
+                try await owner.send(.post, "/pins/\(root)?fetch=true&replication=2").status == 409)
+            #expect(try await api.fetcher.jobs().isEmpty)
+        }
+    }
+
+    @Test func aReplacementRemovesTheClaimWithItsOwnName() async throws {
+        try await InProcessAPI.run(fetchingFrom: MockGateway()) { api in
+            let team = try await Team(api, scopes: "ingest,manage")
+            let old = try await team.store(one, "name=p")
+            _ = try await team.store(one, "name=other")
+            let body = pinRequest(try await team.store(two, "name=next"), name: "p")
+            #expect(try await team.send(.post, "/pinning/pins/" + old, bytes: body).status == 202)
+            try await waitForFetches(api)
+            #expect(try await api.references(to: old) == ["other@1"])
         }
     }
 

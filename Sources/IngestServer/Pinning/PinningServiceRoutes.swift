@@ -83,7 +83,9 @@ struct PinningServiceRoutes: Sendable {
             replaced += incomplete.filter { !$0.state.isFinal }.map {
                 PinReference(root: $0.root, name: $0.pin.name, owner: $0.owner)
             }
-            var (pin, old) = (requested, state.ownPin(target, of: token))
+            var (pin, old) = (
+                requested, state.ownPin(target, of: token, preferring: requested.name)
+            )
             if let current = old, current.root.asV1 == cid.asV1 {
                 if pin.name.isEmpty { pin.name = current.options.name }
                 if current.owner == token?.owner {

@@ -90,6 +90,12 @@ package actor PinFetcher {
             // The other version of a CID is a root of its own.
             guard state.hasClaims, let stored = state.root(root, seenBy: token), stored.root == root
             else { return false }
+            // A job would wait for repair forever.
+            do throws(Refusal) {
+                try state.checkIsSatisfiable(policy)
+            } catch {
+                throw CommandRefused(refusal: error)
+            }
             return state.isDurable(stored, for: policy)
         }
         if isStored {
