@@ -21,10 +21,12 @@ extension ServiceClient {
     }
 
     /// - Parameter peers: IDs of peers to treat as failed.
-    package func dataset(_ root: String, without peers: [String] = []) async throws
+    package func dataset(_ root: String, owner: String? = nil, without peers: [String] = [])
+        async throws
         -> DatasetDocument
     {
         try await get(
-            APIPath.dataset(escaped(root)), peers.map { QueryItem(name: "without", value: $0) })
+            APIPath.dataset(escaped(root)),
+            Self.items(["owner": owner]) + peers.map { QueryItem(name: "without", value: $0) })
     }
 }

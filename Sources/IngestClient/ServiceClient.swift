@@ -86,8 +86,8 @@ package final class ServiceClient: Sendable {
     }
 
     /// A pin with its state on every peer.
-    package func pin(_ cid: String) async throws -> GlobalPinInfo {
-        try await get(APIPath.pin(of: escaped(cid)))
+    package func pin(_ cid: String, owner: String? = nil) async throws -> GlobalPinInfo {
+        try await get(APIPath.pin(of: escaped(cid)), Self.items(["owner": owner]))
     }
 
     /// The shards of all roots.

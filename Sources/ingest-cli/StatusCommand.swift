@@ -63,22 +63,20 @@ struct StatusCommand: AsyncParsableCommand {
         }
         let timeout = try wait.map { try FlagValue.duration($0, flag: "--wait") }
         try await service.withClient { client in
-            var root: String?
-            if let cid {
-                root = try await client.resolveRoot(cid.description, owner: rootOptions.owner)
-                    .description
-            }
+            let (root, owner) = (cid?.description, rootOptions.owner)
+            // The daemon needs the reference to judge that version; this only reports an unknown one.
+            if let root { _ = try await client.resolveRoot(root, owner: owner) }
             let deadline = ContinuousClock.now + (timeout ?? .zero)
-            var status = try await StatusSnapshot(root: root, from: client)
+            var status = try await StatusSnapshot(root: root, owner: owner, from: client)
             while !status.pendingWork.isEmpty, .now < deadline {
                 try await Task.sleep(for: min(Self.interval, deadline - .now))
-                status = try await StatusSnapshot(root: root, from: client)
+                status = try await StatusSnapshot(root: root, owner: owner, from: client)
             }
             try print(status)
             while watch {
                 try Console.shared.flush()
                 try await Task.sleep(for: Self.interval)
-                status = try await StatusSnapshot(root: root, from: client)
+                status = try await StatusSnapshot(root: root, owner: owner, from: client)
                 if Console.shared.outputIsTerminal {
                     try Console.shared.print(Array("\u{1b}[H\u{1b}[2J".utf8))
                 }

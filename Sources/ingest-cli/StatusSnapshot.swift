@@ -10,7 +10,8 @@ struct StatusSnapshot {
     /// `nil` for the pin of a shard or cluster DAG, which has no shard table.
     private var shards: HealthReport.ShardCounts?
 
-    init(root: String?, from client: ServiceClient) async throws {
+    /// - Parameter root: A CID or a reference, which `owner` qualifies.
+    init(root: String?, owner: String?, from client: ServiceClient) async throws {
         guard let root else {
             async let listed = client.peers()
             let report = try await client.healthReport()
@@ -22,17 +23,19 @@ struct StatusSnapshot {
         }
         // Listing the peers makes the daemon probe them, so the pin's status is current.
         peers = try await client.peers()
-        pin = try await client.pin(root)
+        pin = try await client.pin(root, owner: owner)
         do {
-            try await loadShards(of: root, from: client)
+            try await loadShards(of: root, owner: owner, from: client)
         } catch ClientError.refused(let document) where document.status == 404 {
             shards = nil
         }
     }
 
-    private mutating func loadShards(of root: String, from client: ServiceClient) async throws {
+    private mutating func loadShards(of root: String, owner: String?, from client: ServiceClient)
+        async throws
+    {
         do {
-            dataset = try await client.dataset(root)
+            dataset = try await client.dataset(root, owner: owner)
             shards = dataset?.shards
         } catch ClientError.refused(let document) where document.type == ErrorCode.pathUnknown.type
         {

@@ -31,6 +31,8 @@ def datasets_with_equal_content_are_independent(bench):
         client.add('--name', 'production', '--metadata', 'team=north', write(tree, {'f': b'two'}))
         before = documents(client, 'dataset', 'show', 'production')[0]
         client.add('--name', 'staging', tree)
+        heading = client.run('status', 'production')[0].splitlines()[0]
+        expect(heading.endswith(' production'), 'the status is that of another dataset: %s', heading)
         client.run('pin', 'add', '--name', 'staging', 'production@1')
         client.run('pin', 'add', first)
         note = client.run('pin', 'update', 'staging', '--expire-in', '1h')[1]

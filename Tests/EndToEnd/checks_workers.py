@@ -32,7 +32,7 @@ def workers_report_their_backlog_and_last_error(bench):
     eventually(lambda: recorder().items() >= {'state': 'idle', 'backlog': 0}.items(), 'the worker does not recover')
     expect('last_error' in recorder(), 'the last error is gone: %s', recorder())
     daemon.stop()
-    expect_report(run(daemon, 'rebuild'), '"renamed"')
+    expect_report(run(daemon, 'rebuild'), '"renamed@1"')
 
 
 @mark('full')

@@ -133,6 +133,17 @@ import Testing
         }
     }
 
+    @Test func anAdminMustNameTheOwnerToRemoveItsData() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api)
+            _ = try await team.store([1], "name=d")
+            for path in ["/catalog/d", "/catalog/d/versions/1"] {
+                #expect(try await api.send(.delete, path).isProblem(.conflict))
+            }
+            #expect(try await api.send(.delete, "/catalog/d?owner=" + team.id).status == 200)
+        }
+    }
+
     @Test func aReadOnlyClusterRefusesEveryChange() async throws {
         try await InProcessAPI.run { api in
             let root = try await api.addVersions("1", "2", to: "d")[0]

@@ -119,7 +119,7 @@ extension CatalogRoutes {
     private func removeVersion(_ call: APICall, _: CatalogParameters) async throws -> Response {
         let end = try await editor.end(ofUndoWindow: call.undoWindow())
         let claim = try await version(
-            call.secondArgument, of: dataset(of: call, requiring: .remove),
+            call.secondArgument, of: datasetToRemove(call),
             in: end == nil ? .pinnedOrRemoved : .pinned)
         let document = try await document(of: claim)
         try await editor.remove([claim], until: end)

@@ -201,12 +201,24 @@ struct CatalogRoutes: Sendable {
 
     private func remove(_ call: APICall, _: CatalogParameters) async throws -> Response {
         let end = try await editor.end(ofUndoWindow: call.undoWindow())
-        let dataset = try await dataset(of: call, requiring: .remove)
+        let dataset = try await datasetToRemove(call)
         let claims = try await allVersions(of: dataset).filter { $0.isLive || end == nil }
         let documents = try await documents(of: claims).map { $0.removed(until: end) }
         try await editor.performRemoval(
             [.catalog(.removeDataset(dataset.id, until: end))], of: claims)
         return try .lines(documents)
+    }
+
+    /// A repeated removal must not reach another owner's dataset of the same name.
+    func datasetToRemove(_ call: APICall) async throws -> Dataset {
+        let dataset = try await dataset(of: call, requiring: .remove)
+        guard let owner = dataset.owner, owner != call.token?.owner, try call.selectedOwner() == nil
+        else { return dataset }
+        let name = try await driver.read { $0.ownerName(owner) } ?? owner
+        throw Problem(
+            .conflict,
+            "the dataset '\(dataset.name)' belongs to '\(name)'; to remove it or one of its versions, "
+                + "name that owner with --owner or ?owner=")
     }
 
     private func restore(_ call: APICall, _: CatalogParameters) async throws -> Response {

@@ -39,8 +39,10 @@ extension DatasetCommand {
         }
 
         private func remove(_ client: ServiceClient) async throws -> [CatalogVersion] {
-            let target = try await DatasetTarget(
+            var target = try await DatasetTarget(
                 reference, owner: rootOptions.owner, in: removal.now ? .any : .pinned, client)
+            // Only the user can confirm the removal of another owner's data.
+            target.dataset.owner = rootOptions.owner
             let window = removal.undoWindow
             guard let version = target.version else {
                 return try await client.removeDataset(target.dataset, undoWindow: window)
