@@ -41,10 +41,15 @@ struct Cluster {
 
     // MARK: - Commands
 
-    mutating func openUpload() -> UploadID {
+    mutating func activateNewestVersion() {
+        let members = state.members.map(\.peer)
+        Self.expect(apply(.activateVersion(ClusterVersion.newest, members: members)))
+    }
+
+    mutating func openUpload(named name: String = "benchmark") -> UploadID {
         let id = UploadID(high: random.next(), low: random.next())
         let options = UploadOptions(
-            name: "benchmark", policy: Self.policy, shardLimitByteCount: 100 << 20,
+            name: name, policy: Self.policy, shardLimitByteCount: 100 << 20,
             coordinator: state.members[0].peer)
         Self.expect(apply(.openUpload(id, options)))
         return id
