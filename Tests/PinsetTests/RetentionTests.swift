@@ -50,9 +50,13 @@ struct RetentionTests {
 
     @Test mutating func backdatedVersionsDoNotDisplaceAHistory() throws {
         try add(on: ["2024-01-15T00", "2024-02-15T00", "2024-03-15T00"])
-        try add(on: ["1990-01-15T00", "1990-02-15T00", "1990-03-15T00"])
-        #expect(
-            try reasons(Retention(monthly: 3)) == [[.monthly], [.monthly], [], [], [], [.monthly]])
+        let (id, rules) = (try cluster.dataset("set").id, Retention(monthly: 4))
+        for day in ["1990-01-15T00", "1990-02-15T00", "1990-03-15T00"] {
+            try add(on: [day])
+            let removed = cluster.state.retentionVerdicts(for: id, rules).filter { !$0.isKept }
+            cluster.run(.removeClaims(removed.map(\.claim.id), until: nil, keeping: []))
+        }
+        #expect(cluster.state.versions(of: id).map(\.version?.number) == [6, 3, 2, 1])
     }
 
     @Test mutating func ifAllVersionsExpireTheLongestLivedIsKept() throws {

@@ -21,6 +21,8 @@ package struct Claim: Equatable, Sendable {
         /// See `ClaimRequest`.
         package var batch: String?
         package var cidOptions: String?
+        /// When the version was added, if its request dated it before the previous version.
+        var backdatedAt: LogTime?
     }
 
     /// The undo window of a removed claim.
@@ -65,6 +67,9 @@ package struct Claim: Equatable, Sendable {
 
     /// When the claim is deleted: at its expiry, or at the end of its undo window.
     package var deadline: LogTime? { removal?.until ?? options.expireAt }
+
+    /// Decides the claim's day, week and month. Backdating must not displace the versions of past ones.
+    var retentionTime: LogTime { version?.backdatedAt ?? createdAt }
 
     package func isNewer(than other: Claim) -> Bool { ClaimKey(self) < ClaimKey(other) }
 }

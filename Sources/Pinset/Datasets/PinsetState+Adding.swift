@@ -82,6 +82,7 @@ extension PinsetState {
                 plan.claim.version?.message = request.message
                 plan.claim.version?.batch = request.batch
                 plan.claim.version?.cidOptions = request.cidOptions
+                if isBackdated(plan.claim) { plan.claim.version?.backdatedAt = logTime }
                 try inheritPolicy(&plan, request, intent: intent)
             }
         }
@@ -128,6 +129,12 @@ extension PinsetState {
     func isNewest(_ claim: Claim) -> Bool {
         guard let own = claim.version else { return false }
         return version(.latest, of: own.dataset)?.version?.number ?? 0 <= own.number
+    }
+
+    private func isBackdated(_ claim: Claim) -> Bool {
+        guard let own = claim.version else { return false }
+        let previous = versions(of: own.dataset, below: own.number, limit: 1).first
+        return previous.map { claim.createdAt < $0.retentionTime } ?? false
     }
 
     private func planRepetition(

@@ -58,15 +58,12 @@ extension PinsetState {
             claim.isTagged ? [.tagged] : claim.wasShared ? [.shared] : []
         }
         let adds = Self.adds(of: versions)
-        // A request can set a version's time, which must not create periods before those of older versions.
-        var times = versions.map(\.createdAt)
-        for index in times.indices.dropLast().reversed() {
-            times[index] = max(times[index], times[index + 1])
-        }
         for (reason, count, period) in retention.rules {
             var seen: Set<Int> = []
             for add in adds where seen.count < count {
-                guard seen.insert(period?(times[add[0]]) ?? add[0]).inserted else { continue }
+                guard seen.insert(period?(versions[add[0]].retentionTime) ?? add[0]).inserted else {
+                    continue
+                }
                 for index in add { reasons[index].append(reason) }
             }
         }

@@ -83,6 +83,7 @@ extension Claim.Version: WireValue {
         fields.put("tags", nonEmpty: tags)
         fields.put("batch", optional: batch)
         fields.put("cidOptions", optional: cidOptions)
+        fields.put("backdatedAt", optional: backdatedAt)
         return fields.wire
     }
 
@@ -94,6 +95,7 @@ extension Claim.Version: WireValue {
         tags = try fields.takeOptional("tags") ?? []
         batch = try fields.takeOptional("batch")
         cidOptions = try fields.takeOptional("cidOptions")
+        backdatedAt = try fields.takeOptional("backdatedAt")
         try fields.finish()
     }
 }
