@@ -114,7 +114,19 @@ extension PinRoutes {
         let target = try await target(of: call, in: window == nil ? .pinnedOrRemoved : .pinned)
         try await editor.checkIsWritable()
         let end = try await editor.end(ofUndoWindow: window)
-        let (root, token) = (target.root, call.token)
+        while true {
+            do {
+                return try await remove(target, until: end, for: call.token)
+            } catch let error as CommandRefused where error.refusal == .catalog(.claimChanged) {
+                // A concurrent request has deleted one of the claims, which this peer now knows.
+            }
+        }
+    }
+
+    private func remove(_ target: Resolution, until end: LogTime?, for token: TokenRecord?)
+        async throws -> Response
+    {
+        let root = target.root
         let (claims, found) = try await driver.read { state -> ([Claim], PinDocument?) in
             let claims = try state.claimsToRemove(target, isImmediate: end == nil, for: token)
             if let shown = Claim.displayed(among: claims) {
