@@ -54,10 +54,17 @@ extension World {
         if truth.health(ofRoot: root.root) != .healthy {
             unrest.append("root \(root.root) is not healthy")
         }
-        if root.retained.contains(where: \.hasOnlyReachableBlocks) {
+        // Only different owners may use different layouts.
+        let claims = truth.claims(on: root.root)
+        var used: Set = [root.upload]
+        if Set(claims.map(\.owner)).count > 1 {
+            used.formUnion(claims.compactMap { truth.record(of: $0)?.upload })
+        }
+        if root.retained.contains(where: { $0.hasOnlyReachableBlocks && !used.contains($0.upload) })
+        {
             unrest.append("root \(root.root) keeps a replaced layout")
         }
-        for shard in truth.shards(ofUpload: root.upload) {
+        for shard in used.sorted().flatMap({ truth.shards(ofUpload: $0) }) {
             let cid = shard.description.cid
             if policies(of: root).contains(where: { strength(of: shard) < $0.replicationMax }) {
                 unrest.append("shard \(cid) lacks redundancy")

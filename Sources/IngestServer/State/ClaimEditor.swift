@@ -12,7 +12,7 @@ import UploadService
 /// Each change checks the read-only mode and the quotas, and writes the root records before it
 /// returns. The caller checks permissions.
 struct ClaimEditor: Sendable {
-    /// The undo window of a removal for which nobody has chosen one.
+    /// The undo window of a removal whose request specifies none.
     static let defaultUndoWindow = Duration.seconds(24 * 3600)
     /// Keeps a command small, and short to apply.
     static let claimsPerCommand = 5_000
