@@ -217,8 +217,10 @@ final class World {
         checkClaims(after: command, isRefused: outcome.refusal != nil, since: earlierClaims)
         if outcome.refusal == nil {
             let changes = ChangeSet(effects)
-            if case .forgetPeer(_, acceptingLoss: true) = command {
-                givenUp.formUnion(unrecoverableShards(among: changes.shards))
+            if case .forgetPeer(_, let acceptsLoss) = command {
+                // An index does not keep a peer in the cluster, because it is rebuilt from the data.
+                let lost = unrecoverableShards(among: changes.shards)
+                givenUp.formUnion(lost.filter { acceptsLoss || truth.kind(ofShard: $0) == .index })
             }
             checkTruth(after: changes, since: before)
             if truth.members.count > before.count { count(.join) }

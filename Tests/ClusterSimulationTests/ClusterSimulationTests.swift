@@ -13,7 +13,7 @@ struct ClusterSimulationTests {
         #expect(run.counts[.election] > 0 && run.counts[.voterStep] >= 4)
     }
 
-    @Test(arguments: [167, 174, 183] as [UInt64])
+    @Test(arguments: [167, 174, 183, 326] as [UInt64])
     func seedsThatFoundBugsPass(seed: UInt64) {
         #expect(Run(seed: seed).finding == nil)
     }
