@@ -29,6 +29,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
     case shardNotFound = "shard-not-found"
     case uploadNotFound = "upload-not-found"
     case peerNotFound = "peer-not-found"
+    case draftNotFound = "draft-not-found"
     case methodNotAllowed = "method-not-allowed"
     case notAcceptable = "not-acceptable"
 
@@ -59,6 +60,9 @@ package enum ErrorCode: String, CaseIterable, Sendable {
     case versionTagged = "version-tagged"
     /// A reference matches several datasets.
     case ambiguousReference = "ambiguous-reference"
+    /// An edit needs a directory where a file is, or the reverse.
+    case typeConflict = "type-conflict"
+    case cidOptionsDiffer = "cid-options-differ"
     case upgradeRequired = "upgrade-required"
     case protocolVersion = "protocol-version"
 
@@ -83,11 +87,13 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .unauthorized: 401
         case .forbidden, .quotaExceeded: 403
         case .pathUnknown, .notFound, .pinNotFound, .blockNotFound, .shardNotFound,
-            .uploadNotFound, .peerNotFound:
+            .uploadNotFound, .peerNotFound, .draftNotFound:
             404
         case .methodNotAllowed: 405
         case .notAcceptable: 406
-        case .versionConflict, .versionTagged, .ambiguousReference: 409
+        case .versionConflict, .versionTagged, .ambiguousReference, .typeConflict,
+            .cidOptionsDiffer:
+            409
         case .pathConflict, .conflict, .tooFewPeers, .offsetMismatch, .uploadComplete,
             .contentChanged, .pinnedLonger, .baseBlockMissing, .upgradeRequired:
             409
@@ -148,6 +154,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .shardNotFound: "No such shard"
         case .uploadNotFound: "No such upload"
         case .peerNotFound: "No such peer"
+        case .draftNotFound: "No such draft"
         case .methodNotAllowed: "Method not allowed"
         case .notAcceptable: "The requested format is not available"
         case .pathConflict: "A path occurs twice in the upload"
@@ -169,6 +176,8 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .versionConflict: "The dataset has a different newest version"
         case .versionTagged: "The version is tagged"
         case .ambiguousReference: "The reference matches several datasets"
+        case .typeConflict: "A file and a directory conflict"
+        case .cidOptionsDiffer: "The CID options differ from the dataset's"
         case .upgradeRequired: "A newer cluster version is required"
         case .pinnedLonger: "The root is already pinned with a longer lifetime"
         case .protocolVersion: "The protocol version is not supported"

@@ -29,6 +29,8 @@ package struct AddParameters: Equatable, Sendable {
     package var base: String?
     /// Selects among several owners of the name in `base`.
     package var baseOwner: String?
+    /// Set if the upload edits the dataset `pin.name`.
+    package var target: UploadTarget?
     package var totals = Totals()
     /// False asks for a single shard without size limit.
     package var isSharded = true
@@ -54,14 +56,12 @@ package struct AddParameters: Equatable, Sendable {
     /// The options that determine the CIDs of files and directories, as a query string: the profile,
     /// and the overrides that change it. Wrapping and fixed modes and times count as content.
     package var cidOptions: String {
-        var general = overrides
-        (general.wrap, general.mode, general.mtime, general.mtimeNanoseconds) = (nil, nil, nil, nil)
         let first = QueryItem(name: "profile", value: profile.rawValue)
         func resolved(_ items: [QueryItem]) -> ImportOptions? {
             // An override that the others need must stay, as one that has an effect does.
             try? AddParameters(parsing: [first] + items, now: .zero).importOptions()
         }
-        var items = general.queryItems
+        var items = overrides.general.queryItems
         let options = resolved(items)
         for item in items {
             let others = items.filter { $0 != item }
@@ -96,6 +96,8 @@ package struct AddParameters: Equatable, Sendable {
         try readMode(&reader)
         try readImportParameters(&reader)
         pin = try PinParameters(&reader, now: now)
+        target = try UploadTarget.read(&reader, items, pin: pin)
+        if target?.path.endsInSlash == true, format == .unixfs { overrides.wrap = true }
         try readBase(&reader)
         try readTotals(&reader)
         isSharded = try reader.flag("shard") ?? true
@@ -120,8 +122,11 @@ package struct AddParameters: Equatable, Sendable {
             if value != preset { add(name, "\(value)") }
         }
         add("format", format == .unixfs ? nil : format.rawValue)
-        add("profile", profile == .unixfsV0_2015 ? nil : profile.rawValue)
+        let hasProfile = profile != .unixfsV0_2015 || target?.hasProfile == true
+        add("profile", hasProfile ? profile.rawValue : nil)
         items += overrides.queryItems + pin.queryItems
+        add("target", target?.path.description)
+        add("draft", target?.draft)
         add("base", base)
         add("base-owner", baseOwner)
         add("content-size", totals.contentByteCount.map { "\($0)" })
@@ -143,7 +148,7 @@ package struct AddParameters: Equatable, Sendable {
             "format", "profile", "mode", "shard", "local", "stream-channels", "progress", "no-pin",
             "nocopy", "only-hash", "pin", "to-files", "trickle", "cid-base",
             "upgrade-cidv0-in-output", "base", "base-owner", "content-size", "file-count",
-        ] + ImportOptions.Overrides.names + PinParameters.names + clientOptions
+        ] + ImportOptions.Overrides.names + PinParameters.names + UploadTarget.names + clientOptions
 
     /// Options that act in the client, which sends them all the same. Walking directories,
     /// skipping hidden files and printing less are done before or after the request.
@@ -244,13 +249,7 @@ package struct AddParameters: Equatable, Sendable {
     private mutating func readImportParameters(
         _ reader: inout ParameterReader
     ) throws(ParameterError) {
-        if let name = try reader.text("profile") {
-            do {
-                profile = try ImportProfile(named: name)
-            } catch {
-                throw .importOptions(error)
-            }
-        }
+        profile = try reader.profile() ?? profile
         try overrides.read(&reader)
         guard let isTrickle = try reader.flag("trickle") else { return }
         let layout = isTrickle ? FileLayout.trickle : .balanced

@@ -20,7 +20,8 @@ package struct RetentionParameters: Equatable, Sendable {
 
 /// The query of `POST /catalog/{name}`, which changes a dataset's policy.
 package struct DatasetParameters: Equatable, Sendable {
-    private static let ownNames = RetentionParameters.names + ["retention", "shard-size", "owner"]
+    private static let ownNames =
+        RetentionParameters.names + ["retention", "shard-size", "auto-commit", "owner"]
     private static let pinNames = [
         "replication", "replication-min", "replication-max", "erasure", "erasure-min",
         "user-allocations", "unset",
@@ -32,6 +33,8 @@ package struct DatasetParameters: Equatable, Sendable {
     package let shardByteLimit: Int?
     package let retention: RetentionParameters
     package let removesRetention: Bool
+    /// How long after its last write a draft is committed, in milliseconds; 0 turns that off.
+    package let autoCommitDelay: Int?
 
     package init(parsing items: [QueryItem], now: WallTime) throws(ParameterError) {
         let isPinOption = { (item: QueryItem) in
@@ -41,6 +44,7 @@ package struct DatasetParameters: Equatable, Sendable {
         _ = try reader.text("owner")
         shardByteLimit = try reader.size("shard-size")
         retention = try RetentionParameters(&reader)
+        autoCommitDelay = try reader.text("auto-commit").map(Self.autoCommitDelay)
         let mode = try reader.text("retention")
         try reader.finish(known: Self.ownNames + Self.pinNames)
         if let mode, mode != "off" {
@@ -57,6 +61,16 @@ package struct DatasetParameters: Equatable, Sendable {
             throw .invalid(
                 name: "unset", value: field.rawValue, expected: "user-allocations or meta-KEY")
         }
+    }
+
+    private static func autoCommitDelay(_ text: String) throws(ParameterError) -> Int {
+        if text == "off" { return 0 }
+        guard let delay = GoDuration.parse(text), delay >= .seconds(1) else {
+            throw .invalid(
+                name: "auto-commit", value: text,
+                expected: "off, or a duration from 1s, such as 10m")
+        }
+        return Int(delay / .milliseconds(1))
     }
 }
 
@@ -86,12 +100,7 @@ package struct CatalogParameters: Equatable, Sendable {
 
     /// - Parameter names: The parameters that the route accepts in addition to `owner`.
     package init(parsing items: [QueryItem], accepting names: [String]) throws(ParameterError) {
-        let known = names + ["owner"]
-        if let other = items.first(where: { !known.contains($0.name) }) {
-            throw .unknown(
-                name: other.name, nearest: EditDistance.nearest(to: other.name, among: known))
-        }
-        var reader = try ParameterReader(items)
+        var reader = try ParameterReader(items, accepting: names + ["owner"])
         limit = try reader.number("limit", in: 1...Self.pageLimit) ?? Self.pageLimit
         after = try reader.text("after")
         isRemoved = try reader.flag("removed") ?? false

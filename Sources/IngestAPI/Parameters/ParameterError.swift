@@ -6,6 +6,7 @@ package enum ParameterError: Error, Equatable, CustomStringConvertible {
     /// No parameter has this name; `nearest` is the known one that differs least.
     case unknown(name: String, nearest: String?)
     case repeated(name: String)
+    case missing(name: String)
     case invalid(name: String, value: String, expected: String)
     /// Two parameters that cannot both hold.
     case contradiction(String, String, advice: String)
@@ -23,6 +24,8 @@ package enum ParameterError: Error, Equatable, CustomStringConvertible {
             "unknown parameter “\(name.utf8.shown)”; see /openapi.yaml for the supported parameters"
         case .repeated(let name):
             "parameter \(name.utf8.shown) is given more than once"
+        case .missing(let name):
+            "parameter \(name) is required"
         case .invalid(let name, let value, let expected):
             "\(name)=\(value.utf8.shown) is invalid; expected \(expected)"
         case .contradiction(let one, let other, let advice):

@@ -18,6 +18,20 @@ struct ParameterReader {
         emptyNames = items.filter { $0.value == "" }.map(\.name)
     }
 
+    /// - Throws: `unknown` for a name that is not in `known`.
+    init(_ items: [QueryItem], accepting known: [String], repeatable: Set<String> = [])
+        throws(ParameterError)
+    {
+        if let other = items.first(where: { !known.contains($0.name) }) {
+            throw .unknown(
+                name: other.name, nearest: EditDistance.nearest(to: other.name, among: known))
+        }
+        try self.init(items, repeatable: repeatable)
+    }
+
+    /// Whether the parameter is given with an empty value.
+    func isEmpty(_ name: String) -> Bool { emptyNames.contains(name) }
+
     /// Nothing may be left.
     ///
     /// - Parameter known: Every name of this path, to suggest one of them.

@@ -20,6 +20,11 @@ package enum APIPath {
     package static let placement = "/placement"
     package static let datasets = "/datasets"
     package static func dataset(_ root: String) -> String { "\(datasets)/\(root)" }
+    package static let edits = "/edits"
+    package static let editTarget = "/edits/target"
+    package static let drafts = "/drafts"
+    package static let draftChanges = "/drafts/changes"
+    package static let draftCommit = "/drafts/commit"
     package static let healthReport = "/health/report"
     package static let scrub = "/scrub"
     package static let balance = "/balance"

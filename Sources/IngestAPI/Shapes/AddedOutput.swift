@@ -23,11 +23,13 @@ package struct AddedOutput: Equatable, Sendable, Codable {
     package var otherRoots: [String]?
     /// Only on the root of an add with a name, from cluster version 3 on.
     package var dataset: AddedVersion?
+    /// Only on the root of an upload with a target.
+    package var edit: EditDocument?
 
     package typealias Reuse = (storedByteCount: Int, reusedByteCount: Int)
 
     enum CodingKeys: String, CodingKey {
-        case name, cid, bytes, size, allocations, dataset
+        case name, cid, bytes, size, allocations, dataset, edit
         case storedBytes = "stored_bytes"
         case reusedBytes = "reused_bytes"
         case otherRoots = "other_roots"
@@ -52,7 +54,7 @@ package struct AddedOutput: Equatable, Sendable, Codable {
         name: some Collection<UInt8>, cid: CID, base: Multibase = .base32, size: UInt64,
         allocations: [PeerID] = [],
         reuse: Reuse? = nil, otherRoots: [CID] = [], dataset: AddedVersion? = nil,
-        to output: inout [UInt8]
+        edit: EditDocument? = nil, to output: inout [UInt8]
     ) {
         JSONText.appendRaw("{\"name\":", to: &output)
         JSONText.appendString(name, to: &output)
@@ -75,13 +77,17 @@ package struct AddedOutput: Equatable, Sendable, Codable {
             JSONText.appendNumber(UInt64(reuse.reusedByteCount), to: &output)
         }
         dataset?.appendField(to: &output)
+        edit?.appendField(to: &output)
         JSONText.appendRaw("}\n", to: &output)
     }
 
     /// The line for an upload that an earlier request has completed.
-    package static func line(ofCompleted root: CID, dataset: AddedVersion?) -> [UInt8] {
+    package static func line(
+        ofCompleted root: CID, dataset: AddedVersion?, edit: EditDocument? = nil
+    ) -> [UInt8] {
         var output = Array("{\"cid\":\"\(root)\"".utf8)
         dataset?.appendField(to: &output)
+        edit?.appendField(to: &output)
         JSONText.appendRaw("}\n", to: &output)
         return output
     }

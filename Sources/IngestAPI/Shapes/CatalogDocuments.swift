@@ -9,10 +9,13 @@ package struct CatalogEntry: Equatable, Sendable, Codable {
         package var shardSize: UInt64?
         package var metadata: [String: String] = [:]
         package var retention: RetentionDocument?
+        /// How long after its last write a draft is committed.
+        package var autoCommitSeconds: Double?
 
         private enum CodingKeys: String, CodingKey {
             case redundancy, allocations, metadata, retention
             case shardSize = "shard_size"
+            case autoCommitSeconds = "auto_commit_seconds"
         }
 
         package init() {}
@@ -109,6 +112,8 @@ package struct ResolutionDocument: Equatable, Sendable, Codable {
     package var owner: String?
     /// Absent for a CID, and before cluster version 3.
     package var version: Int?
+    /// The names of the dataset's drafts, if it has any and the version is its newest.
+    package var drafts: [String]?
 
     package init(root: String) { self.root = root }
 }

@@ -1,0 +1,215 @@
+import Importer
+
+/// The query of `POST /edits/remove`, `/edits/move`, `/edits/copy` and `/drafts/commit`.
+package struct EditParameters: Equatable, Sendable {
+    package enum Kind: String, CaseIterable, Sendable {
+        case remove, move, copy, commit
+
+        package var route: String {
+            self == .commit ? APIPath.draftCommit : "\(APIPath.edits)/\(rawValue)"
+        }
+
+        fileprivate var names: [String] {
+            switch self {
+            case .remove: ["path"]
+            case .move: ["from", "to"]
+            case .copy: ["from", "from-owner", "to"]
+            case .commit: []
+            }
+        }
+    }
+
+    package enum Operation: Equatable, Sendable {
+        /// Never empty, and never the root.
+        case remove([DatasetPath])
+        case move(from: DatasetPath, to: DatasetPath)
+        /// `from` is a reference with an optional path, and `owner` selects among owners of its name.
+        case copy(from: String, owner: String?, to: DatasetPath)
+        /// Of `draft`, or of the dataset's only draft.
+        case commit
+
+        package var kind: Kind {
+            switch self {
+            case .remove: .remove
+            case .move: .move
+            case .copy: .copy
+            case .commit: .commit
+            }
+        }
+    }
+
+    package var operation: Operation
+    package var name: String
+    package var owner: String?
+    package var draft: String?
+    package var isDryRun = false
+    /// For a dataset whose CID options are not recorded.
+    package var profile: ImportProfile?
+    /// Only the message and the expected version.
+    package var version = VersionParameters()
+
+    package init(_ operation: Operation, name: String) {
+        self.operation = operation
+        self.name = name
+    }
+
+    package init(parsing items: [QueryItem], for kind: Kind) throws(ParameterError) {
+        let common = ["name", "owner", "draft", "dry-run", "profile", "message", "if-version"]
+        var reader = try ParameterReader(
+            items, accepting: common + kind.names, repeatable: ["path"])
+        name = try reader.datasetName()
+        owner = try reader.text("owner")
+        draft = try reader.draftName()
+        isDryRun = try reader.flag("dry-run") ?? false
+        profile = try reader.profile()
+        version = try VersionParameters(&reader, name: name)
+        if kind != .commit { try version.checkApplies(toDraft: draft) }
+        operation = try Self.operation(kind, &reader)
+    }
+
+    /// Parsing them gives an equal value.
+    package var queryItems: [QueryItem] {
+        var values: [(String, String?)] = [("name", name), ("owner", owner), ("draft", draft)]
+        switch operation {
+        case .remove(let paths): values += paths.map { ("path", "\($0)") }
+        case .move(let from, let to): values += [("from", "\(from)"), ("to", "\(to)")]
+        case .copy(let from, let owner, let to):
+            values += [("from", from), ("from-owner", owner), ("to", "\(to)")]
+        case .commit: break
+        }
+        values += [("dry-run", isDryRun ? "true" : nil), ("profile", profile?.rawValue)]
+        return values.compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
+            + version.queryItems
+    }
+
+    private static func operation(_ kind: Kind, _ reader: inout ParameterReader)
+        throws(ParameterError) -> Operation
+    {
+        switch kind {
+        case .remove:
+            var paths = [try entry("path", reader.isEmpty("path") ? "" : reader.required("path"))]
+            while let text = try reader.text("path") { paths.append(try entry("path", text)) }
+            return .remove(paths)
+        case .move:
+            return .move(
+                from: try entry("from", reader.required("from")),
+                to: try DatasetPath(reader.required("to"), parameter: "to"))
+        case .copy:
+            return .copy(
+                from: try reader.required("from"), owner: try reader.text("from-owner"),
+                to: try DatasetPath(reader.required("to"), parameter: "to"))
+        case .commit: return .commit
+        }
+    }
+
+    private static func entry(_ name: String, _ text: String) throws(ParameterError) -> DatasetPath
+    {
+        let path = try DatasetPath(text, parameter: name)
+        guard !path.isRoot else {
+            throw .invalid(name: name, value: text, expected: "a path below the dataset's root")
+        }
+        return path
+    }
+}
+
+/// The query of `GET /edits/target`.
+package struct EditTargetParameters: Equatable, Sendable {
+    package enum Subject: Equatable, Sendable {
+        /// `name` and `target`.
+        case location(DatasetLocation)
+        /// `ref`, which `DatasetLocation.init(_:isDataset:)` splits.
+        case reference(String)
+    }
+
+    package let subject: Subject
+    package let owner: String?
+    package let draft: String?
+    /// Only the caller's own datasets are meant, as for an upload.
+    package let isOwn: Bool
+
+    package init(parsing items: [QueryItem]) throws(ParameterError) {
+        var reader = try ParameterReader(
+            items, accepting: ["name", "target", "ref", "owner", "own", "draft"])
+        owner = try reader.text("owner")
+        isOwn = try reader.flag("own") ?? false
+        draft = try reader.draftName()
+        if let reference = try reader.text("ref") {
+            guard try reader.text("name") == nil, try reader.text("target") == nil else {
+                throw .contradiction("ref", "name and target", advice: "specify only one form")
+            }
+            subject = .reference(reference)
+        } else {
+            let name = try reader.datasetName()
+            let path = try DatasetPath(reader.text("target") ?? "", parameter: "target")
+            subject = .location(DatasetLocation(name: name, path: path))
+        }
+    }
+}
+
+/// The query of `GET /drafts`, `GET /drafts/changes` and `DELETE /drafts`.
+package struct DraftParameters: Equatable, Sendable {
+    package enum Kind: Sendable {
+        case list, changes, discard
+    }
+
+    package static let pageLimit = 1_000
+
+    /// `nil` only for a list, which then has the drafts of all datasets.
+    package let name: String?
+    package let owner: String?
+    /// `nil` means the dataset's only draft.
+    package let draft: String?
+    /// `DraftChangesPage.next` of the previous page.
+    package let after: String?
+    package let limit: Int
+
+    package init(parsing items: [QueryItem], for kind: Kind) throws(ParameterError) {
+        let names = (kind == .list ? [] : ["draft"]) + (kind == .changes ? ["after", "limit"] : [])
+        var reader = try ParameterReader(items, accepting: ["name", "owner"] + names)
+        name = kind == .list ? try reader.text("name") : try reader.datasetName()
+        owner = try reader.text("owner")
+        draft = try reader.draftName()
+        after = try reader.text("after")
+        limit = try reader.number("limit", in: 1...Self.pageLimit) ?? Self.pageLimit
+    }
+}
+
+extension VersionParameters {
+    func checkApplies(toDraft draft: String?) throws(ParameterError) {
+        guard draft != nil, let item = itemsThatNeedADataset.first else { return }
+        throw .contradiction(
+            item.name, "draft", advice: "a draft has no version yet; specify it with the commit")
+    }
+}
+
+extension ParameterReader {
+    fileprivate mutating func required(_ name: String) throws(ParameterError) -> String {
+        guard let text = try text(name) else { throw .missing(name: name) }
+        return text
+    }
+
+    fileprivate mutating func datasetName() throws(ParameterError) -> String {
+        let name = QueryItem(name: "name", value: try required("name"))
+        return try PinParameters(parsing: [name], now: .zero).name
+    }
+
+    /// The daemon checks the name against the rules of its state. Internal drafts are never named.
+    mutating func draftName() throws(ParameterError) -> String? {
+        // A write that was meant for a draft must not create a version.
+        if isEmpty("draft") { throw .invalid(name: "draft", value: "", expected: "a name") }
+        guard let name = try text("draft") else { return nil }
+        guard name.utf8.first != UInt8(ascii: ".") else {
+            throw .invalid(name: "draft", value: name, expected: "a name without a leading dot")
+        }
+        return name
+    }
+
+    mutating func profile() throws(ParameterError) -> ImportProfile? {
+        guard let name = try text("profile") else { return nil }
+        do {
+            return try ImportProfile(named: name)
+        } catch {
+            throw .importOptions(error)
+        }
+    }
+}

@@ -1,0 +1,104 @@
+import Importer
+
+/// The place in a dataset that an upload's root becomes, instead of the whole dataset.
+package struct UploadTarget: Equatable, Sendable {
+    /// If it ends in a slash, the entries of a form are wrapped in a directory that merges with it.
+    package var path: DatasetPath
+    package var draft: String?
+    /// Without a `profile` parameter, the dataset's applies.
+    package var hasProfile = false
+
+    static let names = ["target", "draft"]
+
+    package init(path: DatasetPath, draft: String? = nil, hasProfile: Bool = false) {
+        self.path = path
+        self.draft = draft
+        self.hasProfile = hasProfile
+    }
+
+    /// - Returns: `nil` for an ordinary add.
+    static func read(_ reader: inout ParameterReader, _ items: [QueryItem], pin: PinParameters)
+        throws(ParameterError) -> UploadTarget?
+    {
+        let text = try reader.text("target") ?? ""
+        let draft = try reader.draftName()
+        // An empty target must not turn an edit into an add, which would drop all other files.
+        guard items.contains(where: { $0.name == "target" }) else {
+            guard let draft else { return nil }
+            throw .unsupported(name: "draft", value: draft, advice: "it requires target")
+        }
+        guard !pin.name.isEmpty else {
+            throw .unsupported(name: "target", value: text, advice: "it requires name")
+        }
+        try pin.version.checkApplies(toDraft: draft)
+        return UploadTarget(
+            path: try DatasetPath(text, parameter: "target"), draft: draft,
+            hasProfile: items.contains { $0.name == "profile" && $0.value != "" })
+    }
+}
+
+/// An edit asks for CID options other than its dataset's.
+package struct CIDOptionsDiffer: Error, Equatable, CodedError {
+    package let requested: String
+    package let recorded: String
+
+    package init(requested: String, recorded: String) {
+        self.requested = requested
+        self.recorded = recorded
+    }
+
+    package var errorCode: ErrorCode { .cidOptionsDiffer }
+
+    package var description: String {
+        "the CID options (\(requested)) differ from the dataset's (\(recorded)); omit them, or add "
+            + "the whole dataset again to change them"
+    }
+}
+
+extension AddParameters {
+    /// Reads what `cidOptions` wrote.
+    package init(cidOptions: String) throws(ParameterError) {
+        try self.init(parsing: QueryString.parse(cidOptions), now: .zero)
+    }
+
+    /// Takes a dataset's CID options for those that an upload with a target omits.
+    ///
+    /// - Parameter recorded: `nil` for a new dataset, which gets the upload's.
+    /// - Returns: Parameters whose `pin.version.cidOptions` are set.
+    /// - Throws: `CIDOptionsDiffer`, or `ParameterError`.
+    package func adoptingCIDOptions(_ recorded: String?) throws -> AddParameters {
+        var own = overrides.general.queryItems
+        if target?.hasProfile != false {
+            own.append(QueryItem(name: "profile", value: profile.rawValue))
+        }
+        if let stated = pin.version.cidOptions { own = try QueryString.parse(stated) }
+        let inherited = try QueryString.parse(recorded ?? "")
+        let merged = try AddParameters(
+            parsing: own + inherited.filter { item in !own.contains { $0.name == item.name } },
+            now: .zero)
+        if let recorded,
+            try merged.importOptions() != AddParameters(cidOptions: recorded).importOptions()
+        {
+            throw CIDOptionsDiffer(requested: merged.cidOptions, recorded: recorded)
+        }
+        var adopted = self
+        adopted.profile = merged.profile
+        adopted.overrides = merged.overrides
+        adopted.overrides.wrap = overrides.wrap
+        adopted.overrides.mode = overrides.mode
+        adopted.overrides.mtime = overrides.mtime
+        adopted.overrides.mtimeNanoseconds = overrides.mtimeNanoseconds
+        adopted.target?.hasProfile = true
+        adopted.pin.version.cidOptions = recorded ?? merged.cidOptions
+        return adopted
+    }
+}
+
+extension ImportOptions.Overrides {
+    /// Without wrapping and fixed modes and times, which count as content.
+    var general: Self {
+        var general = self
+        (general.wrap, general.mode, general.mtime, general.mtimeNanoseconds) = (nil, nil, nil, nil)
+        return general
+    }
+}
