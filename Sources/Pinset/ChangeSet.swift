@@ -5,9 +5,10 @@ import ShardPlanner
 package struct ChangeSet: Equatable, Sendable {
     /// Shards, fragments and index files whose record, drops or users have changed.
     package var shards: Set<CID> = []
-    /// Layouts whose pin or index has changed, or that were released.
+    /// Layouts, stacks and layers whose users or index have changed, or that were released.
     package var layouts: Set<UploadID> = []
     package var roots: Set<CID> = []
+    package var drafts: Set<DraftID> = []
     package var endedUploads: Set<UploadID> = []
     /// Members, their status, labels or capacity.
     package var membership = false
@@ -19,7 +20,9 @@ package struct ChangeSet: Equatable, Sendable {
     }
 
     /// The number of keys.
-    package var count: Int { shards.count + layouts.count + roots.count + endedUploads.count }
+    package var count: Int {
+        shards.count + layouts.count + roots.count + drafts.count + endedUploads.count
+    }
     package var isEmpty: Bool { count == 0 && !membership && !settings }
 
     package mutating func add(_ effect: Effect) {
@@ -27,6 +30,7 @@ package struct ChangeSet: Equatable, Sendable {
         shards.formUnion(other.shards)
         layouts.formUnion(other.layouts)
         roots.formUnion(other.roots)
+        drafts.formUnion(other.drafts)
         endedUploads.formUnion(other.endedUploads)
         membership = membership || other.membership
         settings = settings || other.settings

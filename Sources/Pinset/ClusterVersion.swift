@@ -14,7 +14,9 @@ extension Command {
         switch self {
         case .activateVersion(let version, _): max(2, version)
         case .confirmLayout, .catalog: 3
-        case .openUpload(_, let options) where options.request != nil: 3
+        case .openUpload(_, let options) where options.request != nil || !options.sources.isEmpty: 3
+        case .commitUpload(_, let commit) where commit.composition != nil: 3
+        case .commitUploads(let all) where all.contains(where: { $0.commit.composition != nil }): 3
         case .addToken(let token) where token.isRestricted || token.scopes.contains(.manage): 3
         case .beginRepair(_, let request) where request.cause != nil: 3
         case .updatePin, .releaseReplacedLayouts, .resetTime: 2

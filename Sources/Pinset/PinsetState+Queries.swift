@@ -121,7 +121,7 @@ extension PinsetState {
 
     /// Whether an upload was ever opened, as far as that is remembered; that of a root always is.
     package func knows(_ upload: UploadID) -> Bool {
-        uploads[upload] != nil || manifests[upload] != nil
+        uploads[upload] != nil || isInUse(upload)
     }
 
     /// Whether `expirePins` at this time would remove a root.
@@ -159,7 +159,7 @@ extension PinsetState {
 
     /// Roots that a shard belongs to, ascending; among them those that can be brought back.
     package func roots(ofShard cid: CID) -> [CID] {
-        Set(uses(of: cid).compactMap { manifests[$0.upload]?.root }).sorted()
+        Set(uses(of: cid).flatMap { roots(ofLayer: $0.upload) }).sorted()
     }
 
     /// Roots with a shard on `peer` that the other peers cannot restore, ascending.
@@ -193,7 +193,9 @@ extension PinsetState {
     }
 
     /// Whether an upload's shards are the content of a root that is visible or can be brought back.
-    package func hasContent(of upload: UploadID) -> Bool { manifests[upload]?.root != nil }
+    package func hasContent(of upload: UploadID) -> Bool { root(ofLayout: upload) != nil }
+
+    func root(ofLayout id: UploadID) -> CID? { stacks[id]?.storedRoot ?? manifests[id]?.root }
 
     /// Whether an upload that another peer takes has space reserved on this one.
     package func isPromisedToOthers(_ peer: PeerID) -> Bool {

@@ -14,6 +14,10 @@ extension PinsetState {
             catalog.save(claim)
             if let root = storedRoot(claim.root) { effects.changes.add(root) }
         }
+        for var draft in allDrafts where draft.updatedAt > time {
+            (draft.createdAt, draft.updatedAt) = (min(draft.createdAt, time), time)
+            save(draft)
+        }
         for member in members {
             guard case .down(let since) = member.status, since > time else { continue }
             updatePeer(member.peer) { $0.status = .down(since: time) }

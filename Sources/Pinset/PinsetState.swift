@@ -51,11 +51,14 @@ package struct PinsetState: Sendable {
     var rootsOfClusterDAG: [CID: [CID]] = [:]
     /// Leaf nodes, in order, of the cluster DAGs that have two levels.
     var clusterDAGLeaves: [CID: [CID]] = [:]
+    var stacks: [UploadID: LayerStack] = [:]
+    /// The full cluster DAG leaves of the layers that stacks begin with.
+    var fullLeaves: [UploadID: [CID]] = [:]
     var placements = PlacementIndex()
     var pinOverheads = PinOverheads()
     /// Layouts of pinned roots that need an index and have none.
     var unindexedLayouts = SortedSet<UploadID>()
-    /// Manifests that are held as a base or are being released.
+    /// Manifests that are kept as a layer or are being released.
     var detached: Set<UploadID> = []
     var openUploads: Set<UploadID> = []
     /// Ended uploads in the order they ended.

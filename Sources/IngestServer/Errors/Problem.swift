@@ -204,6 +204,9 @@ extension CatalogRefusal {
         case .tagged: .versionTagged
         case .claimChanged, .numberUnavailable, .tagExists, .tooManyTags, .nameTaken: .conflict
         case .invalidTag, .needsName, .tooLong, .restrictedAdmin: .badParameter
+        case .draftChanged, .draftFull, .hasDraft: .conflict
+        case .invalidDraft: .badParameter
+        case .cidOptionsDiffer: .cidOptionsDiffer
         case .unknownTag: .pinNotFound
         case .unknownToken: .notFound
         case .needsManageScope: .forbidden

@@ -1,4 +1,5 @@
 import Multiformats
+import ShardPlanner
 
 /// What stored data counts against a quota. Redundancy is not counted.
 package struct Charge: Equatable, Sendable {
@@ -55,17 +56,22 @@ extension Charge {
     }
 }
 
-/// The overhead of pinned roots besides their shards, by owner. Derived from them, never saved.
+/// The overhead of pinned roots and of layers besides their shards, by owner. Derived from them, never saved.
 struct PinOverheads: Sendable {
     typealias Item = (owner: String, byteCount: Int)
 
-    private var byRoot: [CID: [Item]] = [:]
+    enum Key: Hashable {
+        case root(CID)
+        case layer(UploadID)
+    }
+
+    private var items: [Key: [Item]] = [:]
     /// Sums wrap, so that a removal undoes an addition whatever sizes a command claims.
     private(set) var byOwner: [String: Int] = [:]
 
-    mutating func set(_ items: [Item], for root: CID) {
-        for item in byRoot[root] ?? [] { byOwner[item.owner, default: 0] &-= item.byteCount }
-        for item in items { byOwner[item.owner, default: 0] &+= item.byteCount }
-        byRoot[root] = items.isEmpty ? nil : items
+    mutating func set(_ new: [Item], for key: Key) {
+        for item in items[key] ?? [] { byOwner[item.owner, default: 0] &-= item.byteCount }
+        for item in new { byOwner[item.owner, default: 0] &+= item.byteCount }
+        items[key] = new.isEmpty ? nil : new
     }
 }

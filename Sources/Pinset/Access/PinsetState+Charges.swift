@@ -129,7 +129,13 @@ extension PinsetState {
 
     /// Must follow every change to a pinned root or to one of its indexes.
     mutating func updateOverheads(ofRoot cid: CID) {
-        pinOverheads.set(roots[cid].map { overheads(of: $0) } ?? [], for: cid)
+        pinOverheads.set(roots[cid].map { overheads(of: $0) } ?? [], for: .root(cid))
+    }
+
+    /// Charges a layer once to each owner that has it only in stacks.
+    mutating func updateOverheads(ofLayer id: UploadID) {
+        let owners = manifests[id].map { $0.stacks.chargedOwners.subtracting($0.ownChargedOwners) }
+        pinOverheads.set((owners ?? []).map { ($0, overhead(ofLayout: id)) }, for: .layer(id))
     }
 
     private func overheads(of root: RootRecord) -> [PinOverheads.Item] {

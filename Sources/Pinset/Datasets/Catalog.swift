@@ -1,14 +1,16 @@
 import Multiformats
 
-/// The tables of claims and datasets, with their indexes. It applies no rules.
+/// The tables of claims, datasets and drafts, with their indexes. It applies no rules.
 struct Catalog: Sendable {
     private(set) var claims: [ClaimID: Claim] = [:]
     private(set) var datasets: [DatasetID: Dataset] = [:]
+    private(set) var drafts: [DatasetID: [String: Draft]] = [:]
     /// The last number that a claim or a dataset received.
     var lastID = 0
     /// Keys of the rows that have changed since they were last saved.
     var dirtyClaims: Set<ClaimID> = []
     var dirtyDatasets: Set<DatasetID> = []
+    var dirtyDrafts: Set<DraftID> = []
 
     // Derived from the tables, never saved.
     private(set) var claimsOfRoot: [CID: [ClaimID]] = [:]
@@ -21,7 +23,7 @@ struct Catalog: Sendable {
     private(set) var datasetsByName: [String: SortedSet<DatasetID>] = [:]
     private(set) var datasetOrder = SortedSet<DatasetCursor>()
     private(set) var datasetsByOwner: [String: SortedSet<DatasetCursor>] = [:]
-    /// Datasets without a live or restorable version.
+    /// Datasets without a draft and without a live or restorable version.
     private(set) var emptyDatasets = SortedSet<DatasetID>()
     private(set) var datasetsWithRetention = SortedSet<DatasetID>()
 
@@ -87,7 +89,23 @@ struct Catalog: Sendable {
         datasetsWithRetention.remove(id)
     }
 
-    func isEmpty(_ id: DatasetID) -> Bool { liveVersions[id] == nil && removedVersions[id] == nil }
+    /// A draft without a write is deleted.
+    mutating func save(_ draft: Draft) {
+        let id = draft.id.dataset
+        dirtyDrafts.insert(draft.id)
+        drafts[id, default: [:]][draft.id.name] = draft.writes.isEmpty ? nil : draft
+        if drafts[id]?.isEmpty == true { drafts[id] = nil }
+        if isEmpty(id), datasets[id] != nil {
+            emptyDatasets.insert(id)
+        } else {
+            emptyDatasets.remove(id)
+        }
+    }
+
+    func isEmpty(_ id: DatasetID) -> Bool {
+        liveVersions[id] == nil && removedVersions[id] == nil
+            && drafts[id]?.values.allSatisfy(\.isInternal) != false
+    }
 }
 
 /// A position in the list of datasets, which is ordered by name and then by owner.

@@ -1,6 +1,6 @@
 import Multiformats
 
-/// The commands on claims, datasets and owners. All need cluster version 3.
+/// The commands on claims, datasets, drafts, layers and owners. All need cluster version 3.
 ///
 /// The proposer checks the caller's permissions; `TokenRecord` has the rules.
 package enum CatalogCommand: Equatable, Sendable {
@@ -25,6 +25,16 @@ package enum CatalogCommand: Equatable, Sendable {
     case registerOwner(name: String, token: String)
     /// Adds a successor with the same owner to a token, which then expires at `until` at the latest.
     case rotateToken(id: String, successor: TokenRecord, until: LogTime)
+    /// Creates a dataset without a version, unless it exists.
+    case createDataset(name: String, owner: String?)
+    /// Appends a write to the draft that its upload names. Refused unless the draft is at `after`.
+    case writeDraft(DraftCommit, after: DraftPosition?)
+    /// Replaces the adjacent writes that are the sources of a compaction upload.
+    case mergeDraft(DraftID, DraftCommit)
+    /// With `ifSequence`, refused unless that is the sequence of the last write.
+    case discardDraft(DraftID, ifSequence: Int? = nil)
+    /// Replaces layers and flat layouts, which then no longer use the `retiring` shards.
+    case switchLayers([LayerSwitch], layouts: [LayoutSwitch], retiring: [CID])
 }
 
 extension PinsetState {
@@ -53,6 +63,13 @@ extension PinsetState {
         case .registerOwner(let name, let token): try registerOwner(named: name, token: token)
         case .rotateToken(let id, let successor, let end):
             try rotateToken(id, successor: successor, until: end)
+        case .createDataset(let name, let owner):
+            try createDataset(named: name, owner: owner.map(currentOwner))
+        case .writeDraft(let commit, let position): try writeDraft(commit, after: position)
+        case .mergeDraft(let id, let commit): try mergeDraft(id, commit)
+        case .discardDraft(let id, let sequence): try discardDraft(id, ifSequence: sequence)
+        case .switchLayers(let layers, let layouts, let retiring):
+            return try switchLayouts(layouts, layers: layers, retiring: retiring)
         }
         return .done
     }

@@ -18,6 +18,12 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
     case needsManageScope(reference: String)
     case unknownToken(String)
     case restrictedAdmin
+    /// The draft or the version below it is no longer as the proposer had read it.
+    case draftChanged
+    case draftFull(String)
+    case invalidDraft(String)
+    case cidOptionsDiffer(draft: String, expected: String)
+    case hasDraft(dataset: String, draft: String)
 
     package var description: String {
         switch self {
@@ -53,6 +59,17 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
                 + "admin scope"
         case .unknownToken(let id):
             "there is no valid token \(id); `ingest-cli tokens ls` lists them"
+        case .draftChanged: "the draft has changed concurrently; repeat the command"
+        case .draftFull(let name):
+            "draft '\(name)' has \(Draft.writeLimit) writes that are not merged yet; retry shortly"
+        case .invalidDraft(let name):
+            "\(name.debugDescription) is not a valid draft name; use up to \(VersionTag.byteLimit) "
+                + "letters, digits, '.', '_' and '-', but not a number or '\(VersionTag.latest)'"
+        case .cidOptionsDiffer(let draft, let expected):
+            "draft '\(draft)' was written with other CID options (\(expected)); use the same ones"
+        case .hasDraft(let dataset, let draft):
+            "dataset '\(dataset)' has uncommitted changes in draft '\(draft)'; commit them, or "
+                + "remove them with `ingest-cli draft discard`"
         case .restrictedAdmin:
             "an admin token cannot be restricted to datasets; use the scopes read, ingest and manage"
         }

@@ -22,6 +22,10 @@ package struct ClaimRequest: Equatable, Sendable {
     package var setsShardLimit = false
     /// The allocations come from the dataset's policy, not from the request.
     package var inheritsAllocations = false
+    /// The draft that the upload writes to or commits.
+    package var draft: String?
+    /// The upload's sources are the first writes of `draft`, which its commit removes.
+    package var commitsDraft = false
 
     package init() {}
 
@@ -32,6 +36,10 @@ package struct ClaimRequest: Equatable, Sendable {
             ("cid-options", cidOptions ?? "", Self.cidOptionsByteLimit),
         ] where text.utf8.count > limit {
             throw .catalog(.tooLong(field: field, byteCount: text.utf8.count, limit: limit))
+        }
+        if let draft, !Draft.isValidName(draft) {
+            throw .catalog(
+                .invalidDraft(String(draft.unicodeScalars.prefix(2 * VersionTag.byteLimit))))
         }
         if let number, !(1...Self.numberLimit).contains(number) {
             throw .catalog(.numberUnavailable(number))

@@ -56,6 +56,8 @@ package struct DatasetPolicy: Equatable, Sendable {
     /// Without the owner entry.
     package var metadata = PinMetadata()
     package var retention = Retention()
+    /// The milliseconds without a write after which the draft of S3 is committed.
+    package var autoCommitDelay: Int?
 
     package init() {}
 }
@@ -68,6 +70,8 @@ package struct DatasetChange: Equatable, Sendable {
     package var shardLimitByteCount: Int?
     /// Replaces all rules.
     package var retention: Retention?
+    /// See `DatasetPolicy`. 0 turns it off.
+    package var autoCommitDelay: Int?
 
     package init() {}
 }

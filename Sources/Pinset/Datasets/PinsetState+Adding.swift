@@ -29,7 +29,9 @@ extension PinsetState {
         guard let request = options.request else { return }
         try request.validate()
         guard !options.name.isEmpty else {
-            if request.expectedVersion == nil, request.number == nil, request.message.isEmpty {
+            if request.expectedVersion == nil, request.number == nil, request.message.isEmpty,
+                request.draft == nil
+            {
                 return
             }
             throw .catalog(.needsName)
@@ -95,14 +97,10 @@ extension PinsetState {
     /// Makes a claim a version of the dataset that its options name, creating that if necessary.
     func planVersion(_ original: Claim, number requested: Int?) throws(Refusal) -> PlannedClaim {
         var claim = original
-        var dataset =
-            dataset(named: claim.options.name, owner: claim.owner)
-            ?? Dataset(
-                id: DatasetID(rawValue: catalog.lastID + 2), name: claim.options.name,
-                owner: claim.owner, createdAt: claim.createdAt)
+        var dataset = datasetToWrite(
+            named: claim.options.name, owner: claim.owner, createdAt: claim.createdAt)
         let number = requested ?? dataset.lastNumber + 1
         guard dataset.use(number: number) else { throw .catalog(.numberUnavailable(number)) }
-        dataset.isRemoved = false
         claim.options.name = dataset.name
         claim.version = Claim.Version(dataset: dataset.id, number: number)
         claim.rank = catalog.lastID + 1
@@ -115,14 +113,29 @@ extension PinsetState {
 
     @discardableResult
     mutating func save(_ plan: PlannedClaim) -> ClaimResult {
-        if let dataset = plan.dataset, dataset != catalog.datasets[dataset.id] {
-            // The record on disk of the version that was the newest no longer needs the dataset.
-            noteChange(of: dataset.id)
-            catalog.save(dataset)
-        }
+        if let dataset = plan.dataset { saveIfChanged(dataset) }
         catalog.save(plan.claim)
         catalog.lastID = max(catalog.lastID, plan.claim.rank)
         return ClaimResult(claim: plan.claim.id, isNew: plan.isNew)
+    }
+
+    /// The dataset with this name, new or no longer removed. The caller saves it.
+    func datasetToWrite(named name: String, owner: String?, createdAt: LogTime? = nil) -> Dataset {
+        // The next ID is left for a claim.
+        var dataset =
+            dataset(named: name, owner: owner)
+            ?? Dataset(
+                id: DatasetID(rawValue: catalog.lastID + 2), name: name, owner: owner,
+                createdAt: createdAt ?? logTime)
+        dataset.isRemoved = false
+        return dataset
+    }
+
+    mutating func saveIfChanged(_ dataset: Dataset) {
+        guard dataset != catalog.datasets[dataset.id] else { return }
+        // The record on disk of the version that was the newest no longer needs the dataset.
+        noteChange(of: dataset.id)
+        catalog.save(dataset)
     }
 
     /// Whether no live version of the claim's dataset has a higher number.
@@ -161,12 +174,7 @@ extension PinsetState {
     ) throws(Refusal) {
         guard let inherited = plan.dataset?.policy else { return }
         let given = plan.claim.options
-        var (redundancy, allocations) = (given.policy.redundancy, given.policy.userAllocations)
-        if intent?.setsRedundancy != true { redundancy = inherited.redundancy ?? redundancy }
-        if !request.setsAllocations(of: given, intent: intent) {
-            allocations = inherited.allocations
-        }
-        plan.claim.options.policy = given.policy.with(redundancy, on: allocations)
+        plan.claim.options.policy = inherited.applied(to: given, request, intent: intent)
         // A copy from another cluster brings all of its metadata.
         guard request.number == nil else { return }
         // Inherited entries must not make an add fail, so they are dropped if they do not fit.
@@ -179,8 +187,19 @@ extension PinsetState {
 }
 
 extension DatasetPolicy {
+    /// The policy of an upload, with this one's for what its request did not specify.
+    func applied(to given: UploadOptions, _ request: ClaimRequest, intent: AddIntent?)
+        -> AllocationPolicy
+    {
+        let own = given.policy
+        return own.with(
+            intent?.setsRedundancy == true ? own.redundancy : redundancy ?? own.redundancy,
+            on: request.setsAllocations(of: given, intent: intent)
+                ? own.userAllocations : allocations)
+    }
+
     /// Takes over the options that an add specified, from the claim that resulted from them.
-    fileprivate mutating func adopt(
+    mutating func adopt(
         _ result: UploadOptions, _ request: ClaimRequest, intent: AddIntent?, given: UploadOptions
     ) {
         if intent?.setsRedundancy == true { redundancy = result.policy.redundancy }

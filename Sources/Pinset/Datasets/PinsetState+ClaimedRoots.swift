@@ -50,18 +50,28 @@ extension PinsetState {
         var added = plan.root
         let claim = plan.claim.claim
         added.layoutClaims = LayoutClaims(keepers: added.hasOnlyReachableBlocks ? [] : [claim.id])
+        if !added.layers.isEmpty { added.lineage = claim.version?.dataset }
         var record = added
         if let stored = storedRoot(commit.root) {
             record = stored
             if roots[commit.root] == nil { record.pinnedAt = logTime }
             add(added, to: &record, for: claim, isAdmin: commit.intent?.isAdmin == true)
         }
-        truncate(id, to: commit.shardCount)
-        end(id, .committed(root: commit.root, at: logTime))
+        // The terms that the stack will usually have, so that its layers are regrouped only once.
+        var stack = added.stack(of: added.layout, isPinned: true)
+        stack?.terms.policies = [claim.options.policy]
+        stack?.terms.chargedOwners = claim.owner.map { [$0] } ?? []
+        let own = SealedUpload(upload: id, root: commit.root, shardCount: commit.shardCount)
+        let sealed = (commit.composition?.absorbed ?? []) + [own]
+        complete(sealed, into: stack.map { (added.upload, $0) }, keeping: added.upload) {
+            [logTime] _ in .committed(root: commit.root, at: logTime)
+        }
         let result = save(plan.claim)
-        uploads[id]?.result = result
-        updateRoot(commit.root, to: record, verified: uploads[id]?.options.base == nil ? id : nil)
-        if !record.uploads.contains(id) { _ = releaseManifest(id) }
+        for item in sealed { uploads[item.upload]?.result = result }
+        let options = uploads[id]?.options
+        updateRoot(commit.root, to: record, verified: options?.reusesShards == true ? nil : id)
+        if !record.uploads.contains(added.upload) { _ = releaseManifest(added.upload) }
+        if let options { removeCommittedWrites(of: options) }
     }
 
     /// Validates a commit.
@@ -100,7 +110,15 @@ extension PinsetState {
             }
             if !asCurrent, !isEquivalent { added.layoutClaims?.users = [claim.id] }
         }
-        let twins = layouts(of: root, withBlocksOmittedBy: added.layout)
+        var twins = layouts(of: root, withBlocksOmittedBy: added.layout)
+        if !added.layers.isEmpty {
+            // A stack adds nothing to a layout with the same shards, or to its dataset's intact one.
+            let isOwn =
+                own.count == all.count && all.allSatisfy { $0.version?.dataset == added.lineage }
+            let isIntact = isOwn && unusableShards(ofLayout: root.upload).isEmpty
+            twins =
+                isIntact ? [root.layout] : root.layouts.filter { $0.clusterDAG == added.clusterDAG }
+        }
         root.addLayout(
             of: added, asCurrent: asCurrent, keepsEqualShards: !twins.isEmpty,
             coveredBy: twins.first { covers($0, added.layout) })
@@ -117,7 +135,7 @@ extension RootRecord {
             policies.append(claim.options.policy)
         }
         describe(shown)
-        options.policy = policies.dropFirst().reduce(policies[0]) { $0.combined(with: $1) }
+        options.policy = .combining(policies)
         options.expireAt = live.reduce(shown.options.expireAt) {
             UploadOptions.later($0, $1.options.expireAt)
         }
@@ -184,8 +202,13 @@ extension AllocationPolicy {
         }
     }
 
+    /// - Parameter policies: At least one.
+    static func combining(_ policies: [AllocationPolicy]) -> AllocationPolicy {
+        policies.dropFirst().reduce(policies[0]) { $0.combined(with: $1) }
+    }
+
     /// The stronger redundancy, on the peers that either policy allows.
-    fileprivate func combined(with other: AllocationPolicy) -> AllocationPolicy {
+    private func combined(with other: AllocationPolicy) -> AllocationPolicy {
         let isRestricted = !userAllocations.isEmpty && !other.userAllocations.isEmpty
         return with(
             redundancy.stricter(than: other.redundancy),

@@ -31,23 +31,55 @@ extension PinsetState {
             dataset.policy.metadata, countsOwner: false)
         if let limit = change.shardLimitByteCount { dataset.policy.shardLimitByteCount = limit }
         if let retention = change.retention { dataset.policy.retention = retention }
+        if let delay = change.autoCommitDelay {
+            dataset.policy.autoCommitDelay = delay > 0 ? delay : nil
+        }
+        func updated(_ own: AllocationPolicy) throws(Refusal) -> AllocationPolicy {
+            let new = own.with(
+                pin.setsRedundancy ? policy.redundancy : own.redundancy,
+                on: pin.allocations ?? own.userAllocations)
+            if new != own { try checkIsSatisfiable(new) }
+            return new
+        }
+        var drafts = drafts(of: id)
+        for index in drafts.indices {
+            for (number, write) in drafts[index].writes.enumerated() {
+                drafts[index].writes[number].policy = try updated(write.policy)
+            }
+        }
 
         var changed: [Claim] = []
         for original in versions {
             var claim = original
-            let own = claim.options.policy
-            claim.options.policy = own.with(
-                pin.setsRedundancy ? policy.redundancy : own.redundancy,
-                on: pin.allocations ?? own.userAllocations)
-            if claim.options.policy != own { try checkIsSatisfiable(claim.options.policy) }
+            claim.options.policy = try updated(claim.options.policy)
             claim.options.metadata = try pin.mergedMetadata(
                 claim.options.metadata, countsOwner: false)
             if claim != original { changed.append(claim) }
         }
         catalog.save(dataset)
         for claim in changed { catalog.save(claim) }
+        for draft in drafts { save(draft) }
         noteChange(of: id)
         settle(changed)
+    }
+
+    mutating func createDataset(named name: String, owner: String?) throws(Refusal) {
+        guard !name.isEmpty else { throw .catalog(.needsName) }
+        guard name.utf8.count <= Self.nameByteLimit else {
+            throw .catalog(
+                .tooLong(field: "name", byteCount: name.utf8.count, limit: Self.nameByteLimit))
+        }
+        saveIfChanged(datasetToWrite(named: name, owner: owner))
+        settle([])
+    }
+
+    /// Deletes an empty dataset with its internal drafts.
+    private mutating func deleteDataset(_ id: DatasetID) {
+        for var draft in drafts(of: id) {
+            draft.writes = []
+            save(draft)
+        }
+        catalog.delete(id)
     }
 
     /// Renames or transfers a dataset. An empty dataset with that name and owner is deleted.
@@ -55,7 +87,7 @@ extension PinsetState {
         guard !name.isEmpty else { throw .catalog(.needsName) }
         if let other = dataset(named: name, owner: owner), other.id != original.id {
             guard catalog.isEmpty(other.id) else { throw .catalog(.nameTaken(name)) }
-            catalog.delete(other.id)
+            deleteDataset(other.id)
         }
         relabel(original, name: name, owner: owner)
     }
@@ -71,6 +103,7 @@ extension PinsetState {
             claim.options.owner = owner
             catalog.save(claim)
         }
+        for draft in drafts(of: dataset.id) { save(draft) }
         settle(versions)
     }
 
@@ -78,9 +111,13 @@ extension PinsetState {
         _ id: DatasetID, until end: LogTime?
     ) throws(Refusal) -> UnpinnedRoots {
         var dataset = try existingDataset(id)
+        // A draft has no undo window.
+        if let draft = drafts(of: id).first(where: { !$0.isInternal }) {
+            throw .catalog(.hasDraft(dataset: dataset.name, draft: draft.id.name))
+        }
         let released = try remove(allVersions(of: id), until: end)
         dataset.isRemoved = true
-        if catalog.isEmpty(id) { catalog.delete(id) } else { catalog.save(dataset) }
+        if catalog.isEmpty(id) { deleteDataset(id) } else { catalog.save(dataset) }
         return released
     }
 
@@ -119,19 +156,20 @@ extension PinsetState {
     @discardableResult
     mutating func settle(_ claims: [Claim]) -> UnpinnedRoots {
         for id in Set(claims.compactMap(\.version?.dataset)).sorted() {
-            if dataset(id)?.isRemoved == true, catalog.isEmpty(id) { catalog.delete(id) }
+            if dataset(id)?.isRemoved == true, catalog.isEmpty(id) { deleteDataset(id) }
             noteChange(of: id)
         }
         while catalog.emptyDatasets.count > Self.emptyDatasetLimit,
             let oldest = catalog.emptyDatasets.first
         {
-            catalog.delete(oldest)
+            deleteDataset(oldest)
         }
         return release(Set(claims.map(\.root)).sorted().compactMap { updateRoot($0) })
     }
 
     /// Reports a dataset's change as one of its newest version, whose root record describes it.
     mutating func noteChange(of id: DatasetID) {
+        effects.changes.drafts.formUnion(drafts(of: id).map(\.id))
         guard let claim = version(.latest, of: id, in: .pinnedOrRemoved),
             let record = storedRoot(claim.root)
         else { return }

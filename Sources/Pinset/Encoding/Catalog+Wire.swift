@@ -123,6 +123,8 @@ extension ClaimRequest: WireValue {
         fields.put("createdAt", optional: createdAt)
         fields.put("setsShardLimit", flag: setsShardLimit)
         fields.put("inheritsAllocations", flag: inheritsAllocations)
+        fields.put("draft", optional: draft)
+        fields.put("commitsDraft", flag: commitsDraft)
         return fields.wire
     }
 
@@ -137,6 +139,8 @@ extension ClaimRequest: WireValue {
         createdAt = try fields.takeOptional("createdAt")
         setsShardLimit = try fields.takeOptional("setsShardLimit") ?? false
         inheritsAllocations = try fields.takeOptional("inheritsAllocations") ?? false
+        draft = try fields.takeOptional("draft")
+        commitsDraft = try fields.takeOptional("commitsDraft") ?? false
         try fields.finish()
     }
 }
@@ -182,6 +186,7 @@ extension DatasetPolicy: WireValue {
         fields.put("shardLimit", optional: shardLimitByteCount)
         fields.put("metadata", metadata)
         fields.put("retention", retention)
+        fields.put("autoCommit", optional: autoCommitDelay)
         return fields.wire
     }
 
@@ -192,6 +197,7 @@ extension DatasetPolicy: WireValue {
         shardLimitByteCount = try fields.takeSerial("shardLimit")
         metadata = try fields.take("metadata")
         retention = try fields.take("retention")
+        autoCommitDelay = try fields.takeSerial("autoCommit")
         try fields.finish()
     }
 }
@@ -202,6 +208,7 @@ extension DatasetChange: WireValue {
         fields.put("pin", pin)
         fields.put("shardLimit", optional: shardLimitByteCount)
         fields.put("retention", optional: retention)
+        fields.put("autoCommit", optional: autoCommitDelay)
         return fields.wire
     }
 
@@ -210,6 +217,7 @@ extension DatasetChange: WireValue {
         pin = try fields.take("pin")
         shardLimitByteCount = try fields.takeSerial("shardLimit")
         retention = try fields.takeOptional("retention")
+        autoCommitDelay = try fields.takeSerial("autoCommit")
         try fields.finish()
     }
 }

@@ -21,6 +21,13 @@ extension CatalogCommand: WireValue {
             case .registerOwner(let name, let token): [11.wire, name.wire, token.wire]
             case .rotateToken(let id, let successor, let end):
                 [12.wire, id.wire, successor.wire, end.wire]
+            case .createDataset(let name, let owner): [13.wire, name.wire, owner?.wire ?? .null]
+            case .writeDraft(let commit, let position):
+                [14.wire, commit.wire, position?.wire ?? .null]
+            case .mergeDraft(let id, let commit): [15.wire, id.wire, commit.wire]
+            case .discardDraft(let id, let sequence): [16.wire, id.wire, sequence?.wire ?? .null]
+            case .switchLayers(let layers, let layouts, let retiring):
+                [17.wire, layers.wire, layouts.wire, retiring.wire]
             }
         return .array(items)
     }
@@ -44,6 +51,12 @@ extension CatalogCommand: WireValue {
         case 12:
             self = try .rotateToken(
                 id: values.take(), successor: values.take(), until: values.take())
+        case 13: self = try .createDataset(name: values.take(), owner: values.takeNullable())
+        case 14: self = try .writeDraft(values.take(), after: values.takeNullable())
+        case 15: self = try .mergeDraft(values.take(), values.take())
+        case 16: self = try .discardDraft(values.take(), ifSequence: values.takeNullable())
+        case 17:
+            self = try .switchLayers(values.take(), layouts: values.take(), retiring: values.take())
         case let number: throw .unknownTag(what: "catalog command", tag: UInt64(number.magnitude))
         }
         try values.finish()
@@ -70,6 +83,11 @@ extension CatalogRefusal: WireValue {
             case .needsManageScope(let reference): [12.wire, reference.wire]
             case .unknownToken(let id): [13.wire, id.wire]
             case .restrictedAdmin: [14.wire]
+            case .draftChanged: [15.wire]
+            case .draftFull(let name): [16.wire, name.wire]
+            case .invalidDraft(let name): [17.wire, name.wire]
+            case .cidOptionsDiffer(let draft, let expected): [18.wire, draft.wire, expected.wire]
+            case .hasDraft(let dataset, let draft): [19.wire, dataset.wire, draft.wire]
             }
         return .array(items)
     }
@@ -95,6 +113,11 @@ extension CatalogRefusal: WireValue {
         case 12: self = try .needsManageScope(reference: values.take())
         case 13: self = try .unknownToken(values.take())
         case 14: self = .restrictedAdmin
+        case 15: self = .draftChanged
+        case 16: self = try .draftFull(values.take())
+        case 17: self = try .invalidDraft(values.take())
+        case 18: self = try .cidOptionsDiffer(draft: values.take(), expected: values.take())
+        case 19: self = try .hasDraft(dataset: values.take(), draft: values.take())
         case let number: throw .unknownTag(what: "catalog refusal", tag: UInt64(number.magnitude))
         }
         try values.finish()

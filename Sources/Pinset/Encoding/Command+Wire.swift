@@ -452,6 +452,7 @@ extension UploadCommit {
         fields.put("intent", optional: intent)
         fields.put("live", optional: liveByteCount)
         fields.put("files", optional: fileCount)
+        fields.put("composition", optional: composition)
     }
 
     fileprivate init(from fields: inout FieldReader) throws(WireError) {
@@ -462,5 +463,6 @@ extension UploadCommit {
         intent = try fields.takeOptional("intent")
         liveByteCount = try fields.takeOptional("live")
         fileCount = try fields.takeOptional("files")
+        composition = try fields.takeOptional("composition")
     }
 }

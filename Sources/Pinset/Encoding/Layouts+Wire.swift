@@ -64,6 +64,7 @@ extension Manifest {
         fields.put("policy", policy)
         fields.put("base", owner == .base)
         fields.put("index", isIndex)
+        fields.put("root", optional: indexRoot)
         return fields.wire
     }
 
@@ -73,6 +74,7 @@ extension Manifest {
         self.init(
             policy: try fields.take("policy"), owner: isBase ? .base : .releasing,
             isIndex: try fields.take("index"))
+        indexRoot = try fields.takeOptional("root")
         try fields.finish()
     }
 }

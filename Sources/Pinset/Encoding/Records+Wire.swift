@@ -95,6 +95,8 @@ extension UploadRecord {
         fields.put("renewals", renewals)
         fields.put("endedIndex", optional: endedIndex)
         fields.put("result", optional: result)
+        fields.put("baseLayers", nonEmpty: stackedBaseLayers)
+        fields.put("sourceLayers", nonEmpty: sourceLayers)
         switch phase {
         case .open: break
         case .committed(let root, let at):
@@ -117,6 +119,8 @@ extension UploadRecord {
         renewals = try fields.takeCount("renewals")
         endedIndex = try fields.takeOptional("endedIndex")
         result = try fields.takeOptional("result")
+        stackedBaseLayers = try fields.takeOptional("baseLayers") ?? []
+        sourceLayers = try fields.takeOptional("sourceLayers") ?? []
         if let completedAt: LogTime = try fields.takeOptional("completedAt") {
             phase = .completed(at: completedAt)
         } else if let endedAt: LogTime = try fields.takeOptional("endedAt") {
@@ -272,6 +276,8 @@ extension RootRecord {
         fields.put("files", optional: fileCount)
         fields.put("summary", optional: summary)
         fields.put("claims", optional: layoutClaims)
+        fields.put("layers", nonEmpty: layers)
+        fields.put("lineage", optional: lineage)
         return fields.wire
     }
 
@@ -296,6 +302,8 @@ extension RootRecord {
         fileCount = try fields.takeOptional("files")
         summary = try fields.takeOptional("summary")
         layoutClaims = try fields.takeOptional("claims")
+        layers = try fields.takeOptional("layers") ?? []
+        lineage = try fields.takeOptional("lineage")
         try fields.finish()
     }
 }
@@ -368,6 +376,8 @@ extension ShardLayout: WireValue {
         fields.put("charged", optional: chargedToken)
         fields.put("live", optional: liveByteCount)
         fields.put("claims", optional: claims)
+        fields.put("layers", nonEmpty: layers)
+        fields.put("lineage", optional: lineage)
         return fields.wire
     }
 
@@ -382,6 +392,8 @@ extension ShardLayout: WireValue {
         chargedToken = try fields.takeOptional("charged")
         liveByteCount = try fields.takeOptional("live")
         claims = try fields.takeOptional("claims")
+        layers = try fields.takeOptional("layers") ?? []
+        lineage = try fields.takeOptional("lineage")
         try fields.finish()
     }
 }

@@ -272,6 +272,7 @@ extension UploadOptions: WireValue {
         fields.put("expected", optional: expectedByteCount)
         if purpose != .content { fields.put("purpose", purpose) }
         fields.put("base", optional: base)
+        fields.put("sources", nonEmpty: sources)
         fields.put("request", optional: request)
         return fields.wire
     }
@@ -294,6 +295,7 @@ extension UploadOptions: WireValue {
         expectedByteCount = try fields.takeOptional("expected")
         purpose = try fields.takeOptional("purpose") ?? .content
         base = try fields.takeOptional("base")
+        sources = try fields.takeOptional("sources") ?? []
         request = try fields.takeOptional("request")
         try fields.finish()
         guard shardLimitByteCount ?? 0 >= 0, expectedByteCount ?? 0 >= 0, lifetime ?? 0 >= 0 else {

@@ -82,11 +82,28 @@ extension PinsetState {
         census([ShardSample(shard)], of: root, offline: offline)
     }
 
+    /// Classifies the shards of each write by that write's policy.
+    package func census(of draft: Draft, offline: Set<PeerID>) -> ShardCensus {
+        draft.writes.reduce(into: ShardCensus()) { total, write in
+            total.add(
+                census(
+                    samples(ofUpload: write.id), by: [write.policy], combined: write.policy,
+                    offline: offline))
+        }
+    }
+
     private func census(
         _ samples: [ShardSample], of root: RootRecord, offline: Set<PeerID>
     ) -> ShardCensus {
-        let healthy = replicaRange(of: root)
         let policies = root.claimPolicies.isEmpty ? [root.options.policy] : root.claimPolicies
+        return census(samples, by: policies, combined: root.options.policy, offline: offline)
+    }
+
+    private func census(
+        _ samples: [ShardSample], by policies: [AllocationPolicy], combined: AllocationPolicy,
+        offline: Set<PeerID>
+    ) -> ShardCensus {
+        let healthy = replicaRange(of: combined)
         return samples.reduce(into: ShardCensus()) { census, sample in
             census.add(
                 sample.count, online: strength(of: sample.shard, offline: offline),
@@ -103,7 +120,10 @@ extension PinsetState {
 
     /// A root's replication factors, with "everywhere" resolved to the peers that may hold it.
     package func replicaRange(of root: RootRecord) -> ClosedRange<Int> {
-        let policy = root.options.policy
+        replicaRange(of: root.options.policy)
+    }
+
+    private func replicaRange(of policy: AllocationPolicy) -> ClosedRange<Int> {
         let allowed = policy.userAllocations
         return healthyStrengths(of: policy.redundancy, on: allowed.isEmpty ? nil : Set(allowed))
     }

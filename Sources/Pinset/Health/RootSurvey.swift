@@ -27,6 +27,7 @@ package struct RootSurvey: Equatable, Sendable {
     package var shardsNeedingEveryZone = 0
     /// Ordered by CID.
     package var unhealthy: [Root] = []
+    package var unhealthyDrafts: [DraftID: ShardCensus] = [:]
     /// Shards with a corrupt or missing file, by the peer that holds the file.
     package var corrupt: [PeerID: Set<CID>] = [:]
 
@@ -51,6 +52,10 @@ extension PinsetState {
             survey.shards.add(counts)
             guard counts.health != .healthy else { continue }
             survey.unhealthy.append(.init(cid: cid, name: root.options.name, shards: counts))
+        }
+        for draft in deviating.isEmpty ? [] : allDrafts {
+            let counts = census(of: draft, offline: offline)
+            if counts.health != .healthy { survey.unhealthyDrafts[draft.id] = counts }
         }
         let pinned = placements.groups(where: \.isPinned)
         let readable = pinned.map { sample(of: $0) }.filter {

@@ -11,7 +11,7 @@ extension PinsetState {
     package func checkInvariants() -> [String] {
         [
             memberFindings(), shardFindings(), uploadFindings(), rootFindings(), dropFindings(),
-            fragmentFindings(), placementFindings(), catalogFindings(),
+            fragmentFindings(), placementFindings(), catalogFindings(), stackFindings(),
         ].flatMap { $0 }
     }
 
@@ -139,14 +139,14 @@ extension PinsetState {
         }
         var rootOfLayout: [UploadID: CID] = [:]
         for root in Array(roots.values) + removedRoots.values.map(\.record) {
-            for upload in root.uploads {
+            for upload in root.uploads where stacks[upload] == nil {
                 rootOfLayout[upload] = root.root
                 if manifests[upload]?.policy != root.options.policy {
                     findings.append("root \(root.root) has a layout with a different policy")
                 }
             }
             for layout in root.retained
-            where manifests[layout.upload]?.entries.count != layout.shardCount {
+            where shardCIDs(ofUpload: layout.upload).count != layout.shardCount {
                 findings.append("root \(root.root) has an incomplete retained layout")
             }
         }
@@ -176,13 +176,11 @@ extension PinsetState {
             findings.append("sorted roots differ from roots")
         }
         for root in roots.values {
-            guard let manifest = manifests[root.upload], manifest.root == root.root else {
+            guard self.root(ofLayout: root.upload) == root.root else {
                 findings.append("root \(root.root) has no shards")
                 continue
             }
-            let cids = manifest.entries.compactMap { entry -> CID? in
-                if case .sealed(let cid) = entry { cid } else { nil }
-            }
+            let cids = shardCIDs(ofUpload: root.upload)
             if cids.count != root.shardCount {
                 findings.append("root \(root.root) has \(cids.count) of \(root.shardCount) shards")
             }
@@ -193,6 +191,32 @@ extension PinsetState {
             if rootsOfClusterDAG[root.clusterDAG]?.contains(root.root) != true {
                 findings.append("root \(root.root) is not found by its cluster DAG")
             }
+        }
+        return findings.sorted()
+    }
+
+    private func stackFindings() -> [String] {
+        let expected = stacksOfRows
+        var findings = expected.count == stacks.count ? [] : ["a stack has no root or draft"]
+        var users: [UploadID: Set<UploadID>] = [:]
+        for (id, stack) in expected {
+            for layer in stack.layers { users[layer, default: []].insert(id) }
+            let cids = shardCIDs(ofUpload: id)
+            if stacks[id]?.layers != stack.layers || stacks[id]?.terms != stack.terms
+                || Set(cids).count != cids.count
+                || Set(cids) != Set(stack.layers.flatMap(shardCIDs(ofUpload:)))
+            {
+                findings.append("stack \(id) does not match its layers")
+            }
+        }
+        for id in Set(users.keys).union(manifests.keys)
+        where manifests[id]?.stacks.ids != users[id] ?? []
+            || isInStack(id) && layer(id)?.root == nil
+        {
+            findings.append("layer \(id) does not match its stacks")
+        }
+        for draft in allDrafts where dataset(draft.id.dataset) == nil {
+            findings.append("draft '\(draft.id.name)' has no dataset")
         }
         return findings.sorted()
     }

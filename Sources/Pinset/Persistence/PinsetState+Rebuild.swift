@@ -29,9 +29,13 @@ extension PinsetState {
 
     /// Commits the open, fully sealed uploads of distinct roots, and stores them with their claims.
     ///
-    /// - Parameter saved: Must be free of conflicts, and have a claim on every root.
-    package mutating func install(_ records: [RootRecord], with saved: SavedCatalog) throws(Refusal)
-    {
+    /// - Parameters:
+    ///   - saved: Must be free of conflicts, and have a claim on every root and each draft's dataset.
+    ///   - layerRoots: The index root of each layer that is not a flat layout.
+    package mutating func install(
+        _ records: [RootRecord], with saved: SavedCatalog, drafts: [Draft] = [],
+        layerRoots: [UploadID: CID] = [:]
+    ) throws(Refusal) {
         for owner in saved.owners { owners.save(owner) }
         for (token, owner) in owners.byToken { tokens[token]?.owner = owner }
         for dataset in saved.datasets { catalog.save(dataset) }
@@ -39,6 +43,9 @@ extension PinsetState {
             catalog.save(claim)
             catalog.lastID = max(catalog.lastID, claim.rank)
         }
+        let flat = Set(records.flatMap(\.uploads))
+        let layers = layerRoots.filter { !flat.contains($0.key) }.sorted { $0.key < $1.key }
+        for (id, root) in layers { try markCommitted(id, root: root) }
         for var record in records {
             try commitLayouts(of: record)
             let claims = claims(on: record.root)
@@ -49,6 +56,12 @@ extension PinsetState {
                 setPin(record)
             }
         }
+        for draft in drafts { save(draft) }
+        for (id, root) in layers {
+            manifests[id]?.indexRoot = root
+            _ = releaseManifest(id)
+        }
+        regroup()
     }
 
     /// The owners that this state has, or would have after the activation of cluster version 3.
@@ -63,13 +76,17 @@ extension PinsetState {
     private mutating func commitLayouts(of record: RootRecord) throws(Refusal) {
         let root = record.root
         guard roots[root] == nil else { throw .badArgument("root \(root) is pinned twice") }
-        for id in record.uploads {
-            var upload = try openRecord(id)
-            upload.phase = .committed(root: root, at: logTime)
-            upload.endedIndex = upload.openedIndex
-            uploads[id] = upload
-            openUploads.remove(id)
-            endedUploads.append(id)
+        for layout in record.layouts where layout.layers.isEmpty {
+            try markCommitted(layout.upload, root: root)
         }
+    }
+
+    private mutating func markCommitted(_ id: UploadID, root: CID) throws(Refusal) {
+        var upload = try openRecord(id)
+        upload.phase = .committed(root: root, at: logTime)
+        upload.endedIndex = upload.openedIndex
+        uploads[id] = upload
+        openUploads.remove(id)
+        endedUploads.append(id)
     }
 }

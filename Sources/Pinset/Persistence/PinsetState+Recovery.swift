@@ -9,7 +9,9 @@ extension PinsetState {
             $0.kind == .data && $0.isCommitted && !$0.isPinned && !$0.isInOpenUpload
         }
         return groups.reduce(into: 0) { sum, group in
-            guard group.uses.keys.contains(where: hasContent) else { return }
+            guard group.uses.keys.contains(where: { !roots(ofLayer: $0, limit: 1).isEmpty }) else {
+                return
+            }
             let size = group.total.fileByteCount
             for _ in group.placement.replicas { sum.addClamping(size) }
             for coding in group.placement.codings {

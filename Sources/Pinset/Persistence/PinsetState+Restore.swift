@@ -53,6 +53,7 @@ extension PinsetState {
             case .claim: catalog.save(try Claim(wire: value))
             case .dataset: catalog.save(try Dataset(wire: value))
             case .owner: owners.save(try OwnerRecord(wire: value))
+            case .draft: catalog.save(try Draft(wire: value))
             case .request:
                 let index = try RowKey.decodeRequest(row.key)
                 requestEntries.append(try RequestMemory.Entry(index, rowValue: value))
@@ -136,7 +137,7 @@ extension PinsetState {
     }
 
     private mutating func restoreLayouts(of root: RootRecord, isPinned: Bool) throws(WireError) {
-        for layout in root.layouts {
+        for layout in root.layouts where layout.layers.isEmpty {
             let owner = root.manifestOwner(of: layout, isPinned: isPinned)
             var manifest = Manifest(policy: root.options.policy, owner: owner)
             manifest.claimPolicies = root.claimPolicies
@@ -163,26 +164,58 @@ extension PinsetState {
         }
     }
 
+    private mutating func restoreStacks() throws(WireError) {
+        for (id, stack) in stacksOfRows {
+            guard !isInUse(id), Set(stack.layers).count == stack.layers.count,
+                stack.layers.allSatisfy({
+                    layer($0)?.root != nil && manifests[$0]?.reservedNumbers == []
+                })
+            else { throw .missingField(what: "state", field: "a layer of \(id)") }
+            link(stack, as: id)
+        }
+        for layer in allLayers {
+            if let index = indexes[layer], let policy = manifests[layer]?.combinedPolicy {
+                manifests[index.upload]?.policy = policy.forIndex
+            }
+            refreshDerived(ofLayer: layer)
+        }
+    }
+
+    /// The stacks that the roots and drafts describe.
+    var stacksOfRows: [(id: UploadID, stack: LayerStack)] {
+        let records =
+            roots.values.map { ($0, true) } + removedRoots.values.map { ($0.record, false) }
+        let layouts = records.flatMap { root, isPinned in
+            root.layouts.compactMap { layout in
+                root.stack(of: layout, isPinned: isPinned).map { (layout.upload, $0) }
+            }
+        }
+        return layouts
+            + allDrafts.flatMap { draft in draft.writes.map { ($0.id, stack(of: $0, in: draft.id)) }
+            }
+    }
+
     /// - Throws: When a row refers to one that is not there.
     private mutating func restoreDerived() throws(WireError) {
         sortedPeers = peers.keys.sorted()
         updateSites()
         for (token, owner) in owners.byToken { tokens[token]?.owner = owner }
-        for root in roots.values { addToIndexes(root) }
-        for removed in removedRoots.values { rootIndex.insert(removed) }
         endedUploads = uploads.values.filter { !$0.isOpen }.sorted {
             ($0.endedIndex ?? .beforeFirst, $0.id) < ($1.endedIndex ?? .beforeFirst, $1.id)
         }.map(\.id)
         for id in manifests.keys.sorted() {
             for (number, entry) in (manifests[id]?.entries ?? []).enumerated() {
                 guard case .sealed(let cid) = entry else { continue }
-                guard let payload = shards[cid]?.description.payloadByteCount else {
+                guard let shard = shards[cid]?.description else {
                     throw .missingField(what: "state", field: "shard \(cid)")
                 }
                 shards[cid]?.uses.append(ShardUse(upload: id, number: number))
-                manifests[id]?.payloadByteCount += Int128(payload)
+                manifests[id]?.count(shard, times: 1)
             }
         }
+        try restoreStacks()
+        for root in roots.values { addToIndexes(root) }
+        for removed in removedRoots.values { rootIndex.insert(removed) }
         for cid in shards.keys { assignGroup(to: cid) }
         let reservedOn = manifests.values.flatMap(\.reservations).flatMap(\.peers)
         let holders = placements.groups { _ in true }.flatMap(\.placement.holders)

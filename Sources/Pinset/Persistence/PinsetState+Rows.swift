@@ -31,12 +31,14 @@ extension PinsetState {
             .dataset, catalog.dirtyDatasets, RowKey.dataset, { catalog.datasets[$0]?.wire },
             to: &changes)
         append(.owner, owners.dirty, RowKey.owner, { owners.records[$0]?.wire }, to: &changes)
+        append(.draft, catalog.dirtyDrafts, RowKey.draft, { draft($0)?.wire }, to: &changes)
         return changes
     }
 
     mutating func forgetChanges() {
         dirty = DirtyRows()
         (catalog.dirtyClaims, catalog.dirtyDatasets, owners.dirty) = ([], [], [])
+        catalog.dirtyDrafts = []
     }
 
     /// Hands every row to `body`, in order of table and key, without building them all first.
@@ -76,6 +78,7 @@ extension PinsetState {
             .dataset, catalog.datasets.keys.sorted(), RowKey.dataset, { dataset($0)?.wire }, body)
         let ownerIDs = owners.records.keys.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
         try emit(.owner, ownerIDs, RowKey.owner, { owner($0)?.wire }, body)
+        try emit(.draft, allDrafts.map(\.id), RowKey.draft, { draft($0)?.wire }, body)
     }
 
     /// SHA-256 over all rows in order: equal states, equal digests, in every process.

@@ -80,7 +80,7 @@ extension PinsetState {
 
     /// The pin that uses the shards of a committed upload.
     package func savedPin(using upload: UploadID) -> SavedPin? {
-        guard let cid = manifests[upload]?.root else { return nil }
+        guard let cid = root(ofLayout: upload) else { return nil }
         if let pinned = roots[cid], pinned.uploads.contains(upload) { return SavedPin(pinned) }
         let removed = removals(of: cid).compactMap { removedRoots[$0] }.first {
             $0.record.uploads.contains(upload)

@@ -18,7 +18,7 @@ package enum StateTable: UInt8, CaseIterable, Sendable {
     case removedRoot = 8
     /// Key: digest of the token.
     case token = 9
-    /// Key: upload ID of a layout or index that no pin uses, but that still references shards.
+    /// Key: upload ID of a layer or index that is not a flat layout, but that still references shards.
     case detached = 10
     /// Key: upload ID of the indexed layout.
     case index = 11
@@ -27,6 +27,8 @@ package enum StateTable: UInt8, CaseIterable, Sendable {
     case dataset = 13
     /// Key: the ID, as UTF-8.
     case owner = 14
+    /// Key: the dataset's ID, then the name.
+    case draft = 15
 
     /// The name in snapshots.
     package var name: String { String(describing: self) }
@@ -94,6 +96,8 @@ enum RowKey {
     static func claim(_ id: ClaimID) -> [UInt8] { BigEndian.bytes(UInt64(id.rawValue)) }
 
     static func dataset(_ id: DatasetID) -> [UInt8] { BigEndian.bytes(UInt64(id.rawValue)) }
+
+    static func draft(_ id: DraftID) -> [UInt8] { dataset(id.dataset) + id.name.utf8 }
 
     static func owner(_ id: String) -> [UInt8] { Array(id.utf8) }
 

@@ -15,22 +15,20 @@ extension PinsetState {
     }
 
     mutating func indexLeaves(ofClusterDAG dag: CID) {
-        let count = entries(ofClusterDAG: dag).count
-        guard count > ListNode.maximumLinks, clusterDAGLeaves[dag] == nil else { return }
-        // A single leaf cannot exceed the link limit, which is the only error.
-        let leaves = (0...(count - 1) / ListNode.maximumLinks).compactMap { number in
-            try? ListNode.root(of: links(ofLeaf: number, in: dag))
-        }
-        clusterDAGLeaves[dag] = leaves
+        guard let root = root(ofClusterDAG: dag), root.shardCount > ListNode.maximumLinks,
+            clusterDAGLeaves[dag] == nil
+        else { return }
+        clusterDAGLeaves[dag] = clusterLeaves(
+            of: layers(of: root.upload), skipping: stacks[root.upload]?.repeated ?? [:])
     }
 
     private func links(ofLeaf number: Int, in dag: CID) -> [CID] {
-        let rest = entries(ofClusterDAG: dag).dropFirst(number * ListNode.maximumLinks)
-        return rest.prefix(ListNode.maximumLinks).compactMap(\.shard)
+        guard let root = root(ofClusterDAG: dag) else { return [] }
+        let width = ListNode.maximumLinks
+        return shardCIDs(ofUpload: root.upload, from: number * width, limit: width)
     }
 
-    private func entries(ofClusterDAG dag: CID) -> [Manifest.Entry] {
-        guard let cid = rootsOfClusterDAG[dag]?.first, let root = roots[cid] else { return [] }
-        return manifests[root.upload]?.entries ?? []
+    private func root(ofClusterDAG dag: CID) -> RootRecord? {
+        rootsOfClusterDAG[dag]?.first.flatMap { roots[$0] }
     }
 }

@@ -22,32 +22,48 @@ extension PinsetState {
     /// Layouts of pinned and restorable roots whose shards hold blocks that they do not need.
     package var layoutsWithDeadBlocks: [RootLayout] {
         rootIndex.layoutsWithDeadBlocks.sorted().compactMap { id in
-            manifests[id]?.root.map { RootLayout(root: $0, layout: id) }
+            root(ofLayout: id).map { RootLayout(root: $0, layout: id) }
         }
     }
 
-    mutating func switchLayouts(_ switches: [LayoutSwitch], retiring: [CID]) throws(Refusal)
-        -> Outcome
-    {
+    mutating func switchLayouts(
+        _ switches: [LayoutSwitch], layers: [LayerSwitch] = [], retiring: [CID]
+    ) throws(Refusal) -> Outcome {
         var replacements: [(old: UploadID, new: ShardLayout)] = []
-        // Uploads that end in one command end in the order of their IDs, as after a restart.
         for item in switches.sorted(by: { $0.upload < $1.upload }) {
             replacements.append(try replacement(for: item))
         }
         let replaced = Set(replacements.map(\.old))
-        guard replaced.count == switches.count else {
+        let ended =
+            switches.map { ($0.upload, $0.shardCount) } + layers.map { ($0.upload, $0.shardCount) }
+        guard replaced.count == switches.count, Set(ended.map(\.0)).count == ended.count else {
             throw .badArgument("a compaction replaces each layout once")
         }
-        for use in retiring.flatMap({ uses(of: $0) }) where !replaced.contains(use.upload) {
-            guard manifests[use.upload]?.owner == .releasing else { throw .compactionOutdated }
+        let plan = try planRelayering(layers, flat: replacements.map { ($0.old, $0.new.upload) })
+        for user in Set(retiring.flatMap { uses(of: $0).map(\.upload) }).subtracting(replaced) {
+            guard isUnused(user, after: plan) else { throw .compactionOutdated }
         }
+        // Uploads that end in one command end in the order of their IDs, as after a restart.
+        for (id, shardCount) in ended.sorted(by: <) {
+            truncate(id, to: shardCount)
+            end(id, .completed(at: logTime))
+        }
+        apply(plan)
         for (old, new) in replacements {
-            truncate(new.upload, to: new.shardCount)
-            end(new.upload, .completed(at: logTime))
             replaceLayout(old, with: new)
             _ = releaseManifest(old)
         }
+        for item in layers {
+            manifests[item.upload]?.indexRoot = item.root
+            _ = releaseManifest(item.upload)
+        }
         return .done
+    }
+
+    private func isUnused(_ layer: UploadID, after plan: Relayering) -> Bool {
+        guard let manifest = manifests[layer], manifest.owner != .releasing else { return true }
+        return manifest.owner == .base && !manifest.stacks.isEmpty && !isBase(layer)
+            && manifest.stacks.ids.allSatisfy { plan.layers(of: $0)?.contains(layer) == false }
     }
 
     private func replacement(
@@ -56,7 +72,7 @@ extension PinsetState {
         let options = try openRecord(item.upload, for: .compaction).options
         guard let old = options.base, !isBase(old), let pin = savedPin(using: old)?.record,
             pin.options.policy == options.policy,
-            var layout = pin.layouts.first(where: { $0.upload == old })
+            var layout = pin.layouts.first(where: { $0.upload == old }), layout.layers.isEmpty
         else { throw .compactionOutdated }
         guard item.shardCount >= 1 else { throw .badArgument("a compacted layout needs a shard") }
         let content = try completeContent(item.upload, shardCount: item.shardCount)
@@ -70,7 +86,7 @@ extension PinsetState {
         return (old, layout)
     }
 
-    private mutating func replaceLayout(_ old: UploadID, with new: ShardLayout) {
+    mutating func replaceLayout(_ old: UploadID, with new: ShardLayout) {
         guard let pin = savedPin(using: old) else { return }
         var record = pin.record
         if record.upload == old {

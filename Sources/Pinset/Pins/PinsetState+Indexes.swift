@@ -60,7 +60,7 @@ extension PinsetState {
         _ = try completeContent(index.upload, shardCount: shardCount)
         truncate(index.upload, to: shardCount)
         discardIndex(of: layout)
-        assign(index.upload, to: .layout(layout), data.policy.forIndex)
+        assign(index.upload, to: .layout(layout), data.combinedPolicy.forIndex)
         setIndex(index, of: layout)
         end(index.upload, .completed(at: logTime))
         return .done
@@ -74,11 +74,17 @@ extension PinsetState {
 
     mutating func updateIndexNeed(of id: UploadID, root: CID?) {
         unindexedLayouts.remove(id)
-        guard indexes[id] == nil, let root, let pin = roots[root],
-            let layout = pin.layouts.first(where: { $0.upload == id })
-        else { return }
+        guard indexes[id] == nil, let manifest = manifests[id] else { return }
         // Another root's policy may have encoded the only shard of a small replicated root.
         let isCoded = shard(ofUpload: id, number: 0)?.codings.isEmpty == false
+        // The small writes of a draft are merged soon, and are scanned until then.
+        let isLarge = isCoded || manifest.sealedCount > 1 || manifest.blockCount > 256
+        if manifest.stacks.contains(.pinned) || manifest.stacks.contains(.draft) && isLarge {
+            return unindexedLayouts.insert(id)
+        }
+        guard let root, let pin = roots[root],
+            let layout = pin.layouts.first(where: { $0.upload == id })
+        else { return }
         let isNeeded = Self.needsIndex(
             shardCount: layout.shardCount, blockCount: layout.blockCount, policy: pin.options.policy
         )
@@ -89,7 +95,7 @@ extension PinsetState {
         indexes[layout] = index
         dirty.indexes.append(layout)
         effects.changes.layouts.insert(layout)
-        updateIndexNeed(of: layout, root: manifests[layout]?.root)
+        refreshDerived(ofLayer: layout)
         if let root = manifests[layout]?.root { updateOverheads(ofRoot: root) }
     }
 
@@ -102,7 +108,7 @@ extension PinsetState {
 
     private func pinnedLayouts(_ ids: Set<UploadID>) -> [RootLayout] {
         ids.sorted().compactMap { id -> RootLayout? in
-            guard case .pin(let root, _) = manifests[id]?.owner else { return nil }
+            guard manifests[id]?.isPinned == true, let root = layer(id)?.root else { return nil }
             return RootLayout(root: root, layout: id)
         }
     }

@@ -11,8 +11,7 @@ extension PinsetState {
     package func shards(
         ofUpload upload: UploadID, from number: Int = 0, limit: Int = .max
     ) -> [ShardRecord] {
-        let entries = (manifests[upload]?.entries ?? []).dropFirst(number).prefix(limit)
-        return entries.compactMap { entry in entry.shard.flatMap { shards[$0] } }
+        shardCIDs(ofUpload: upload, from: number, limit: limit).compactMap { shards[$0] }
     }
 
     package func shard(ofUpload upload: UploadID, number: Int) -> ShardRecord? {
@@ -20,7 +19,12 @@ extension PinsetState {
     }
 
     package func shardCIDs(ofUpload upload: UploadID) -> [CID] {
-        manifests[upload]?.entries.compactMap(\.shard) ?? []
+        shardCIDs(ofUpload: upload, from: 0, limit: .max)
+    }
+
+    func shardCIDs(ofUpload id: UploadID, from number: Int, limit: Int) -> [CID] {
+        shardCIDs(
+            in: layers(of: id), skipping: stacks[id]?.repeated ?? [:], from: number, limit: limit)
     }
 
     /// The shards of a root, followed by those retained for unreachable CAR blocks; `nil` if the
@@ -48,13 +52,13 @@ extension PinsetState {
     /// Applies the policy and quota of a pinned or restorable root to its shards and indexes.
     mutating func attachLayouts(of root: RootRecord, isPinned: Bool) {
         effects.changes.add(root)
-        let policy = root.options.policy
         for layout in root.layouts {
-            assign(
-                layout.upload, to: root.manifestOwner(of: layout, isPinned: isPinned), policy,
-                claimPolicies: root.claimPolicies)
-            if let index = indexes[layout.upload] {
-                assign(index.upload, to: .layout(layout.upload), policy.forIndex)
+            if let stack = root.stack(of: layout, isPinned: isPinned) {
+                setStack(stack, for: layout.upload)
+            } else {
+                assign(
+                    layout.upload, to: root.manifestOwner(of: layout, isPinned: isPinned),
+                    root.options.policy, claimPolicies: root.claimPolicies)
             }
         }
         regroup()

@@ -71,8 +71,12 @@ extension PinsetState {
         for parent in rootsOfClusterDAG[cid] ?? [] {
             if let root = roots[parent] { found.append(pin(of: root, at: 1)) }
         }
-        let uses = (shards[cid]?.uses ?? []).compactMap { use in
-            rootOfUpload(use.upload).map { (root: $0, number: use.number) }
+        let uses = (shards[cid]?.uses ?? []).flatMap { use in
+            holders(ofLayer: use.upload).compactMap { id -> (root: RootRecord, number: Int)? in
+                let number = stacks[id].map { position(of: use, in: $0) } ?? use.number
+                guard let root = rootOfUpload(id), let number else { return nil }
+                return (root, number)
+            }
         }
         for use in uses.sorted(by: { ($0.root.root, $0.number) < ($1.root.root, $1.number) }) {
             found.append(pin(of: use.root, at: use.number + 2))
@@ -152,7 +156,7 @@ extension PinsetState {
 
     /// The root that an upload's shards belong to, if it committed and its root still has them.
     package func rootOfUpload(_ id: UploadID) -> RootRecord? {
-        guard let cid = manifests[id]?.root, let root = roots[cid], root.upload == id else {
+        guard let cid = root(ofLayout: id), let root = roots[cid], root.upload == id else {
             return nil
         }
         return root

@@ -43,8 +43,8 @@ extension PinsetState {
         _ = take(pin.root)
         roots[pin.root] = pin
         dirty.roots.append(pin.root)
-        addToIndexes(pin)
         attachLayouts(of: pin, isPinned: true)
+        addToIndexes(pin)
     }
 
     /// Makes a root invisible.
@@ -93,14 +93,17 @@ extension PinsetState {
 
     private func distinctShardCount(of root: RootRecord) -> Int {
         let layouts = root.permanentLayouts
-        if layouts.count == 1 { return manifests[root.upload]?.entries.count ?? 0 }
+        if layouts.count == 1 {
+            return root.layers.isEmpty
+                ? manifests[root.upload]?.entries.count ?? 0 : root.shardCount
+        }
         return Set(layouts.flatMap { shardCIDs(ofUpload: $0.upload) }).count
     }
 
     private mutating func removeFromIndexes(_ root: RootRecord) {
         rootIndex.remove(root, shardCount: distinctShardCount(of: root))
         updateOverheads(ofRoot: root.root)
-        for upload in root.uploads { unindexedLayouts.remove(upload) }
+        for upload in root.uploads { updateIndexNeed(of: upload, root: nil) }
         let others = (rootsOfClusterDAG[root.clusterDAG] ?? []).filter { $0 != root.root }
         rootsOfClusterDAG[root.clusterDAG] = others.isEmpty ? nil : others
         if others.isEmpty { clusterDAGLeaves[root.clusterDAG] = nil }

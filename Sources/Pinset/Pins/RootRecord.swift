@@ -39,6 +39,9 @@ package struct RootRecord: Equatable, Sendable {
     /// Both are set from cluster version 3 on.
     var summary: ClaimSummary?
     var layoutClaims: LayoutClaims?
+    /// See `ShardLayout`.
+    package var layers: [UploadID] = []
+    package var lineage: DatasetID?
 
     var claimPolicies: [AllocationPolicy] { summary?.policies ?? [] }
 
@@ -70,6 +73,8 @@ package struct UploadCommit: Equatable, Sendable {
     package var liveByteCount: Int?
     /// The number of files, for display; `nil` before cluster version 2.
     package var fileCount: Int?
+    /// The cluster DAG and the shard count above describe only the upload's own shards.
+    package var composition: Composition?
 
     package init(root: CID, clusterDAG: CID, shardCount: Int, contentByteCount: Int) {
         self.root = root

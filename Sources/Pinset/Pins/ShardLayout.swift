@@ -18,6 +18,11 @@ package struct ShardLayout: Equatable, Sendable {
     package var liveByteCount: Int?
     /// Replaces `chargedToken` from cluster version 3 on.
     var claims: LayoutClaims?
+    /// The layers of a stack, oldest first; empty for a flat layout. A stack's `liveByteCount` is an
+    /// estimate.
+    package var layers: [UploadID] = []
+    /// The dataset whose earlier versions the layers of a stack may hold.
+    package var lineage: DatasetID?
 
     /// Whether the current layout can take the place of this one for every claim.
     var isDispensable: Bool {
@@ -67,7 +72,8 @@ extension RootRecord {
                 upload: upload, clusterDAG: clusterDAG, shardCount: shardCount,
                 blockCount: blockCount, payloadByteCount: payloadByteCount,
                 hasOnlyReachableBlocks: hasOnlyReachableBlocks, chargedToken: chargedToken,
-                liveByteCount: liveByteCount, claims: layoutClaims)
+                liveByteCount: liveByteCount, claims: layoutClaims, layers: layers, lineage: lineage
+            )
         }
         set {
             upload = newValue.upload
@@ -79,6 +85,8 @@ extension RootRecord {
             chargedToken = newValue.chargedToken
             liveByteCount = newValue.liveByteCount
             layoutClaims = newValue.claims
+            layers = newValue.layers
+            lineage = newValue.lineage
         }
     }
 

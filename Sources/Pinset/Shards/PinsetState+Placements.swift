@@ -80,13 +80,14 @@ extension PinsetState {
             if manifest.owner.wantsRepair { result.wantsRepair = true }
             if manifest.owner.isCommitted { result.isCommitted = true }
             if case .upload = manifest.owner { result.isInOpenUpload = true }
-            if case .pin(_, let owners) = manifest.owner {
+            if manifest.isPinned {
                 result.isPinned = true
-                result.chargedTokens.formUnion(owners)
+                result.chargedTokens.formUnion(manifest.chargedOwners)
             }
-            guard let root = manifest.root else { continue }
-            if let previousRoot, previousRoot != root { result.isShared = true }
-            previousRoot = root
+            for root in roots(ofLayer: use.upload, limit: 2) {
+                if let previousRoot, previousRoot != root { result.isShared = true }
+                previousRoot = root
+            }
         }
         return result
     }
@@ -102,6 +103,13 @@ extension PinsetState {
 
     /// The shards of a manifest, one by one or by group, whichever is shorter.
     func samples(ofUpload id: UploadID) -> [ShardSample] {
+        if let stack = stacks[id] {
+            return stack.layers.flatMap { layer -> [ShardSample] in
+                guard stack.repeated[layer] != nil else { return samples(ofUpload: layer) }
+                return shardCIDs(in: [layer], skipping: stack.repeated, from: 0, limit: .max)
+                    .compactMap { shards[$0] }.map { ShardSample($0) }
+            }
+        }
         guard ungrouped.isEmpty, manifests[id]?.entries.count ?? 0 > placements.groupCount else {
             return shards(ofUpload: id).map { ShardSample($0) }
         }
@@ -139,7 +147,7 @@ extension PinsetState {
 
     /// The pinned and restorable roots with a shard in one of the groups.
     func roots(in groups: [PlacementGroup]) -> Set<CID> {
-        Set(groups.flatMap { $0.uses.keys.compactMap { manifests[$0]?.root } })
+        Set(Set(groups.flatMap(\.uses.keys)).flatMap { roots(ofLayer: $0) })
     }
 
     func groupsNeedingAttention(lost: Set<PeerID>) -> [PlacementGroup] {

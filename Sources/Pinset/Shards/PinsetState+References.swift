@@ -16,9 +16,9 @@ extension PinsetState {
         shards[shards[cid]?.fragmentOf?.shard ?? cid]?.uses ?? []
     }
 
-    /// Whether an open upload has this layout as its base.
-    func isReferenced(_ layout: UploadID) -> Bool {
-        openUploads.contains { uploads[$0]?.options.base == layout }
+    /// Whether a stack lists this layer or an open upload holds it.
+    func isReferenced(_ layer: UploadID) -> Bool {
+        isInStack(layer) || openUploads.contains { uploads[$0]?.holds(layer) == true }
     }
 
     func strictestRedundancy(of shard: ShardRecord) -> Redundancy {
@@ -53,9 +53,8 @@ extension PinsetState {
     mutating func addUse(_ use: ShardUse, of cid: CID) {
         ungroup(cid)
         shards[cid]?.uses.append(use)
-        let payload = shards[cid]?.description.payloadByteCount ?? 0
         manifests[use.upload]?.set(.sealed(cid), at: use.number)
-        manifests[use.upload]?.payloadByteCount += Int128(payload)
+        if let shard = shards[cid]?.description { manifests[use.upload]?.count(shard, times: 1) }
         dirty.entries.append(use)
         updateRedundancy(of: cid)
     }
@@ -71,23 +70,35 @@ extension PinsetState {
         manifests[id]?.owner = owner
         manifests[id]?.policy = policy
         manifests[id]?.claimPolicies = claimPolicies
-        for case .sealed(let cid) in old.entries {
+        refreshShards(of: id, keepsPolicies: manifests[id]?.policies == old.policies)
+        if !old.stacks.isEmpty { refreshDerived(ofLayer: id) }
+    }
+
+    /// Applies the users of a manifest to its shards and its index.
+    mutating func refreshShards(of id: UploadID, keepsPolicies: Bool) {
+        guard let manifest = manifests[id] else { return }
+        for case .sealed(let cid) in manifest.entries {
             ungroup(cid)
             if !keepsPolicies { updateRedundancy(of: cid) }
         }
+        if let index = indexes[id] {
+            assign(index.upload, to: .layout(id), manifest.combinedPolicy.forIndex)
+        }
     }
 
-    /// Releases the reservations, shards and index of a manifest, unless it is an upload's base.
+    /// Releases the reservations, shards and index of a manifest, unless it is referenced.
+    /// For a stack, this releases the layers that nothing else needs.
     /// References beyond this command's budget are left to `releaseShards`.
     ///
     /// - Returns: The shards that were deleted, and the size of their files.
     mutating func releaseManifest(_ id: UploadID) -> (shardCount: Int, byteCount: Int) {
-        guard let count = manifests[id]?.entries.count else { return (0, 0) }
+        guard let count = manifests[id]?.entries.count else { return setStack(nil, for: id) }
         effects.changes.layouts.insert(id)
         for number in manifests[id]?.reservedNumbers.sorted() ?? [] {
             cancelReservation(id, number)
         }
         if isReferenced(id) {
+            if hasClaims, let root = manifests[id]?.root { manifests[id]?.indexRoot = root }
             detach(id, as: .base)
             return (0, 0)
         }
@@ -102,6 +113,7 @@ extension PinsetState {
         }
         truncate(id, to: start)
         discardIndex(of: id)
+        fullLeaves[id] = nil
         if start > 0 {
             detach(id, as: .releasing)
         } else {
@@ -147,7 +159,7 @@ extension PinsetState {
         ungroup(cid)
         shards[cid]?.uses.removeAll { $0 == use }
         guard let shard = shards[cid] else { return nil }
-        manifests[use.upload]?.payloadByteCount -= Int128(shard.description.payloadByteCount)
+        manifests[use.upload]?.count(shard.description, times: -1)
         if shard.uses.isEmpty { return deleteShard(shard) }
         updateRedundancy(of: cid)
         return nil

@@ -1,8 +1,8 @@
 import Multiformats
 import ShardPlanner
 
-/// The shards of an upload, a layout or an index, numbered without gaps.
-struct Manifest: Equatable, Sendable {
+/// The shards of an upload, a layer or an index, numbered without gaps.
+struct Manifest: Sendable {
     enum Entry: Equatable, Sendable {
         /// Indirect, so that this large and short-lived case does not widen sealed entries.
         indirect case reserved(Reservation)
@@ -20,7 +20,7 @@ struct Manifest: Equatable, Sendable {
         case removedPin(CID)
         /// The manifest is the index of this layout or open upload.
         case layout(UploadID)
-        /// The pin is gone, but an open upload may still reuse the shards.
+        /// Only stacks or open uploads do.
         case base
         /// Nothing does: `releaseShards` deletes the remaining entries.
         case releasing
@@ -42,6 +42,10 @@ struct Manifest: Equatable, Sendable {
     let isIndex: Bool
     /// The block bytes of the sealed shards.
     var payloadByteCount: Int128 = 0
+    var blockCount: Int128 = 0
+    var stacks = StackUses()
+    /// The root in the header of the index, for a layer that is not a flat layout.
+    var indexRoot: CID?
     private(set) var entries: [Entry] = []
     private(set) var reservedNumbers: Set<Int> = []
 
@@ -53,7 +57,7 @@ struct Manifest: Equatable, Sendable {
 
     init(opening options: UploadOptions) {
         // An upload without a shard limit ends right after its only shard is sealed.
-        let isLong = options.shardLimitByteCount != nil || options.base != nil
+        let isLong = options.shardLimitByteCount != nil || options.reusesShards
         self.init(
             policy: options.policy, owner: .upload(wantsRepair: isLong),
             isIndex: options.purpose == .index)
@@ -68,7 +72,23 @@ struct Manifest: Equatable, Sendable {
     }
 
     /// Every policy that the shards must satisfy.
-    var policies: [AllocationPolicy] { claimPolicies.isEmpty ? [policy] : claimPolicies }
+    var policies: [AllocationPolicy] {
+        if owner == .base, !stacks.isEmpty { return stacks.policies }
+        let own = claimPolicies.isEmpty ? [policy] : claimPolicies
+        return own + stacks.policies.filter { !own.contains($0) }
+    }
+
+    var combinedPolicy: AllocationPolicy { stacks.isEmpty ? policy : .combining(policies) }
+
+    /// Whether a pinned root or a draft has the shards.
+    var isPinned: Bool {
+        if case .pin = owner { true } else { stacks.contains(.pinned) || stacks.contains(.draft) }
+    }
+
+    /// The owners that pay for the shards as those of a flat layout.
+    var ownChargedOwners: [String] { if case .pin(_, let owners) = owner { owners } else { [] } }
+
+    var chargedOwners: Set<String> { stacks.chargedOwners.union(ownChargedOwners) }
 
     var sealedCount: Int { entries.count - reservedNumbers.count }
 
@@ -86,6 +106,11 @@ struct Manifest: Equatable, Sendable {
         } else {
             reservedNumbers.remove(number)
         }
+    }
+
+    mutating func count(_ shard: ShardDescription, times: Int128) {
+        payloadByteCount += times * Int128(shard.payloadByteCount)
+        blockCount += times * Int128(shard.blockCount)
     }
 
     mutating func popLast() -> Entry? {

@@ -3,9 +3,25 @@ import ShardPlanner
 
 /// Uploads that reuse the shards of a base (RFC 0020).
 extension PinsetState {
-    /// Whether a client's open upload has this layout as its base.
-    package func isBase(_ layout: UploadID) -> Bool {
-        allOpenUploads.contains { $0.options.base == layout && $0.options.purpose == .content }
+    /// Whether a client's open upload holds this layout, draft write or layer.
+    package func isBase(_ id: UploadID) -> Bool {
+        openUploads.contains { open in
+            guard let upload = uploads[open], upload.options.purpose == .content else {
+                return false
+            }
+            return upload.options.base == id || upload.options.sources.contains(id)
+                || upload.holds(id)
+        }
+    }
+
+    func checkSources(_ sources: [UploadID]) throws(Refusal) {
+        guard sources.count <= Self.sourceLimit, Set(sources).count == sources.count else {
+            throw .badArgument("an upload has at most \(Self.sourceLimit) distinct sources")
+        }
+        for id in sources where !canBeBase(id) && stacks[id] == nil && manifests[id]?.owner != .base
+        {
+            throw .baseUnavailable(id)
+        }
     }
 
     /// An open upload qualifies, so that the other roots of its CAR can share its shards.
@@ -21,17 +37,18 @@ extension PinsetState {
         ofLayout layout: UploadID, offline: Set<PeerID>? = nil
     ) -> [Int] {
         let offline = offline ?? downPeers
-        let entries = manifests[layout]?.entries ?? []
-        return entries.indices.filter { number in
-            guard let cid = entries[number].shard, let shard = shards[cid] else { return false }
-            return strength(of: shard, offline: offline) > 0
-                && files(of: shard).allSatisfy { $0.copies.allSatisfy(\.isGood) }
-        }
+        let all = shards(ofUpload: layout)
+        return all.indices.filter { isReusable(all[$0], offline: offline) }
+    }
+
+    func isReusable(_ shard: ShardRecord, offline: Set<PeerID>) -> Bool {
+        strength(of: shard, offline: offline) > 0
+            && files(of: shard).allSatisfy { $0.copies.allSatisfy(\.isGood) }
     }
 
     /// The shards that repair must strengthen before an upload can commit.
     package func shardCountBelowRedundancy(of id: UploadID) -> Int {
-        guard let policy = manifests[id]?.policy else { return 0 }
+        guard let policy = manifests[id]?.combinedPolicy ?? holder(id)?.policy else { return 0 }
         var (required, ignored) = (policy.redundancy.requiredStrength, Set<PeerID>())
         if policy.isEverywhere {
             // The same peers that receive the upload's new shards.
@@ -46,8 +63,9 @@ extension PinsetState {
     mutating func reuseShards(_ id: UploadID, from start: Int, _ cids: [CID]) throws(Refusal)
         -> Outcome
     {
-        let options = try openRecord(id).options
-        guard let base = options.base, options.purpose != .index else {
+        let upload = try openRecord(id)
+        let options = upload.options
+        guard options.reusesShards, options.purpose != .index else {
             throw .wrongPurpose(of: id)
         }
         guard start >= 0, cids.count <= Self.sliceLimit, Set(cids).count == cids.count else {
@@ -62,8 +80,8 @@ extension PinsetState {
             throw .shardNumber(given: start, expected: count)
         }
         // The layouts of one compaction share its new shards, which are in no base.
-        let source = options.purpose == .compaction ? nil : base
-        for cid in cids { try checkReuse(of: cid, from: source, by: id) }
+        let layers = options.purpose == .compaction ? nil : Set(upload.heldLayers)
+        for cid in cids { try checkReuse(of: cid, from: layers, by: id) }
         truncate(id, to: start)
         for (offset, cid) in cids.enumerated() {
             addUse(ShardUse(upload: id, number: start + offset), of: cid)
@@ -71,9 +89,11 @@ extension PinsetState {
         return .done
     }
 
-    private func checkReuse(of cid: CID, from source: UploadID?, by id: UploadID) throws(Refusal) {
+    private func checkReuse(of cid: CID, from layers: Set<UploadID>?, by id: UploadID)
+        throws(Refusal)
+    {
         guard let shard = shards[cid], strength(of: shard) > 0,
-            shard.uses.contains(where: { source == nil || $0.upload == source })
+            shard.uses.contains(where: { layers?.contains($0.upload) ?? true })
         else { throw .shardNotReusable(cid) }
         if let use = shard.uses.first(where: { $0.upload == id }) {
             throw .shardInUpload(cid, number: use.number)

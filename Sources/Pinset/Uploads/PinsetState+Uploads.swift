@@ -7,7 +7,7 @@ extension PinsetState {
     package static let forgetLimit = 10_000
 
     mutating func openUpload(_ id: UploadID, _ options: UploadOptions) throws(Refusal) -> Outcome {
-        guard uploads[id] == nil, manifests[id] == nil else { throw .uploadExists(id) }
+        guard uploads[id] == nil, !isInUse(id) else { throw .uploadExists(id) }
         try checkMember(options.coordinator)
         // Indexes and compaction inherit a pin's allocations, which may name a removed peer.
         if clusterVersion < 3 || options.purpose == .content {
@@ -18,6 +18,7 @@ extension PinsetState {
         }
         if case .repair = options.purpose { throw .wrongPurpose(of: id) }
         if let base = options.base, !canBeBase(base) { throw .baseUnavailable(base) }
+        try checkSources(options.sources)
         try checkHosts(for: options.policy)
         try checkRequest(of: options)
         if let expected = options.expectedByteCount, expected >= 1 {
@@ -30,8 +31,11 @@ extension PinsetState {
     }
 
     mutating func insertUpload(_ id: UploadID, _ options: UploadOptions) {
-        uploads[id] = UploadRecord(
+        var upload = UploadRecord(
             id: id, options: options, openedAt: logTime, openedIndex: appliedIndex)
+        upload.stackedBaseLayers = options.base.flatMap { stacks[$0]?.layers } ?? []
+        upload.sourceLayers = options.sources.flatMap(layers(of:))
+        uploads[id] = upload
         manifests[id] = Manifest(opening: options)
         openUploads.insert(id)
         dirty.uploads.append(id)
@@ -69,21 +73,24 @@ extension PinsetState {
             throw .badArgument("the counts of a commit are not negative")
         }
         // Without a shard there is no block: only a root that carries its content can do without.
-        guard commit.shardCount >= 1 || commit.root.isIdentity else {
+        let sharesLayers = commit.composition?.sharesLayers == true
+        guard commit.shardCount >= 1 || commit.root.isIdentity || sharesLayers else {
             throw .badArgument("root \(commit.root) needs at least one shard")
         }
         let content = try completeContent(id, shardCount: commit.shardCount)
         try checkClusterDAG(of: id, commit.clusterDAG)
         let liveByteCount = min(commit.liveByteCount ?? .max, content.payloadByteCount)
-        return RootRecord(
+        var root = RootRecord(
             root: commit.root, options: upload.options.pinned(at: logTime),
             clusterDAG: commit.clusterDAG, upload: id,
             shardCount: commit.shardCount, blockCount: content.blockCount,
             payloadByteCount: content.payloadByteCount,
             contentByteCount: commit.contentByteCount, pinnedAt: logTime,
             hasOnlyReachableBlocks: commit.intent?.hasOnlyReachableBlocks ?? false,
-            liveByteCount: upload.options.base == nil ? nil : liveByteCount,
+            liveByteCount: upload.options.reusesShards ? liveByteCount : nil,
             fileCount: commit.fileCount)
+        try compose(&root, of: upload, commit)
+        return root
     }
 
     @discardableResult
@@ -145,8 +152,11 @@ extension PinsetState {
         endedUploads.append(id)
         dirty.uploads.append(id)
         effects.changes.endedUploads.insert(id)
-        if let base = uploads[id]?.options.base, manifests[base]?.owner == .base {
-            _ = releaseManifest(base)
+        let held = uploads[id]?.heldLayers ?? []
+        uploads[id]?.stackedBaseLayers = []
+        uploads[id]?.sourceLayers = []
+        for layer in held where manifests[layer]?.owner == .base && !isInStack(layer) {
+            _ = releaseManifest(layer)
         }
     }
 

@@ -80,6 +80,8 @@ package struct UploadOptions: Equatable, Sendable {
     package var purpose = UploadPurpose.content
     /// The layout whose shards the upload may reuse. It is kept until the upload ends.
     package var base: UploadID?
+    /// Further layouts, draft writes, layers or open uploads, kept likewise. Needs cluster version 3.
+    package var sources: [UploadID] = []
     /// `nil` before cluster version 3, and once the upload has become a claim.
     package var request: ClaimRequest?
 
@@ -101,10 +103,13 @@ package struct UploadOptions: Equatable, Sendable {
         self.expectedByteCount = expectedByteCount
     }
 
+    var reusesShards: Bool { base != nil || !sources.isEmpty }
+
     /// What holds for a pin that begins at a time.
     package func pinned(at start: LogTime) -> UploadOptions {
         var options = self
         options.base = nil
+        options.sources = []
         options.request = nil
         guard let lifetime else { return options }
         options.lifetime = nil
@@ -142,7 +147,24 @@ package struct UploadRecord: Equatable, Sendable {
     /// Set by the commit, from cluster version 3 on.
     package var result: ClaimResult?
 
+    /// The layers that the base had when the upload opened, if it was a stack.
+    var stackedBaseLayers: [UploadID] = []
+    /// The layers that the sources had when the upload opened. Both are empty once it has ended.
+    var sourceLayers: [UploadID] = []
+
     package var isOpen: Bool { phase == .open }
+
+    /// The layers that the base had when the upload opened.
+    package var baseLayers: [UploadID] {
+        stackedBaseLayers.isEmpty ? options.base.map { [$0] } ?? [] : stackedBaseLayers
+    }
+
+    /// The layers of the base and the sources. They stay for as long as the upload is open.
+    package var heldLayers: [UploadID] { (baseLayers + sourceLayers).withoutRepeats }
+
+    func holds(_ layer: UploadID) -> Bool {
+        baseLayers.contains(layer) || sourceLayers.contains(layer)
+    }
 
     /// Version 1 records a successful repair as an abort with this reason.
     package static let copyIsMade = "the copy is made"

@@ -1,0 +1,99 @@
+import Multiformats
+import ShardPlanner
+
+/// Identifies a draft across renames and transfers of its dataset.
+package struct DraftID: Hashable, Comparable, Sendable {
+    package let dataset: DatasetID
+    package let name: String
+
+    package init(dataset: DatasetID, name: String) {
+        self.dataset = dataset
+        self.name = name
+    }
+
+    /// An internal draft is never committed or listed, and is deleted with its dataset.
+    package var isInternal: Bool { name.hasPrefix(".") }
+
+    package static func < (left: Self, right: Self) -> Bool {
+        (left.dataset, left.name) < (right.dataset, right.name)
+    }
+}
+
+/// Durable changes over the newest version of a dataset (RFC 0025).
+package struct Draft: Equatable, Sendable {
+    /// The most writes that wait for a merge.
+    package static let writeLimit = 1024
+
+    package var id: DraftID
+    package var createdAt: LogTime
+    /// The time of the last write.
+    package var updatedAt: LogTime
+    /// See `ClaimRequest`.
+    package var cidOptions: String?
+    /// Oldest first, and never empty. For one path, the later write wins.
+    package var writes: [DraftWrite]
+
+    package var isInternal: Bool { id.isInternal }
+
+    /// Draft names have the syntax of tags.
+    package static func isValidName(_ name: String) -> Bool { VersionTag.isValid(name) }
+}
+
+/// A sorted run of changes, and the layers that have all blocks below it.
+package struct DraftWrite: Equatable, Sendable {
+    /// A stack ID.
+    package var id: UploadID
+    package var run: CID
+    package var layers: [UploadID]
+    /// The log indexes of the first and the last write that were merged into this one, or its own.
+    package var firstSequence: Int
+    package var sequence: Int
+    package var changeCount: Int
+    /// The size of the files, for display.
+    package var byteCount: Int
+    package var policy: AllocationPolicy
+    package var shardLimitByteCount: Int?
+}
+
+/// What a writer has checked its changes against.
+package struct DraftPosition: Hashable, Sendable {
+    /// The number of the newest version, or 0.
+    package var version: Int
+    /// The sequence of the draft's last write, or 0.
+    package var sequence: Int
+
+    package init(version: Int, sequence: Int) {
+        self.version = version
+        self.sequence = sequence
+    }
+}
+
+/// Turns a sealed upload into a write.
+package struct DraftCommit: Equatable, Sendable {
+    package var upload: UploadID
+    /// Also the root in the header of the upload's index.
+    package var run: CID
+    package var shardCount: Int
+    package var changeCount: Int
+    package var byteCount: Int
+    package var absorbed: [SealedUpload]
+    /// Options that the request specified become the dataset's, as with an add.
+    package var intent: AddIntent?
+
+    package init(
+        upload: UploadID, run: CID, shardCount: Int, changeCount: Int, byteCount: Int,
+        absorbed: [SealedUpload] = [], intent: AddIntent? = nil
+    ) {
+        self.upload = upload
+        self.run = run
+        self.shardCount = shardCount
+        self.changeCount = changeCount
+        self.byteCount = byteCount
+        self.absorbed = absorbed
+        self.intent = intent
+    }
+
+    var sealedUploads: [SealedUpload] {
+        absorbed + [SealedUpload(upload: upload, root: run, shardCount: shardCount)]
+    }
+}

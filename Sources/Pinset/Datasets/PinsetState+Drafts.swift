@@ -1,0 +1,150 @@
+import Multiformats
+import ShardPlanner
+
+/// The queries and commands on drafts.
+extension PinsetState {
+    package func draft(_ id: DraftID) -> Draft? { catalog.drafts[id.dataset]?[id.name] }
+
+    /// Includes internal drafts. Ordered by name.
+    package func drafts(of dataset: DatasetID) -> [Draft] {
+        (catalog.drafts[dataset] ?? [:]).values.sorted { $0.id < $1.id }
+    }
+
+    package var allDrafts: [Draft] { catalog.drafts.keys.sorted().flatMap(drafts(of:)) }
+
+    package func draftPosition(of draft: String, dataset name: String, owner: String?)
+        -> DraftPosition
+    {
+        let id = dataset(named: name, owner: owner.map(currentOwner))?.id
+        return DraftPosition(
+            version: id.flatMap { version(.latest, of: $0) }?.version?.number ?? 0,
+            sequence: id.flatMap { catalog.drafts[$0]?[draft] }?.writes.last?.sequence ?? 0)
+    }
+
+    mutating func writeDraft(_ commit: DraftCommit, after position: DraftPosition?) throws(Refusal)
+    {
+        let upload = try openRecord(commit.upload, for: .content)
+        let options = upload.options
+        guard let request = options.request, let name = request.draft, !request.commitsDraft else {
+            throw .wrongPurpose(of: upload.id)
+        }
+        try checkRequest(of: options)
+        var write = try planWrite(commit, of: upload)
+        if let position,
+            position != draftPosition(of: name, dataset: options.name, owner: options.owner)
+        {
+            throw .catalog(.draftChanged)
+        }
+        var dataset = datasetToWrite(named: options.name, owner: options.owner)
+        let id = DraftID(dataset: dataset.id, name: name)
+        var draft =
+            draft(id)
+            ?? Draft(
+                id: id, createdAt: logTime, updatedAt: logTime, cidOptions: request.cidOptions,
+                writes: [])
+        guard draft.writes.count < Draft.writeLimit else { throw .catalog(.draftFull(name)) }
+        guard draft.isInternal || draft.cidOptions == request.cidOptions else {
+            throw .catalog(.cidOptionsDiffer(draft: name, expected: draft.cidOptions ?? ""))
+        }
+        write.policy = dataset.policy.applied(to: options, request, intent: commit.intent)
+        dataset.policy.adopt(options, request, intent: commit.intent, given: options)
+        saveIfChanged(dataset)
+        draft.updatedAt = logTime
+        draft.writes.append(write)
+        complete(commit.sealedUploads, into: (write.id, stack(of: write, in: id))) { [logTime] in
+            .committed(root: $0.root, at: logTime)
+        }
+        save(draft)
+    }
+
+    mutating func mergeDraft(_ id: DraftID, _ commit: DraftCommit) throws(Refusal) {
+        let upload = try openRecord(commit.upload, for: .compaction)
+        var write = try planWrite(commit, of: upload)
+        let sources = upload.options.sources
+        let committing = allOpenUploads.filter { $0.options.request?.commitsDraft == true }
+        guard var draft = draft(id), commit.absorbed.isEmpty,
+            let start = draft.writes.firstIndex(where: { $0.id == sources.first }),
+            draft.writes[start...].prefix(sources.count).map(\.id) == sources,
+            Set(committing.flatMap(\.options.sources)).isDisjoint(with: sources)
+        else { throw .catalog(.draftChanged) }
+        let replaced = draft.writes[start..<start + sources.count]
+        write.firstSequence = replaced.first?.firstSequence ?? write.sequence
+        write.sequence = replaced.last?.sequence ?? write.sequence
+        write.policy = .combining(replaced.map(\.policy))
+        draft.writes.replaceSubrange(replaced.indices, with: [write])
+        complete(commit.sealedUploads, into: (write.id, stack(of: write, in: id))) { [logTime] _ in
+            .completed(at: logTime)
+        }
+        save(draft)
+    }
+
+    mutating func discardDraft(_ id: DraftID, ifSequence sequence: Int?) throws(Refusal) {
+        guard var draft = draft(id), sequence == nil || sequence == draft.writes.last?.sequence
+        else { throw .catalog(.draftChanged) }
+        draft.writes = []
+        save(draft)
+    }
+
+    /// The writes that the commit of an upload removes from their draft.
+    func committedWrites(of upload: UploadRecord, besides absorbed: [SealedUpload]) throws(Refusal)
+        -> [DraftWrite]
+    {
+        guard upload.options.request?.commitsDraft == true else { return [] }
+        let sources = Set(upload.options.sources).subtracting(absorbed.map(\.upload))
+        let writes = draft(writtenWith: upload.options)?.writes.prefix(sources.count) ?? []
+        guard !writes.isEmpty, Set(writes.map(\.id)) == sources else {
+            throw .catalog(.draftChanged)
+        }
+        return Array(writes)
+    }
+
+    mutating func removeCommittedWrites(of options: UploadOptions) {
+        guard options.request?.commitsDraft == true, var draft = draft(writtenWith: options) else {
+            return
+        }
+        draft.writes.removeAll { options.sources.contains($0.id) }
+        save(draft)
+    }
+
+    /// Saves a draft and applies it to its layers. A draft without a write is deleted.
+    mutating func save(_ draft: Draft) {
+        let previous = self.draft(draft.id)?.writes.map(\.id) ?? []
+        catalog.save(draft)
+        effects.changes.drafts.insert(draft.id)
+        for write in draft.writes { setStack(stack(of: write, in: draft.id), for: write.id) }
+        let current = Set(draft.writes.map(\.id))
+        for id in previous where !current.contains(id) { setStack(nil, for: id) }
+    }
+
+    func stack(of write: DraftWrite, in id: DraftID) -> LayerStack {
+        let owners = dataset(id.dataset)?.owner.map { [$0] } ?? []
+        return LayerStack(
+            layers: write.layers, root: write.run, draft: id,
+            terms: StackTerms(kind: .draft, policies: [write.policy], chargedOwners: owners))
+    }
+
+    private func draft(writtenWith options: UploadOptions) -> Draft? {
+        guard let name = options.request?.draft,
+            let dataset = dataset(named: options.name, owner: options.owner)
+        else { return nil }
+        return draft(DraftID(dataset: dataset.id, name: name))
+    }
+
+    private func planWrite(_ commit: DraftCommit, of upload: UploadRecord) throws(Refusal)
+        -> DraftWrite
+    {
+        guard commit.shardCount >= 1, commit.changeCount >= 0, commit.byteCount >= 0,
+            !isInUse(upload.id.stackID)
+        else { throw .badArgument("a write to a draft needs a shard, and counts from 0 up") }
+        _ = try completeContent(upload.id, shardCount: commit.shardCount)
+        try check(commit.absorbed, absorbedBy: upload)
+        let layers = Self.layers(of: commit.sealedUploads)
+        try checkStack(layers)
+        let sequence = Int(clamping: appliedIndex.rawValue)
+        return DraftWrite(
+            id: upload.id.stackID, run: commit.run, layers: layers,
+            firstSequence: sequence, sequence: sequence, changeCount: commit.changeCount,
+            byteCount: commit.byteCount, policy: upload.options.policy,
+            shardLimitByteCount: upload.options.shardLimitByteCount)
+    }
+}
