@@ -61,6 +61,7 @@ struct DatasetCluster {
         let restored = try PinsetState(rows: rows.values)
         #expect(restored.digest() == state.digest())
         #expect(restored.manifests == state.manifests)
+        #expect(restored.charge(ofOwner: "alice") == state.charge(ofOwner: "alice"))
         #expect(restored.placements.hasSameContent(as: state.placements))
         #expect(restored.layoutsNeedingIndex(limit: .max) == state.layoutsNeedingIndex(limit: .max))
         #expect(restored.layoutsWithDeadBlocks == state.layoutsWithDeadBlocks)

@@ -26,7 +26,7 @@ struct StackTerms: Equatable, Sendable {
 }
 
 /// The stacks that list a layer. Their terms are counted, because most stacks have the same ones.
-struct StackUses: Sendable {
+struct StackUses: Equatable, Sendable {
     private(set) var ids: Set<UploadID> = []
     /// Distinct, in an order that does not depend on history.
     private(set) var policies: [AllocationPolicy] = []
@@ -34,6 +34,11 @@ struct StackUses: Sendable {
 
     var isEmpty: Bool { ids.isEmpty }
     var chargedOwners: Set<String> { Set(counts.flatMap(\.terms.chargedOwners)) }
+
+    static func == (left: Self, right: Self) -> Bool {
+        left.ids == right.ids && left.counts.count == right.counts.count
+            && left.counts.allSatisfy { own in right.counts.contains { $0 == own } }
+    }
 
     func contains(_ kind: StackTerms.Kind) -> Bool { counts.contains { $0.terms.kind == kind } }
 

@@ -2,7 +2,7 @@ import Multiformats
 import ShardPlanner
 
 /// The shards of an upload, a layer or an index, numbered without gaps.
-struct Manifest: Sendable {
+struct Manifest: Equatable, Sendable {
     enum Entry: Equatable, Sendable {
         /// Indirect, so that this large and short-lived case does not widen sealed entries.
         indirect case reserved(Reservation)
