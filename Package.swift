@@ -144,9 +144,21 @@ let package = Package(
         .target(
             name: "WebAssets", resources: [.embedInCode("Description"), .embedInCode("WebUI")]),
         .target(
+            name: "EditService",
+            dependencies: [
+                "AsyncSupport", "Chunker", "ClusterCore", "DatasetIndex", "ImportPipeline",
+                "Importer",
+                "IngestAPI", "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "ShardPlanner",
+                "ShardReading", "ShardStorage", "Spill",
+                .product(name: "CoreMetrics", package: "swift-metrics"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+            ]),
+        .target(
             name: "UploadService",
             dependencies: [
-                "AsyncSupport", "CZlib", "ClusterCore", "DatasetIndex", "ErasureCoding",
+                "AsyncSupport", "CZlib", "ClusterCore", "DatasetIndex", "EditService",
+                "ErasureCoding",
                 "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "Pinset",
                 "PosixIO", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
@@ -156,7 +168,8 @@ let package = Package(
         .target(
             name: "IngestServer",
             dependencies: [
-                "AsyncSupport", "CZlib", "ClusterCore", "ErasureCoding", "EtcdSupervisor",
+                "AsyncSupport", "CZlib", "ClusterCore", "EditService", "ErasureCoding",
+                "EtcdSupervisor",
                 "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PeerRuntime",
                 "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog", "ShardPlanner",
                 "ShardReading", "ShardStorage", "Spill", "Telemetry", "UploadService", "WebAssets",
@@ -201,7 +214,8 @@ let package = Package(
         .executableTarget(
             name: "ingestd",
             dependencies: [
-                "AsyncSupport", "CShims", "ClusterCore", "ErasureCoding", "EtcdClient",
+                "AsyncSupport", "CShims", "ClusterCore", "EditService", "ErasureCoding",
+                "EtcdClient",
                 "EtcdSupervisor", "ImportPipeline", "IngestAPI", "IngestServer", "Multiformats",
                 "PeerRuntime", "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog",
                 "ShardPlanner", "ShardReading", "ShardStorage", "Spill", "Telemetry",
@@ -328,7 +342,8 @@ let package = Package(
         .testTarget(
             name: "ingestdTests",
             dependencies: [
-                "ClusterCore", "EtcdClient", "EtcdSupervisor", "Importer", "IngestAPI",
+                "ClusterCore", "EditService", "EtcdClient", "EtcdSupervisor", "Importer",
+                "IngestAPI",
                 "IngestServer", "Multiformats", "Pinset", "ShardReading", "Spill", "UploadService",
                 "ingestd",
                 .product(name: "HTTPTypes", package: "swift-http-types"),

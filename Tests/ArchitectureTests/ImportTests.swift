@@ -42,6 +42,7 @@ struct ImportTests {
             "AsyncHTTPClient", "EtcdClient", "GRDB", "Hummingbird", "IngestAPI", "NIOSSL",
         ]
         var never = [("IngestAPI", "NIOCore"), ("UploadService", "Hummingbird")]
+        never += [("EditService", "Hummingbird"), ("EditService", "UploadService")]
         for workflows in ["ClusterCore", "PeerRuntime", "ShardReading"] {
             never += adapters.map { (workflows, $0) }
             never += [("IngestClient", workflows), ("ImportPipeline", workflows)]

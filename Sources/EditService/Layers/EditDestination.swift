@@ -1,0 +1,28 @@
+import ClusterCore
+import Pinset
+import ShardPlanner
+
+/// The dataset or draft that an authorized caller writes to, with the policy and quota that apply.
+package struct EditDestination: Equatable, Sendable {
+    /// Their request has the author, the message, the version condition, the CID options and the draft.
+    package var options: UploadOptions
+    package var intent: AddIntent?
+    package var quotaByteCount: Int?
+
+    package init(options: UploadOptions, intent: AddIntent?, quotaByteCount: Int?) {
+        self.options = options
+        self.intent = intent
+        self.quotaByteCount = quotaByteCount
+    }
+
+    package var name: String { options.name }
+    package var owner: String? { options.owner }
+    package var draft: String? { options.request?.draft }
+
+    package func plan(_ id: UploadID = .random()) -> CommitMachine.Plan {
+        var plan = CommitMachine.Plan(upload: id, options: options)
+        plan.intent = intent
+        plan.quotaByteCount = quotaByteCount
+        return plan
+    }
+}

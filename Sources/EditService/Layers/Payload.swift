@@ -1,0 +1,34 @@
+import Multiformats
+import Pinset
+
+package struct Block: Sendable {
+    package let cid: CID
+    package let bytes: [UInt8]
+
+    package init(cid: CID, bytes: [UInt8]) {
+        self.cid = cid
+        self.bytes = bytes
+    }
+}
+
+/// All blocks of the files that an edit or a draft write adds.
+package enum Payload: Sendable {
+    /// They go into the shard of the edit, or into one that concurrent draft writes share.
+    case blocks([Block])
+    /// Whoever opened the upload calls `completeAbsorbed` after a success, and otherwise aborts or
+    /// suspends it.
+    case upload(SealedUpload)
+
+    package static let none = Payload.blocks([])
+    /// The size up to which blocks stay in memory.
+    package static let memoryByteLimit = 1 << 20
+
+    package var memoryByteCount: Int {
+        guard case .blocks(let blocks) = self else { return 0 }
+        return blocks.reduce(0) { $0 + $1.bytes.count }
+    }
+
+    package var upload: SealedUpload? {
+        if case .upload(let upload) = self { upload } else { nil }
+    }
+}
