@@ -81,7 +81,7 @@ struct DiskSeamTests {
     /// The seam itself, which also brings back what a power cut takes; and what the client writes for its user.
     private static let exempt = [
         "PosixIO/DiskUndo.swift", "PosixIO/DiskFault.swift",
-        "ingest-cli/Get/Directory+Writing.swift",
+        "IngestClient/Download/Directory+Writing.swift",
     ]
 
     @Test func changesOfTheDiskPassTheSeam() throws {

@@ -70,7 +70,7 @@ struct ContentPathTests {
     func whatNamesNothingIsRefused(text: String) async {
         let text = text.split(separator: "%", omittingEmptySubsequences: false)
             .joined(separator: root)
-        await #expect(throws: CommandOutcome.self) { try await parse(text) }
+        await #expect(throws: DownloadError.self) { try await parse(text) }
     }
 
     @Test(arguments: [

@@ -3,6 +3,7 @@ import PosixIO
 import Testing
 
 @testable import FileImport
+@testable import IngestClient
 @testable import ingest_cli
 
 struct TreeDiffTests {

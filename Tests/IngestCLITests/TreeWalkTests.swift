@@ -5,6 +5,7 @@ import PosixIO
 import Testing
 
 @testable import FileImport
+@testable import IngestClient
 @testable import ingest_cli
 
 struct TreeWalkTests {

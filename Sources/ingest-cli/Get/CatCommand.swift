@@ -1,5 +1,6 @@
 import ArgumentParser
 import FileImport
+import IngestClient
 
 struct CatCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -24,7 +25,7 @@ struct CatCommand: AsyncParsableCommand {
         try await service.withClient { client in
             for content in contents {
                 let path = try await ContentPath(content, owner: rootOptions.owner, client)
-                try await Download(path, client, ProgressMeter()).print()
+                try await Download(path, client, ProgressMeter(), notify: Console.notify).print()
             }
         }
     }

@@ -121,33 +121,22 @@ struct GetCommand: AsyncParsableCommand {
             excluded: IgnoreRules(lines: exclude.map(\.bytes)))
         let omissions = keepGoing ? OmissionReport(isJSON: service.isJSON) : nil
         let download = try await Download(
-            path, client, meter, resumes: resume, selection: selection, onOmitted: omissions?.add)
+            path, client, meter, resumes: resume, selection: selection, onOmitted: omissions?.add,
+            notify: Console.notify)
         if writesToStandardOutput { return try await download.print() }
-        let item = download.item
-        try checkSymlink(item)
+        if !allowSymlink, let target = try download.symlinkTarget() {
+            throw CommandOutcome(
+                .local, "\(content) is a symlink to \(target); use --allow-symlink to save it")
+        }
         try await withThrowingTaskGroup(of: Void.self) { group in
             defer { group.cancelAll() }
-            if showsTotal, item.node.isDirectory, selection.rootScope != .complete {
-                group.addTask {
-                    let source = try BlockSource(client, in: path.root, ProgressMeter())
-                    await SelectionSurvey(selection: selection, source: source)
-                        .run(from: item, meter: meter)
-                }
-            }
+            if showsTotal { group.addTask(operation: download.survey) }
             try await save(download, defaultName: path.lastName, omissions)
         }
         try omissions?.finish()
-        if !include.isEmpty, download.restorer.fileCount == 0 {
+        if !include.isEmpty, download.fileCount == 0 {
             Console.shared.warn("--include selects no file; patterns are relative to \(content)")
         }
-    }
-
-    /// The uploader chooses a symlink's target, and with it where the next download to that path goes.
-    private func checkSymlink(_ item: UnixFSItem) throws {
-        guard item.node.type == .symlink, !allowSymlink else { return }
-        let target = RawPath(bytes: try item.symlinkTarget())
-        throw CommandOutcome(
-            .local, "\(content) is a symlink to \(target); use --allow-symlink to save it")
     }
 
     private func save(
@@ -156,8 +145,8 @@ struct GetCommand: AsyncParsableCommand {
         do {
             let saved = try await download.save(to: Destination(output, defaultName: defaultName))
             try report(
-                download.item.cid, saved, files: download.restorer.fileCount,
-                bytes: download.restorer.byteCount, omissions)
+                download.item.cid, saved, files: download.fileCount,
+                bytes: download.byteCount, omissions)
         } catch  where keepGoing && BlockFault(error) != nil {
             let cause = CommandOutcome(error).message ?? "\(error)"
             throw CommandOutcome(.partial, "\(content) was not saved: \(cause)")
@@ -173,7 +162,8 @@ struct GetCommand: AsyncParsableCommand {
             let item = try? UnixFSItem(cid, await client.loadVerifiedBlock(cid, in: path.root))
             meter.totalByteCount = item?.cumulativeByteCount
         }
-        let export = ArchiveExport(root: cid, dataset: path.root, client: client, meter: meter)
+        let export = ArchiveExport(
+            root: cid, dataset: path.root, client: client, meter: meter, notify: Console.notify)
         if writesToStandardOutput {
             return try await export.stream { try Console.shared.print($0) }
         }

@@ -1,4 +1,5 @@
 import IngestAPI
+import IngestClient
 
 /// Lists the entries that `--keep-going` omits.
 final class OmissionReport {

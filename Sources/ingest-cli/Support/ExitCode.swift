@@ -60,6 +60,7 @@ struct CommandOutcome: Error {
         case let error as IOError: self.init(error.isNoSpace ? .noSpace : .local, "\(error)")
         case is FileChanged, is SourceChanged: self.init(.changed, "\(error)")
         case let error as VerificationError: self.init(.verificationFailed, "\(error)")
+        case DownloadError.corrupt: self.init(.verificationFailed, "\(error)")
         case let error as ImportError:
             if case .scratch(let cause as IOError) = error, cause.isNoSpace {
                 self.init(.noSpace, "\(error)")

@@ -1,4 +1,5 @@
 import IngestAPI
+import IngestClient
 import Multiformats
 
 /// The findings for one root. In text output, paths are printed as they are found.

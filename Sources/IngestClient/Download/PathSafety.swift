@@ -1,7 +1,7 @@
 /// What may be given to the file system as a name.
-enum PathSafety {
+package enum PathSafety {
     /// Whether a name stays where it is put.
-    static func isComponent(_ name: [UInt8]) -> Bool {
+    package static func isComponent(_ name: [UInt8]) -> Bool {
         !name.isEmpty && name != [0x2e] && name != [0x2e, 0x2e] && !name.contains(0x2f)
             && !name.contains(0)
     }

@@ -1,32 +1,29 @@
+import FileImport
 import Importer
 import IngestAPI
-import IngestClient
 import Multiformats
 
 /// A root and an optional path below it. The root is a CID or a reference to a dataset's version,
 /// optionally after `/ipfs/`.
-struct ContentPath {
+package struct ContentPath {
     private static let slash = UInt8(ascii: "/")
     /// Enough for any name with a tag, and for the component that can tell two datasets apart.
     private static let referenceByteLimit = 4096
 
-    var root: CID
-    var names: [[UInt8]]
+    package var root: CID
+    package var names: [[UInt8]]
     /// The default name for a download: the last component of the argument.
-    let lastName: [UInt8]
-
-    init(_ argument: RawArgument, owner: String?, _ client: ServiceClient) async throws {
-        try await self.init(argument) { try await client.resolvePath($0, owner: owner) }
-    }
+    package let lastName: [UInt8]
 
     /// - Parameter resolve: Splits a reference into its root and path. It is not called for a CID.
-    init(_ argument: RawArgument, resolve: (String) async throws -> ResolutionDocument) async throws
+    package init(_ argument: RawPath, resolve: (String) async throws -> ResolutionDocument)
+        async throws
     {
         let scheme = ["ipfs://", "/ipfs/", "ipfs/"].first { argument.bytes.starts(with: $0.utf8) }
         let text = argument.bytes.dropFirst(scheme?.utf8.count ?? 0)
         let parts = text.split(separator: Self.slash)
         guard let first = parts.first, let last = parts.last else {
-            throw CommandOutcome(.local, "'\(argument)' has no root; specify a CID or dataset name")
+            throw DownloadError.failed("'\(argument)' has no root; specify a CID or dataset name")
         }
         // Text that is not a CID is a name.
         if let cid = try? CID(String(decoding: first, as: UTF8.self)) {
@@ -38,7 +35,7 @@ struct ContentPath {
                 mayBeName ? [argument.bytes[...], text] : [text], resolve)
         }
         guard names.allSatisfy({ PathSafety.isComponent($0) }) else {
-            throw CommandOutcome(.local, "'\(argument)' must not contain '.' or '..' components")
+            throw DownloadError.failed("'\(argument)' must not contain '.' or '..' components")
         }
         // A dataset may be named `..`.
         lastName = PathSafety.isComponent(Array(last)) ? Array(last) : Array("\(root)".utf8)
@@ -48,7 +45,7 @@ struct ContentPath {
     private static func find(
         _ spellings: [ArraySlice<UInt8>], _ resolve: (String) async throws -> ResolutionDocument
     ) async throws -> (root: CID, names: [[UInt8]]) {
-        var reason = "the root is not a CID or a dataset name"
+        var failure = DownloadError.failed("the root is not a CID or a dataset name")
         for text in spellings {
             guard let reference = reference(in: text) else { continue }
             do {
@@ -56,10 +53,10 @@ struct ContentPath {
                 let path = Array(found.path.utf8) + text.dropFirst(reference.utf8.count)
                 return (try CID(found.root), path.split(separator: slash).map { Array($0) })
             } catch ClientError.refused(let document) where [400, 404].contains(document.status) {
-                reason = document.message
+                failure = .unresolved(document)
             }
         }
-        throw CommandOutcome(.local, reason)
+        throw failure
     }
 
     /// The leading components that fit into a request: file names need not be UTF-8.
@@ -72,12 +69,12 @@ struct ContentPath {
     }
 
     /// Follows the path from the root, with one request for each block.
-    func terminal(_ client: ServiceClient) async throws -> CID {
+    package func terminal(_ client: ServiceClient) async throws -> CID {
         try await terminal { try await client.loadVerifiedBlock($0, in: root) }
     }
 
     /// Follows the path from the root.
-    func terminal(load: (CID) async throws -> [UInt8]) async throws -> CID {
+    package func terminal(load: (CID) async throws -> [UInt8]) async throws -> CID {
         var resolver = PathResolver(root: root, path: names)
         while true {
             switch try resolver.next() {

@@ -4,16 +4,16 @@ import Spill
 
 /// Records that are read back in order. All but the latest are in a scratch file, which a short
 /// log never creates.
-struct RecordLog {
+package struct RecordLog {
     private let bufferByteCount: Int
     private var file: (any ScratchFile)?
     /// The length of each buffer that was written to `file`.
     private var spilledByteCounts: [Int] = []
     private var buffer: [UInt8] = []
 
-    init(bufferByteCount: Int = 4 << 20) { self.bufferByteCount = bufferByteCount }
+    package init(bufferByteCount: Int = 4 << 20) { self.bufferByteCount = bufferByteCount }
 
-    mutating func append(_ record: [UInt8]) throws {
+    package mutating func append(_ record: [UInt8]) throws {
         if buffer.count >= bufferByteCount {
             let file = try self.file ?? ImportWorkshop.makeScratch().makeFile()
             self.file = file
@@ -24,7 +24,7 @@ struct RecordLog {
         buffer.appendRun(record)
     }
 
-    func replay(_ body: ([UInt8]) throws -> Void) throws {
+    package func replay(_ body: ([UInt8]) throws -> Void) throws {
         var offset: UInt64 = 0
         for byteCount in spilledByteCounts {
             var bytes = [UInt8](repeating: 0, count: byteCount)

@@ -1,7 +1,6 @@
 import FileImport
 import Importer
 import IngestAPI
-import IngestClient
 import Multiformats
 import PosixIO
 
@@ -21,18 +20,21 @@ final class BlockSource: BlockSupply {
     /// The block whose links are at the end of `upcoming`, and their number.
     private var lastExpanded: (cid: CID, linkCount: Int)?
     /// A service that is upgraded is away for a moment.
-    private var retries = Retries(
-        patience: .seconds(300), waitsForService: true, notify: Console.notify)
+    private var retries: Retries
 
     private let workers: WorkerPool
     private let meter: ProgressMeter
     private let keepsGoing: Bool
 
     /// - Parameter keepsGoing: A corrupt archive is abandoned, so that only its bad blocks fail.
-    init(_ client: ServiceClient, in dataset: CID, _ meter: ProgressMeter, keepsGoing: Bool = false)
+    init(
+        _ client: ServiceClient, in dataset: CID, _ meter: ProgressMeter, keepsGoing: Bool = false,
+        notify: @escaping NoticeHandler
+    )
         throws
     {
         self.client = client
+        retries = Retries(patience: .seconds(300), waitsForService: true, notify: notify)
         self.dataset = dataset
         self.meter = meter
         self.keepsGoing = keepsGoing
@@ -148,7 +150,7 @@ final class BlockSource: BlockSupply {
                 where document.type == ErrorCode.internalError.type
             {
                 // The service refuses to send what it finds damaged.
-                throw CommandOutcome(.verificationFailed, document.message)
+                throw DownloadError.corrupt(document)
             }
         }
     }

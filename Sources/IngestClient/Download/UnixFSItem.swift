@@ -2,13 +2,13 @@ import Importer
 import Multiformats
 
 /// A file, directory or symlink with its first block.
-struct UnixFSItem: Sendable {
-    let cid: CID
-    let block: [UInt8]
-    let node: UnixFSNode
+package struct UnixFSItem: Sendable {
+    package let cid: CID
+    package let block: [UInt8]
+    package let node: UnixFSNode
 
     /// - Throws: `UnsupportedContent` if the block is not UnixFS.
-    init(_ cid: CID, _ block: [UInt8]) throws {
+    package init(_ cid: CID, _ block: [UInt8]) throws {
         self.cid = cid
         self.block = block
         do {
@@ -22,7 +22,7 @@ struct UnixFSItem: Sendable {
     var metadata: EntryMetadata { EntryMetadata(mode: node.mode, mtime: node.mtime) }
 
     /// The length of all its blocks, as far as its links can be believed.
-    var cumulativeByteCount: Int {
+    package var cumulativeByteCount: Int {
         node.links.reduce(block.count) { $0 + Int(min($1.tsize, UInt64(Int.max - $0))) }
     }
 

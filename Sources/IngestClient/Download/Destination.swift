@@ -1,29 +1,30 @@
+import FileImport
 import PosixIO
 
 /// Where a download is saved.
-struct Destination {
+package struct Destination {
     let parent: Directory
     let name: [UInt8]
-    let path: RawArgument
+    package let path: RawPath
     /// The path of `parent` when the requested output is a directory that already exists.
-    let existingDirectory: RawArgument?
+    let existingDirectory: RawPath?
 
-    init(_ output: RawArgument?, defaultName: [UInt8]) throws {
+    package init(_ output: RawPath?, defaultName: [UInt8]) throws {
         let slash = UInt8(ascii: "/")
-        let target = output ?? RawArgument(bytes: Array("./".utf8) + defaultName)
+        let target = output ?? RawPath(bytes: Array("./".utf8) + defaultName)
         let current = Directory.current
         // An earlier download may have put a symlink at the default name.
         let follows = output != nil
         if try current.loadStatus(target.bytes, followingLinks: follows)?.kind == .directory {
             parent = try current.openDirectory(target.bytes, followingLinks: follows)
             name = defaultName
-            path = RawArgument(bytes: target.bytes + [slash] + defaultName)
+            path = RawPath(bytes: target.bytes + [slash] + defaultName)
             existingDirectory = target
             return
         }
         guard let last = target.bytes.split(separator: slash).last,
             PathSafety.isComponent(Array(last))
-        else { throw CommandOutcome(.local, "the output path '\(target)' has no file name") }
+        else { throw DownloadError.failed("the output path '\(target)' has no file name") }
         let parentPath =
             last.startIndex == 0
             ? Array(".".utf8) : Array(target.bytes.prefix(max(1, last.startIndex - 1)))

@@ -1,6 +1,5 @@
 import FileImport
 import Importer
-import IngestClient
 import Multiformats
 import PosixIO
 
@@ -27,6 +26,7 @@ final class TreeRestorer {
     private let selection: EntrySelection
     private let meter: ProgressMeter
     private let onOmitted: ((OmittedPath) throws -> Void)?
+    private let notify: NoticeHandler
     private var frames: [Frame] = []
     /// One for each mount that the destination spans.
     private var outputs: [PartialOutput] = []
@@ -42,12 +42,13 @@ final class TreeRestorer {
     init(
         _ source: any BlockSupply, resumes: Bool = false,
         selection: EntrySelection = EntrySelection(), meter: ProgressMeter = ProgressMeter(),
-        onOmitted: ((OmittedPath) throws -> Void)? = nil
+        onOmitted: ((OmittedPath) throws -> Void)? = nil, notify: @escaping NoticeHandler = { _ in }
     ) {
         self.source = source
         self.resumes = resumes
         self.selection = selection
         self.meter = meter
+        self.notify = notify
         self.onOmitted = onOmitted
         files = FileRestorer(source: source, meter: meter)
     }
@@ -99,7 +100,7 @@ final class TreeRestorer {
             for output in outputs { try output.publish() }
         } catch {
             for output in outputs { output.abandon() }
-            resumed?.abandon()
+            resumed?.abandon(notify: notify)
             throw error
         }
         try resumed?.finish()
@@ -109,7 +110,8 @@ final class TreeRestorer {
         _ cid: CID, as name: [UInt8]?, in parent: Directory, isDirectory: Bool
     ) throws -> PartialOutput {
         let output = try PartialOutput(
-            of: "\(cid.asV1)", as: name, in: parent, isDirectory: isDirectory, resumes: resumes)
+            of: "\(cid.asV1)", as: name, in: parent, isDirectory: isDirectory, resumes: resumes,
+            notify: notify)
         outputs.append(output)
         return output
     }

@@ -1,26 +1,37 @@
 import FileImport
 import Importer
 import IngestAPI
-import IngestClient
 import Multiformats
 import PosixIO
 
 /// Downloads a DAG or a shard as a CARv1, verifying each block and that none is missing.
-struct ArchiveExport {
+package struct ArchiveExport {
     let root: CID
     /// The root that `root` was resolved from.
     let dataset: CID
     let client: ServiceClient
     let meter: ProgressMeter
+    let notify: NoticeHandler
+
+    package init(
+        root: CID, dataset: CID, client: ServiceClient, meter: ProgressMeter,
+        notify: @escaping NoticeHandler
+    ) {
+        self.root = root
+        self.dataset = dataset
+        self.client = client
+        self.meter = meter
+        self.notify = notify
+    }
 
     /// The file gets its name only when it is complete.
     ///
     /// - Returns: The file's length in bytes.
-    func save(to destination: Destination, resumes: Bool) async throws -> Int {
+    package func save(to destination: Destination, resumes: Bool) async throws -> Int {
         try destination.parent.checkIsFree(destination.name)
         let output = try PartialOutput(
             of: "\(root).car", as: destination.name, in: destination.parent, isDirectory: false,
-            resumes: resumes)
+            resumes: resumes, notify: notify)
         var offset = 0
         do {
             if output.isContinued {
@@ -43,7 +54,9 @@ struct ArchiveExport {
     ///
     /// - Returns: The file's length in bytes.
     private func complete(_ file: FileDescriptor) async throws -> Int {
-        let (source, verifier) = (try BlockSource(client, in: dataset, meter), BlockVerifier())
+        let (source, verifier) = (
+            try BlockSource(client, in: dataset, meter, notify: notify), BlockVerifier()
+        )
         let header = CARHeader(roots: [root]).encoded
         try file.writeAll(header, at: 0)
         var offset = header.count
@@ -96,7 +109,7 @@ struct ArchiveExport {
         return try block.withUnsafeBytes { try verifier.verify(cid, $0) } ? block : nil
     }
 
-    func stream(_ emit: ([UInt8]) throws -> Void) async throws {
+    package func stream(_ emit: ([UInt8]) throws -> Void) async throws {
         let workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
         let content = try await client.openArchive(
             root, path: [], listsDuplicates: false, in: dataset)
@@ -125,8 +138,7 @@ struct ArchiveExport {
             return try await archive.next()
         } catch ClientError.connectionLost(_, let reason) {
             // The service also closes the connection when it reaches a block that it cannot read.
-            throw CommandOutcome(
-                .local,
+            throw DownloadError.failed(
                 "the CAR download stopped early: \(reason); retry, or check the dataset with "
                     + "ingest-cli verify")
         }

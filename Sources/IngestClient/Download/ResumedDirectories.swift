@@ -41,11 +41,11 @@ final class ResumedDirectories {
     func finish() throws { try close(settingTimes: true) }
 
     /// Restores the modes after a failed download.
-    func abandon() {
+    func abandon(notify: NoticeHandler) {
         do {
             try close(settingTimes: false)
         } catch {
-            Console.shared.warn("some read-only directories remain writable: \(error)")
+            notify("warning: some read-only directories remain writable: \(error)")
         }
     }
 

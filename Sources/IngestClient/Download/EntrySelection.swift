@@ -2,7 +2,7 @@ import FileImport
 import Multiformats
 
 /// The entries that `--include` and `--exclude` select. Paths are relative to the download's root.
-struct EntrySelection: Sendable {
+package struct EntrySelection: Sendable {
     /// How much of a directory is selected.
     enum Scope: Sendable {
         case skipped
@@ -32,8 +32,13 @@ struct EntrySelection: Sendable {
     }
 
     /// Without rules, every entry is included.
-    var included = IgnoreRules()
-    var excluded = IgnoreRules()
+    var included: IgnoreRules
+    var excluded: IgnoreRules
+
+    package init(included: IgnoreRules = IgnoreRules(), excluded: IgnoreRules = IgnoreRules()) {
+        self.included = included
+        self.excluded = excluded
+    }
 
     var rootScope: Scope { scope(of: [], isIncluded: included.isEmpty) }
 

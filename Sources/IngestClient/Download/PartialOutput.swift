@@ -23,11 +23,12 @@ struct PartialOutput {
     /// `nil` if the entries of the output are merged into `parent`.
     private let finalName: [UInt8]?
     private let resumableName: [UInt8]
+    private let notify: NoticeHandler
 
     /// - Parameter content: Identifies what is downloaded, and in which format.
     init(
         of content: String, as finalName: [UInt8]?, in parent: Directory, isDirectory: Bool,
-        resumes: Bool
+        resumes: Bool, notify: @escaping NoticeHandler = { _ in }
     ) throws {
         let identity = Array("\(content)/".utf8) + (finalName ?? [])
         let digest = try identity.withUnsafeBytes { try BlockHasher(.sha2_256).digest($0) }
@@ -41,11 +42,12 @@ struct PartialOutput {
                 try parent.rename(hidden, to: visible, in: parent)
             }
         }
-        Self.removeAbandoned(in: parent)
+        Self.removeAbandoned(in: parent, notify: notify)
         let name = resumes ? visible : hidden
         (file, isContinued) = try Self.claim(name, in: parent, isDirectory: isDirectory)
         self.name = name
         self.parent = parent
+        self.notify = notify
         self.finalName = finalName
         resumableName = visible
     }
@@ -69,10 +71,10 @@ struct PartialOutput {
             guard name == resumableName, try !isEmpty(status) else {
                 return try parent.removeTree(name)
             }
-            Console.notify(
+            notify(
                 "partial output is kept in \(parent.shown(name)); run the same command to resume")
         } catch {
-            Console.shared.warn("\(error); delete the partial output \(parent.shown(name))")
+            notify("warning: \(error); delete the partial output \(parent.shown(name))")
         }
     }
 
@@ -105,8 +107,8 @@ struct PartialOutput {
             }
             usleep(10_000)
         }
-        throw CommandOutcome(
-            .local, "another process is downloading to \(parent.shown(name)); wait for it to exit")
+        throw DownloadError.failed(
+            "another process is downloading to \(parent.shown(name)); wait for it to exit")
     }
 
     /// - Parameter isStrict: Gives up on a file system without locks, instead of proceeding.
@@ -152,7 +154,7 @@ struct PartialOutput {
         try withExtendedLifetime(file, body)
     }
 
-    private static func removeAbandoned(in parent: Directory) {
+    private static func removeAbandoned(in parent: Directory, notify: NoticeHandler) {
         do {
             let names = try parent.openNames()
             while let name = try names.next() {
@@ -160,7 +162,7 @@ struct PartialOutput {
                 try ifAbandoned(name, in: parent) { try parent.removeTree(name) }
             }
         } catch {
-            Console.shared.warn("cannot remove the partial output of an earlier download: \(error)")
+            notify("warning: cannot remove the partial output of an earlier download: \(error)")
         }
     }
 

@@ -1,12 +1,11 @@
 import FileImport
 import Glibc
 import Importer
-import IngestClient
 import PosixIO
 
 /// An entry that `--keep-going` did not save as it is stored.
-struct OmittedPath: Encodable, Equatable {
-    enum Reason: String, Encodable {
+package struct OmittedPath: Encodable, Equatable {
+    package enum Reason: String, Encodable {
         case damaged, missing, unavailable
         case collision, exists, unwritable, unsupported
         /// The content was saved, without its mode or time.
@@ -19,10 +18,10 @@ struct OmittedPath: Encodable, Equatable {
     ]
 
     /// Relative to the root; `.` for the root itself.
-    let path: String
-    let reason: Reason
+    package let path: String
+    package let reason: Reason
     /// The error's message; `nil` if a block cannot be read.
-    let detail: String?
+    package let detail: String?
 
     init(_ names: [[UInt8]], _ reason: Reason, detail: String? = nil) {
         path = RawPath(names: names).description
