@@ -14,8 +14,8 @@ final class BlockLookup {
     private let cid: CID
     private let dataset: DatasetReader
     private let reader: BlockReader
-    /// Layouts whose index has responded since the state was last refreshed.
-    private var consulted: Set<UploadID> = []
+    /// The layers of each index that has responded since the state was last refreshed.
+    private var consulted: Set<[UploadID]> = []
     private var indexedFailure: (any Error)?
     private var localFailure: (any Error)?
     private var peerFailures = ReadFailure()
@@ -52,6 +52,8 @@ final class BlockLookup {
         (consulted, indexedFailure, localFailure, peerFailures) = ([], nil, nil, ReadFailure())
         let hints = dataset.hints
         if let index = hints.index, let bytes = try await read(using: index) { return bytes }
+        if let bytes = try await readUsingCurrentIndex() { return bytes }
+        if dataset.explicitLayers != nil { return nil }
         if let token = reader.restrictedToken { return try await searchRoots(visibleTo: token) }
         if let bytes = try await readLocally() { return bytes }
         if let bytes = try await read(under: [dataset.root] + hints.roots) { return bytes }
@@ -68,6 +70,15 @@ final class BlockLookup {
         return try await read(under: unindexedRoots())
     }
 
+    private func readUsingCurrentIndex() async throws -> ByteBuffer? {
+        // A concurrent lookup may have refreshed it already.
+        guard let index = try await dataset.refreshIndex() ?? dataset.hints.index,
+            !consulted.contains(index.layerIDs)
+        else { return nil }
+        if dataset.explicitLayers != nil { indexedFailure = nil }
+        return try await read(using: index)
+    }
+
     /// Depends on nothing outside those roots, so a failure reveals nothing about other datasets.
     private func searchRoots(visibleTo token: TokenRecord) async throws -> ByteBuffer? {
         let likely = [dataset.root, cid] + reader.rootsInUse.roots(of: token.id)
@@ -82,7 +93,7 @@ final class BlockLookup {
     {
         for root in roots {
             guard let pin = try await environment.driver.read({ $0.visibleRoot(root, for: token) }),
-                !consulted.contains(pin.upload), let bytes = try await read(reachableFrom: pin)
+                let bytes = try await read(reachableFrom: pin, visibleTo: token)
             else { continue }
             reader.rootsInUse.noteUse(of: pin.root, by: token.id)
             return bytes
@@ -90,15 +101,25 @@ final class BlockLookup {
         return nil
     }
 
-    private func read(reachableFrom pin: RootRecord) async throws -> ByteBuffer? {
-        // The index of another layout also lists blocks that a different dataset may have brought.
-        if pin.layout.hasOnlyReachableBlocks {
-            let stored = try await environment.driver.read { [reader] in
-                reader.indexes.stored(root: pin.root, layout: pin.upload, in: $0)
+    private func read(reachableFrom pin: RootRecord, visibleTo token: TokenRecord) async throws
+        -> ByteBuffer?
+    {
+        let (layers, stored) = try await environment.driver.read {
+            [reader] state -> ([UploadID], IndexHandle?) in
+            let layers = state.layers(of: pin.upload)
+            guard state.maySeeIndexedBlocks(of: pin.layout, with: token) else {
+                return (layers, nil)
             }
-            if let stored, let bytes = try await read(using: stored) { return bytes }
+            return (
+                layers,
+                reader.indexes.stored(root: pin.root, layout: pin.upload, isExact: true, in: state)
+            )
         }
-        guard consulted.insert(pin.upload).inserted else { return nil }
+        guard !consulted.contains(layers), !consulted.contains([pin.upload]) else { return nil }
+        if let stored, let bytes = try await read(using: stored) { return bytes }
+        guard !consulted.contains(layers) else { return nil }
+        // Another stack may have the same layers, and reach other blocks.
+        consulted.insert([pin.upload])
         do {
             return try await read(using: reader.indexes.derived(reachableFrom: pin))
         } catch BlockReadError.notFound {
@@ -152,7 +173,9 @@ final class BlockLookup {
             guard state.fragmentCount > 0 else { return [] }
             let unindexed = state.layoutsNeedingIndex(lost: unreachable, limit: .max)
             let coded = Set(unindexed.isEmpty ? [] : state.codedLayouts.map(\.layout))
-            return unindexed.filter { coded.contains($0.layout) }.map(\.root)
+            return unindexed.filter { coded.contains($0.layout) }.flatMap {
+                state.pinnedRoots(ofLayer: $0.layout, limit: 1)
+            }
         }
     }
 
@@ -160,7 +183,7 @@ final class BlockLookup {
         guard !roots.isEmpty else { return nil }
         for pin in try await environment.driver.read({ state in roots.compactMap { state.root($0) }
         }) {
-            for layout in pin.uploads where !consulted.contains(layout) {
+            for layout in pin.uploads {
                 if let bytes = try await read(under: pin.root, layout: layout) { return bytes }
             }
         }
@@ -168,50 +191,62 @@ final class BlockLookup {
     }
 
     private func read(under root: CID, layout: UploadID) async throws -> ByteBuffer? {
-        let stored = try await environment.driver.read { [reader] in
-            reader.indexes.stored(root: root, layout: layout, in: $0)
+        let (layers, stored) = try await environment.driver.read { [reader] in
+            ($0.layers(of: layout), reader.indexes.stored(root: root, layout: layout, in: $0))
         }
+        guard !consulted.contains(layers) else { return nil }
         if let stored, let bytes = try await read(using: stored) { return bytes }
-        guard consulted.insert(layout).inserted else { return nil }
+        guard consulted.insert(layers).inserted else { return nil }
         let isCoded = try await environment.driver.read { state in
             state.fragmentCount > 0
                 && state.shards(ofUpload: layout).contains { !$0.codings.isEmpty }
         }
         guard isCoded else { return nil }
+        return try await read(using: reader.indexes.derived(root: root, layout: layout))
+    }
+
+    /// Tries each copy of the block that the index lists.
+    private func read(using index: IndexHandle) async throws -> ByteBuffer? {
+        var failed: Set<CID> = []
+        while let (block, node) = try await locate(using: index, excluding: failed) {
+            if let bytes = node == nil ? try await fetch(block) : node {
+                dataset.updateHints { ($0.index, $0.roots) = (index, [index.root]) }
+                if dataset.explicitLayers == nil { reader.indexes.noteUse(of: index.root) }
+                return bytes
+            }
+            failed.insert(block.shard)
+            index.avoid([block.shard])
+        }
+        indexedFailure = indexedFailure ?? index.gap
+        return nil
+    }
+
+    private func locate(using index: IndexHandle, excluding shards: Set<CID>) async throws
+        -> (LocatedBlock, node: ByteBuffer?)?
+    {
         do {
-            return try await read(using: reader.indexes.derived(root: root, layout: layout))
-        } catch BlockReadError.notFound {
-            // The layout was released during the scan.
+            let block = try await index.locate([cid], excluding: shards)[0]
+            var node: ByteBuffer?
+            if let block, block.entry.hasNode { node = try await index.nodes([block])[0] }
+            if !index.isPartial { consulted.insert(index.layerIDs) }
+            return block.map { ($0.location, node) }
+        } catch {
+            try dataset.abandon(index)
+            // The layer was released during the scan.
+            if case BlockReadError.notFound = error { return nil }
+            if index.isLastResort { indexedFailure = indexedFailure ?? error }
             return nil
         }
     }
 
-    private func read(using index: IndexHandle) async throws -> ByteBuffer? {
-        var block: IndexedBlock?
-        var bytes: ByteBuffer?
-        do {
-            block = try await index.locate([cid])[0]
-            if let block, block.entry.hasNode { bytes = try await index.nodes([block])[0] }
-            consulted.insert(index.layout)
-        } catch {
-            try await dataset.abandon(index, after: error)
-        }
-        guard let block else {
-            indexedFailure = indexedFailure ?? index.gap
+    private func fetch(_ block: LocatedBlock) async throws -> ByteBuffer? {
+        switch try await reader.shards.outcomes(of: [block])[0] {
+        case .success(let bytes): return bytes
+        case .failure(let failure):
+            if !failure.isEmpty || failure.scheme != nil {
+                indexedFailure = failure.error(for: cid)
+            }
             return nil
         }
-        if bytes == nil {
-            switch try await reader.shards.outcomes(of: [block.location])[0] {
-            case .success(let data): bytes = data
-            case .failure(let failure):
-                if !failure.isEmpty || failure.scheme != nil {
-                    indexedFailure = failure.error(for: cid)
-                }
-                return nil
-            }
-        }
-        dataset.updateHints { ($0.index, $0.roots) = (index, [index.root]) }
-        reader.indexes.noteUse(of: index.root)
-        return bytes
     }
 }

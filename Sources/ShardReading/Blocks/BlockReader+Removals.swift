@@ -33,7 +33,9 @@ extension BlockReader {
             let pins = roots.compactMap { state.root($0) }
             guard state.isRestorable(cid) else { return !pins.isEmpty }
             // A later version may have the removed root as a dead block in a shard that it reuses.
-            return pins.contains { ($0.liveByteCount ?? .max) >= $0.payloadByteCount }
+            return pins.contains {
+                $0.layout.layers.isEmpty && ($0.liveByteCount ?? .max) >= $0.payloadByteCount
+            }
         }
     }
 }

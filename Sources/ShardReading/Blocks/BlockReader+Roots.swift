@@ -19,7 +19,8 @@ extension BlockReader {
         guard let restrictedToken, let root, cid.codec == .dagCBOR else { return false }
         return try await environment.driver.read { state in
             guard let pin = state.visibleRoot(root, for: restrictedToken) else { return false }
-            return state.shard(cid)?.uses.contains { $0.upload == pin.upload } == true
+            let layers = state.layers(of: pin.upload)
+            return state.shard(cid)?.uses.contains { layers.contains($0.upload) } == true
         }
     }
 }

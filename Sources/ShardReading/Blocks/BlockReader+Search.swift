@@ -1,6 +1,7 @@
 import Multiformats
 import Pinset
 import PosixIO
+import ShardPlanner
 import ShardStorage
 
 /// This peer's part in a search for a bare CID.
@@ -36,25 +37,30 @@ extension BlockReader {
             }
             .compactMap { indexes.stored(root: $0.root, layout: $0.layout, in: state) }
         }
-        var listing: [CID] = []
-        var unreadable: [CID] = []
+        var listing: [UploadID] = []
+        var unreadable: [UploadID] = []
         for index in held where listing.count < SearchResponse.maximumRootCount {
             do {
-                if try await index.locate([cid])[0] != nil { listing.append(index.root) }
+                if try await index.locate([cid])[0] != nil { listing += index.layerIDs }
             } catch {
-                try await indexes.report(error, of: index)
-                unreadable.append(index.root)
+                try Task.checkCancellation()
+                unreadable += index.layerIDs
             }
         }
-        return listing + unreadable
+        return try await environment.driver.read { [layers = listing + unreadable] state in
+            layers.flatMap { state.pinnedRoots(ofLayer: $0, limit: 1) }
+        }
     }
 }
 
 extension PinsetState {
     /// Some of the pinned roots that use a shard.
     func pinnedRoots(using cid: CID) -> [CID] {
-        let pins = (shard(cid)?.uses ?? []).lazy.compactMap { savedPin(using: $0.upload) }
-        return Array(pins.filter { $0.removedUntil == nil }.prefix(SearchResponse.maximumRootCount))
-            .map(\.record.root)
+        var roots: [CID] = []
+        for use in shard(cid)?.uses ?? [] where roots.count < SearchResponse.maximumRootCount {
+            roots += pinnedRoots(
+                ofLayer: use.upload, limit: SearchResponse.maximumRootCount - roots.count)
+        }
+        return roots
     }
 }

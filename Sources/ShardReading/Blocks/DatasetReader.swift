@@ -16,11 +16,15 @@ package final class DatasetReader: Sendable {
         var roots: [CID] = []
         /// The number of peers that consecutive bytes are spread over.
         var stripeWidth = 1
+        /// The layers that `refreshIndex` last saw. Empty if the read began without an index.
+        var layers: [UploadID] = []
     }
 
     let reader: BlockReader
     let root: CID
     let lease: ReadLease
+    /// Set if the read uses nothing but these layers.
+    let explicitLayers: (@Sendable (PinsetState) -> [IndexedLayer])?
     private let source: PeerID?
     /// Updated by concurrent read-ahead.
     private let state: Mutex<Hints>
@@ -33,8 +37,10 @@ package final class DatasetReader: Sendable {
             }
             if let index = reader.indexes.stored(root: root, layout: pin.upload, in: state) {
                 let width = pin.options.policy.erasure?.dataCount ?? 1
-                return Hints(index: index, roots: [root], stripeWidth: width)
+                return Hints(
+                    index: index, roots: [root], stripeWidth: width, layers: index.layerIDs)
             }
+            guard pin.layout.layers.isEmpty else { return Hints(roots: [root]) }
             let last = state.shard(ofUpload: pin.upload, number: max(0, pin.shardCount - 1))
             let holder = last?.copies.first { $0.isGood && state.peer($0.peer)?.status == .up }
             return Hints(peer: holder?.peer, roots: [root])
@@ -44,7 +50,21 @@ package final class DatasetReader: Sendable {
         self.root = root
         self.lease = lease
         self.source = source
+        explicitLayers = nil
         state = Mutex(hints)
+    }
+
+    init(
+        _ reader: BlockReader, root: CID,
+        layers: @escaping @Sendable (PinsetState) -> [IndexedLayer]
+    ) async throws {
+        self.reader = reader
+        self.root = root
+        lease = reader.environment.storage.store.beginReading(of: root)
+        source = nil
+        explicitLayers = layers
+        state = Mutex(Hints())
+        _ = try await refreshIndex()
     }
 
     var hints: Hints { state.withLock { $0 } }
@@ -79,9 +99,29 @@ package final class DatasetReader: Sendable {
         }
     }
 
-    /// Continues without an index that has failed.
-    func abandon(_ index: IndexHandle, after error: any Error) async throws {
-        try await reader.indexes.report(error, of: index)
-        updateHints { if $0.index?.layout == index.layout { $0.index = nil } }
+    /// Continues without an index that has failed. Throws if the task was cancelled.
+    func abandon(_ index: IndexHandle) throws {
+        try Task.checkCancellation()
+        updateHints { if $0.index === index { $0.index = nil } }
+    }
+
+    /// Follows a merge or a compaction. A read of explicit layers also reopens an abandoned index.
+    ///
+    /// - Returns: The new index, if there is one.
+    func refreshIndex() async throws -> IndexHandle? {
+        let known = hints
+        guard explicitLayers != nil || !known.layers.isEmpty else { return nil }
+        let index = try await reader.environment.driver.read {
+            [reader, root, explicitLayers] state -> IndexHandle? in
+            if let layers = explicitLayers?(state) {
+                guard known.index?.layerIDs != layers.map(\.id) else { return nil }
+                return reader.indexes.open(root, layers: layers, for: .read, in: state)
+            }
+            guard let pin = state.root(root), state.layers(of: pin.upload) != known.layers
+            else { return nil }
+            return reader.indexes.stored(root: root, layout: pin.upload, in: state)
+        }
+        if let index { updateHints { ($0.index, $0.layers) = (index, index.layerIDs) } }
+        return index
     }
 }

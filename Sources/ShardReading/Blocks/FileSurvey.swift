@@ -82,12 +82,17 @@ package struct FileSurvey: Sendable {
             if try await unreadableShards(of: layout.upload, offline: offline).isEmpty { return }
         }
         let index = try await openIndex()
-        var hasSkeleton = false
-        if case .stored(let stored, _) = index.storage {
-            hasSkeleton = try await unreadableShards(of: stored.upload, offline: offline).isEmpty
+        index.avoid(lost.keys)
+        var skeletons: Set<UploadID> = []
+        for layer in index.layers {
+            guard let upload = layer.storedUpload,
+                try await unreadableShards(of: upload, offline: offline).isEmpty
+            else { continue }
+            skeletons.insert(layer.layer.id)
         }
         let walk = SkeletonWalk(index, shards: reader.shards) { block in
-            guard let sources = lost[block.location.shard], !(hasSkeleton && block.entry.hasNode)
+            guard let sources = lost[block.location.shard],
+                !(block.entry.hasNode && skeletons.contains(block.layer))
             else { return false }
             // A coded shard with too few fragments still yields the blocks in its data fragments.
             let route = sources.route(
@@ -102,18 +107,11 @@ package struct FileSurvey: Sendable {
     }
 
     private func openIndex() async throws -> IndexHandle {
-        let stored = try await environment.driver.read {
-            reader.indexes.stored(root: pin.root, layout: pin.upload, in: $0)
-        }
-        if let stored {
-            do {
-                _ = try await stored.locate([pin.root])
-                return stored
-            } catch {
-                try await reader.indexes.report(error, of: stored)
-            }
-        }
-        return try await reader.indexes.derived(root: pin.root, layout: pin.upload)
+        let index = try await reader.indexes.derived(root: pin.root, layout: pin.upload)
+        index.avoid(try await environment.driver.read { $0.unusableShards(ofLayout: pin.upload) })
+        // Replaces an unreadable index by a derived one.
+        _ = try await index.locate([pin.root])
+        return index
     }
 
     private func addingHolders(to shares: [Share]) async throws -> [Share] {
@@ -121,10 +119,11 @@ package struct FileSurvey: Sendable {
         for start in stride(from: 0, to: shares.count, by: Self.sliceCount) {
             described += try await environment.driver.read { state -> [Share] in
                 let offline = environment.downPeers(in: state)
+                let number = numbering(in: state)
                 return shares[start...].prefix(Self.sliceCount).map { share in
                     guard let record = state.shard(share.shard) else { return share }
                     var share = share
-                    share.number = record.uses.first { $0.upload == pin.upload }?.number ?? 0
+                    share.number = number(record) ?? 0
                     share.peers = ShardSources(record, in: state, localPeer: environment.peer).peers
                         .sorted()
                     share.isAvailable = state.strength(of: record, offline: offline) > 0
@@ -135,22 +134,39 @@ package struct FileSurvey: Sendable {
         return described.sorted { $0.number < $1.number }
     }
 
+    /// Finds the position of a shard in the layout.
+    private func numbering(in state: PinsetState) -> (ShardRecord) -> Int? {
+        var (starts, count) = ([UploadID: Int](), 0)
+        for layer in state.layers(of: pin.upload) {
+            starts[layer] = count
+            count += state.layer(layer)?.shardCount ?? 0
+        }
+        guard count != pin.shardCount else {
+            return {
+                $0.uses.lazy.compactMap { use in starts[use.upload].map { $0 + use.number } }.first
+            }
+        }
+        // Some layers share a shard, which the layout lists only once.
+        let numbers = Dictionary(
+            zip(state.shardCIDs(ofUpload: pin.upload), 0...), uniquingKeysWith: min)
+        return { numbers[$0.description.cid] }
+    }
+
     private func unreadableShards(of upload: UploadID, offline: Set<PeerID>) async throws -> [CID:
         ShardSources]
     {
+        let unusable = Array(
+            try await environment.driver.read {
+                $0.unusableShards(ofLayout: upload, offline: offline)
+            })
         var unreadable: [CID: ShardSources] = [:]
-        for start in stride(from: 0, to: Int.max, by: Self.sliceCount) {
-            let (found, count) = try await environment.driver.read {
-                state -> ([ShardSources], Int) in
-                let slice = state.shards(ofUpload: upload, from: start, limit: Self.sliceCount)
-                let lost = slice.filter { state.strength(of: $0, offline: offline) <= 0 }
-                return (
-                    lost.map { ShardSources($0, in: state, localPeer: environment.peer) },
-                    slice.count
-                )
+        for start in stride(from: 0, to: unusable.count, by: Self.sliceCount) {
+            let found = try await environment.driver.read { state in
+                unusable[start...].prefix(Self.sliceCount).compactMap { state.shard($0) }
+                    .filter { state.strength(of: $0, offline: offline) <= 0 }
+                    .map { ShardSources($0, in: state, localPeer: environment.peer) }
             }
             for sources in found { unreadable[sources.description.cid] = sources }
-            if count < Self.sliceCount { break }
         }
         return unreadable
     }

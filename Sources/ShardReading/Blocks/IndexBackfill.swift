@@ -6,16 +6,16 @@ import PeerRuntime
 import Pinset
 import ShardPlanner
 
-/// Builds the indexes of roots that have none, or whose index has no intact replica left.
+/// Builds the indexes of layers that have none, or whose index has no intact replica left.
 package struct IndexBackfill: BackgroundWorker {
-    /// Stores an index and attaches it to a layout of a root.
+    /// Stores an index and attaches it to a layer.
     package typealias Publish =
         @Sendable (IndexReader, _ layout: UploadID) async throws -> Void
 
     private static let pageCount = 256
 
     package let monitor = WorkerMonitor(name: "index")
-    private let shards: ShardReader
+    private let catalog: IndexCatalog
     private let budget: RepairBudget
     private let timers: Timers
     private let publish: Publish
@@ -23,13 +23,13 @@ package struct IndexBackfill: BackgroundWorker {
     package init(
         reader: BlockReader, budget: RepairBudget, timers: Timers, publish: @escaping Publish
     ) {
-        shards = reader.shards
+        catalog = reader.indexes
         self.budget = budget
         self.timers = timers
         self.publish = publish
     }
 
-    private var environment: ReadEnvironment { shards.environment }
+    private var environment: ReadEnvironment { catalog.environment }
 
     package func run() async throws {
         var schedule = BackfillSchedule(retryDelay: timers.repairRetry)
@@ -85,17 +85,31 @@ package struct IndexBackfill: BackgroundWorker {
     }
 
     private func build(_ layout: UploadID) async throws {
-        guard let pin = try await environment.driver.read({ $0.savedPin(using: layout)?.record })
+        guard let layer = try await environment.driver.read({ $0.indexedLayers([layout]).first })
         else { return }
-        monitor.setProgress("indexing \(pin.root)")
-        let index = try await IndexDerivation(
-            root: pin.root, layout: layout, shards: shards, budget: budget
-        ).complete()
+        monitor.setProgress("indexing \(layer.root)")
+        var derivation = IndexDerivation(layer, catalog: catalog)
+        derivation.budget = budget
+        let index = try await derivation.complete()
+        // The upload may have reused a dead block that only the previous index lists.
+        let mustWait = try await environment.driver.read { state in
+            state.index(ofLayout: layout) != nil && state.holder(layout) == nil
+                && index.entryCount < state.layer(layout)?.blockCount ?? 0 && state.isBase(layout)
+        }
+        if mustWait { throw LayerInUse(root: layer.root) }
         try await publish(index, layout)
         environment.log.info(
             "built a dataset index",
-            metadata: ["root": "\(pin.root)", "blocks": "\(index.entryCount)"])
+            metadata: ["root": "\(layer.root)", "blocks": "\(index.entryCount)"])
         monitor.recordSuccess()
+    }
+}
+
+private struct LayerInUse: Error, CustomStringConvertible {
+    let root: CID
+
+    var description: String {
+        "an open upload uses the layer of \(root); its index is replaced after that upload"
     }
 }
 

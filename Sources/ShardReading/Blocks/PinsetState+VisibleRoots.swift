@@ -15,6 +15,17 @@ extension PinsetState {
         return record
     }
 
+    /// Whether a token that may see a layout's root may also see all that its indexes list.
+    ///
+    /// The unreachable blocks of a CAR may have come with another dataset, and the layers of a
+    /// stack hold earlier versions of the dataset that created it.
+    package func maySeeIndexedBlocks(of layout: ShardLayout, with token: TokenRecord) -> Bool {
+        guard layout.hasOnlyReachableBlocks else { return false }
+        guard !layout.layers.isEmpty else { return true }
+        guard let lineage = layout.lineage.flatMap({ dataset($0) }) else { return false }
+        return token.maySee(name: lineage.name, owner: lineage.owner)
+    }
+
     /// The newest version of each visible dataset, then the second newest of each, and so on.
     /// A dataset's restorable versions follow its live ones.
     func newestRoots(visibleTo token: TokenRecord, limit: Int) -> [CID] {

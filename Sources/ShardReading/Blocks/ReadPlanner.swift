@@ -71,7 +71,7 @@ final class ReadPlanner {
                 if let found, !found.entry.hasNode { blocks[number].location = found.location }
             }
         } catch {
-            try await dataset.abandon(index, after: error)
+            try dataset.abandon(index)
         }
         return blocks
     }
@@ -98,7 +98,7 @@ final class ReadPlanner {
     /// Reads a block that may have links, unless the index knows that it has none.
     private func inspect(_ cid: CID) async throws -> PlannedBlock {
         if let index = dataset.hints.index {
-            if cursor?.index.layout != index.layout {
+            if cursor?.index !== index {
                 cursor = IndexCursor(index, shards: dataset.reader.shards, locatesLeaves: false)
             }
             do {
@@ -109,7 +109,7 @@ final class ReadPlanner {
                 }
             } catch {
                 cursor = nil
-                try await dataset.abandon(index, after: error)
+                try dataset.abandon(index)
             }
         }
         return PlannedBlock(cid: cid, bytes: try await readUnindexed(cid))

@@ -1,9 +1,11 @@
 /// A cache that evicts its less recently used half when it is full.
 struct RecentValues<Key: Hashable, Value> {
     private let capacity: Int
-    private var newer: [Key: Value] = [:]
-    private var older: [Key: Value] = [:]
+    private var newer: [Key: (value: Value, cost: Int)] = [:]
+    private var older: [Key: (value: Value, cost: Int)] = [:]
+    private var newerCost = 0
 
+    /// - Parameter capacity: The total cost of the values.
     init(capacity: Int) {
         self.capacity = capacity
     }
@@ -11,17 +13,17 @@ struct RecentValues<Key: Hashable, Value> {
     func contains(_ key: Key) -> Bool { newer[key] != nil || older[key] != nil }
 
     mutating func value(for key: Key) -> Value? {
-        if let value = newer[key] { return value }
-        guard let value = older.removeValue(forKey: key) else { return nil }
-        insert(value, for: key)
-        return value
+        if let found = newer[key] { return found.value }
+        guard let found = older.removeValue(forKey: key) else { return nil }
+        insert(found.value, for: key, cost: found.cost)
+        return found.value
     }
 
-    mutating func removeAll() { (older, newer) = ([:], [:]) }
+    mutating func removeAll() { (older, newer, newerCost) = ([:], [:], 0) }
 
-    mutating func insert(_ value: Value, for key: Key) {
-        if newer.count >= capacity / 2 { (older, newer) = (newer, [:]) }
-        newer[key] = value
+    mutating func insert(_ value: Value, for key: Key, cost: Int = 1) {
+        if newerCost + cost > capacity / 2 { (older, newer, newerCost) = (newer, [:], 0) }
+        newerCost += cost - (newer.updateValue((value, cost), forKey: key)?.cost ?? 0)
     }
 }
 

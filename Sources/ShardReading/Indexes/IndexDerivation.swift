@@ -7,62 +7,63 @@ import Pinset
 import PosixIO
 import ShardPlanner
 import ShardStorage
+import Spill
 
-/// An index in a scratch file that was computed from the shards.
+/// An index that this peer has computed from the shards, or has copied.
 struct DerivedIndex: Sendable {
     let reader: IndexReader
     /// The error of the first shard that had to be left out.
-    let gap: (any Error)?
+    var gap: (any Error)?
+    /// Otherwise it is in a scratch file.
+    var isInMemory = false
 }
 
-/// Computes the index of a layout from its shards.
+/// Computes the index of a layer from its shards.
 struct IndexDerivation: Sendable {
     private static let batchByteCount = 2 << 20
 
-    let root: CID
-    let layout: UploadID
-    let shards: ShardReader
+    private let root: CID
+    private let layout: UploadID
+    private let catalog: IndexCatalog
+    private let scratch: any ScratchSpace
     /// Limits the rate of a background job.
     var budget: RepairBudget?
 
+    init(_ layer: IndexedLayer, catalog: IndexCatalog, isInMemory: Bool = false) {
+        (root, layout) = (layer.root, layer.id)
+        self.catalog = catalog
+        scratch = isInMemory ? MemoryScratch() : catalog.environment.storage.scratch
+    }
+
+    private var shards: ShardReader { catalog.shards }
     private var storage: LocalStorage { shards.environment.storage }
 
-    /// Lists exactly the live blocks, as a stored index must.
+    /// Lists no foreign block of a borrowed shard, as a stored index must. For a flat layout it
+    /// lists exactly the live blocks.
     func complete() async throws -> IndexReader {
         let all = try await scan(skipsUnreadable: false).reader
         let pin = try await shards.environment.driver.read { $0.savedPin(using: layout)?.record }
-        let record = pin.flatMap { pin in
-            ([pin.layout] + pin.retained).first { $0.upload == layout }
-        }
+        let flat = pin?.layouts.first { $0.upload == layout }
         // Retained CAR blocks cannot be told from dead ones, so a layout that has any keeps both.
-        guard let record, record.liveByteCount != nil, record.hasOnlyReachableBlocks else {
-            return all
+        if let flat, flat.liveByteCount == nil || !flat.hasOnlyReachableBlocks { return all }
+        let index = catalog.open(all, of: IndexedLayer(id: layout, root: root))
+        let selection = BlockSelection(scratch: scratch)
+        try await index.walk(root, shards: shards, skipsUnlisted: flat == nil) {
+            try selection.add($0, bytes: $1)
         }
-        return try await reachablePart(of: all)
+        if flat == nil, selection.count < all.entryCount { return try await heldPart(of: index) }
+        return try await storage.workers.run { try selection.finish(root: root) }
     }
 
     /// Lists whatever is readable, including dead blocks.
     func readable() async throws -> DerivedIndex { try await scan(skipsUnreadable: true) }
-
-    /// Lists exactly the blocks that the root reaches.
-    func reachable() async throws -> DerivedIndex {
-        let stored = try await shards.environment.driver.read { [peer = shards.environment.peer] in
-            StoredIndex(root: root, layout: layout, in: $0, localPeer: peer)
-        }
-        // The stored index only saves the scan.
-        if let all = try? await stored?.download(from: shards) {
-            return DerivedIndex(reader: try await reachablePart(of: all), gap: nil)
-        }
-        let all = try await scan(skipsUnreadable: false).reader
-        return DerivedIndex(reader: try await reachablePart(of: all), gap: nil)
-    }
 
     private func scan(skipsUnreadable: Bool) async throws -> DerivedIndex {
         let cids = try await shards.environment.driver.read {
             $0.shardCIDs(ofUpload: layout)
         }
         guard !cids.isEmpty || root.isIdentity else { throw BlockReadError.notFound(root) }
-        let builder = IndexBuilder(scratch: storage.scratch)
+        let builder = IndexBuilder(scratch: scratch)
         var gap: (any Error)?
         for (number, shard) in cids.enumerated() {
             try Task.checkCancellation()
@@ -105,34 +106,45 @@ struct IndexDerivation: Sendable {
         }
     }
 
-    private func reachablePart(of all: IndexReader) async throws -> IndexReader {
-        let index = IndexHandle(
-            root: root, layout: layout,
-            storage: .derived(DerivedIndex(reader: all, gap: nil), storage.workers))
-        let nodes = IndexCursor(index, shards: shards, locatesLeaves: true)
-        let builder = IndexBuilder(scratch: storage.scratch)
-        var walk = DAGWalk(
-            terminal: root, scope: .all, listsDuplicates: false, scratch: storage.scratch,
-            seed: UInt64.random(in: 0...UInt64.max))
-        while let (cid, isSection, _) = try walk.next().block {
-            guard let found = try await nodes.find(cid, upcoming: { walk.lookahead($0) }) else {
-                throw BlockReadError.notFound(cid)
-            }
-            guard let bytes = found.bytes else {
-                if isSection { try builder.add(cid, at: found.block.entry.extent) }
-                walk.skipLinks()
-                continue
-            }
-            try bytes.withUnsafeReadableBytes { node in
-                try walk.supply(node, for: cid)
-                let isNode = Skeleton.includes(cid, head: node, byteCount: node.count)
-                if isSection {
-                    try builder.add(cid, at: found.block.entry.extent, node: isNode ? node : nil)
-                }
-            }
+    /// The blocks that the layer's own root or any of its holders reaches.
+    private func heldPart(of all: IndexHandle) async throws -> IndexReader {
+        let selection = BlockSelection(scratch: scratch)
+        let seed = UInt64.random(in: 0...UInt64.max)
+        let keys = CIDKeys(seed: seed)
+        let selected = SpillTable(scratch: storage.scratch, seed: seed)
+        let entered = SpillTable(scratch: storage.scratch, seed: seed)
+        func isFirst(_ cid: CID, in table: SpillTable) throws -> Bool {
+            try table.insertIfAbsent(SpillKey(keys.key(of: cid.asV1)), 0) == nil
         }
-        return try await storage.workers.run {
-            try builder.finish(root: root, shards: all.shards())
+        func select(_ block: IndexedBlock, _ bytes: ByteBuffer?) async throws {
+            let cid = block.location.cid
+            guard let own = block.layer == layout ? block : try await all.locate([cid])[0],
+                try isFirst(cid, in: selected)
+            else { return }
+            try selection.add(own, bytes: bytes)
+        }
+        try await all.walk(root, shards: shards, skipsUnlisted: true, visit: select)
+        var walked: Set<UploadID> = []
+        // Holders that appear during the walks are walked too.
+        while let (holder, index) = try await nextHolder(besides: walked, using: all) {
+            try await index.walk(
+                index.root, shards: shards, entering: { try isFirst($0, in: entered) },
+                visit: select)
+            walked.insert(holder)
+        }
+        return try await storage.workers.run { try selection.finish(root: root) }
+    }
+
+    private func nextHolder(besides walked: Set<UploadID>, using all: IndexHandle) async throws
+        -> (UploadID, IndexHandle)?
+    {
+        try await shards.environment.driver.read { state -> (UploadID, IndexHandle)? in
+            guard let id = state.holders(ofLayer: layout).first(where: { !walked.contains($0) }),
+                let root = state.holder(id)?.root
+            else { return nil }
+            let others = state.indexedLayers(of: id).filter { $0.id != layout }
+            let layers = catalog.open(root, layers: others, for: .walk, in: state).layers
+            return (id, IndexHandle(root: root, layers: layers + all.layers))
         }
     }
 }

@@ -2,74 +2,111 @@ import DatasetIndex
 import Importer
 import Multiformats
 import NIOCore
-import PosixIO
 import ShardPlanner
+import Synchronization
 
 /// The result of an index lookup.
-struct IndexedBlock: Sendable {
-    let location: LocatedBlock
-    let entry: IndexEntry
+package struct IndexedBlock: Sendable {
+    package let location: LocatedBlock
+    /// Its shard number refers to the index of `layer`.
+    package let entry: IndexEntry
+    package let layer: UploadID
 
     /// Whether the block is known to be neither a directory nor a symlink, and to have no links.
-    var isLeaf: Bool {
+    package var isLeaf: Bool {
         let codec = location.cid.codec
         return codec == .dagPB ? entry.codec == .dagPB && !entry.hasNode : !DAGLinks.canHold(codec)
     }
 }
 
-/// An index that is open for lookups, wherever its bytes are.
-struct IndexHandle: Sendable {
-    enum Storage: Sendable {
-        case stored(StoredIndex, IndexPageCache)
-        case derived(DerivedIndex, WorkerPool)
-    }
-
-    /// Bounds the pages that one query pins.
-    private static let batchLimit = 256
+/// The indexes of some layers, open for lookups. Opening it does no I/O.
+package final class IndexHandle: Sendable {
+    /// How many filters are built concurrently.
+    private static let groupCount = 8
 
     let root: CID
-    let layout: UploadID
-    let storage: Storage
+    /// Oldest first. A merge or a compaction changes them, but not the ID of their stack.
+    let layerIDs: [UploadID]
+    /// The largest first, because it has most blocks.
+    let layers: [LayerIndex]
+    /// Updated by concurrent read-ahead.
+    private let avoided = Mutex<Set<CID>>([])
 
-    /// Why some blocks of the dataset are not listed, if that is the case.
-    var gap: (any Error)? {
-        if case .derived(let index, _) = storage { index.gap } else { nil }
-    }
-
-    func locate(_ cids: [CID]) async throws -> [IndexedBlock?] {
-        try await run(cids) { index, cid -> IndexedBlock? in
-            guard let entry = try index.entry(for: cid) else { return nil }
-            let location = LocatedBlock(
-                cid: cid, shard: try index.shard(entry.extent.shard), offset: entry.extent.offset,
-                byteCount: entry.extent.byteCount)
-            return IndexedBlock(location: location, entry: entry)
+    /// - Parameter layers: Oldest first.
+    init(root: CID, layers: [LayerIndex]) {
+        self.root = root
+        layerIDs = layers.map(\.layer.id)
+        self.layers = layers.reversed().filter(\.isSearchable).sorted {
+            $0.blockCount > $1.blockCount
         }
     }
 
-    /// Reads blocks that the skeleton has, and verifies them against their CIDs.
-    func nodes(_ blocks: [IndexedBlock]) async throws -> [ByteBuffer] {
-        try await run(blocks) { index, block in
-            let cid = block.location.cid
-            guard let node = try index.node(of: block.entry),
-                try node.withUnsafeBytes({ try BlockVerifier().verify(cid, $0) })
-            else { throw CorruptIndex("its copy of block \(cid) does not match the CID") }
-            return ByteBuffer(bytes: node)
-        }
+    /// Whether a layer is left out because it has no stored index.
+    var isPartial: Bool { layers.count < layerIDs.count }
+
+    /// Whether it scans every layer if necessary, so that a failure leaves nothing else to try.
+    var isLastResort: Bool { layers.contains { $0.use.derivation == .allLayers } }
+
+    /// Why some blocks of the searched layers are not listed, if that is the case.
+    var gap: (any Error)? { layers.lazy.compactMap(\.gap).first }
+
+    /// Makes later lookups prefer copies in other shards.
+    func avoid(_ shards: some Sequence<CID>) {
+        avoided.withLock { [shards = Array(shards)] in $0.formUnion(shards) }
     }
 
-    private func run<Input: Sendable, Output: Sendable>(
-        _ inputs: [Input], _ query: @escaping @Sendable (IndexReader, Input) throws -> Output
-    ) async throws -> [Output] {
-        var outputs: [Output] = []
-        for start in stride(from: 0, to: inputs.count, by: Self.batchLimit) {
-            let batch = Array(inputs[start...].prefix(Self.batchLimit))
-            switch storage {
-            case .stored(let index, let cache):
-                outputs += try await cache.run(batch, on: index, query)
-            case .derived(let index, let workers):
-                outputs += try await workers.run { try batch.map { try query(index.reader, $0) } }
+    /// - Parameter excluded: Shards whose copies are never returned.
+    package func locate(_ cids: [CID], excluding excluded: Set<CID> = []) async throws
+        -> [IndexedBlock?]
+    {
+        let avoided = avoided.withLock { $0 }
+        let keys = layers.count > 1 ? cids.map(\.multihashKey32.word0) : []
+        var found = [IndexedBlock?](repeating: nil, count: cids.count)
+        var pending = Array(cids.indices)
+        for (position, layer) in layers.enumerated() where !pending.isEmpty {
+            var candidates = pending
+            if position > 0, layer.isSmall {
+                if layer.filter == nil { try await loadFilters(from: position) }
+                if let filter = layer.filter {
+                    candidates = pending.filter { filter.mayContain(keys[$0]) }
+                }
+            }
+            guard !candidates.isEmpty else { continue }
+            let blocks = try await layer.locate(
+                candidates.map { cids[$0] }, avoiding: avoided, excluding: excluded)
+            for (number, block) in zip(candidates, blocks) where block != nil {
+                found[number] = block
+            }
+            pending.removeAll { found[$0].map { !avoided.contains($0.location.shard) } ?? false }
+        }
+        return found
+    }
+
+    /// Reads blocks that a skeleton has, and verifies them against their CIDs.
+    package func nodes(_ blocks: [IndexedBlock]) async throws -> [ByteBuffer] {
+        var nodes = [ByteBuffer](repeating: ByteBuffer(), count: blocks.count)
+        let positions = Dictionary(grouping: blocks.indices) { blocks[$0].layer }
+        for layer in layers {
+            guard let numbers = positions[layer.layer.id] else { continue }
+            for (number, node) in zip(numbers, try await layer.nodes(numbers.map { blocks[$0] })) {
+                nodes[number] = node
             }
         }
-        return outputs
+        return nodes
+    }
+
+    /// Copies every index to a scratch file now, instead of after many lookups.
+    package func download() async throws {
+        for layer in layers { try await layer.download() }
+    }
+
+    private func loadFilters(from position: Int) async throws {
+        let missing = layers[position...].prefix(Self.groupCount).filter {
+            $0.isSmall && !$0.adoptCachedFilter()
+        }
+        guard !missing.isEmpty else { return }
+        try await withThrowingDiscardingTaskGroup { group in
+            for layer in missing { group.addTask { try await layer.buildFilter() } }
+        }
     }
 }

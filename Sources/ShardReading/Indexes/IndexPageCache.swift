@@ -7,7 +7,12 @@ import Synchronization
 final class IndexPageCache: Sendable {
     fileprivate struct Key: Hashable {
         let index: UploadID
+        let isProven: Bool
         let page: Int
+
+        init(_ index: StoredIndex, page: Int) {
+            (self.index, isProven, self.page) = (index.upload, index.provesPages, page)
+        }
     }
 
     /// A remote index up to this size is fetched whole, so that later lookups need no round trip.
@@ -28,7 +33,7 @@ final class IndexPageCache: Sendable {
     func run<Input, Output>(
         _ inputs: [Input], on index: StoredIndex, _ query: (IndexReader, Input) throws -> Output
     ) async throws -> [Output] {
-        let view = PageView(cache: self, index: index.upload)
+        let view = PageView(cache: self, index: index)
         var outputs = [Output?](repeating: nil, count: inputs.count)
         var reservation: ReadBudget.Reservation?
         defer { withExtendedLifetime(reservation) {} }
@@ -51,11 +56,11 @@ final class IndexPageCache: Sendable {
                 reservation = try await fetching.reserve(
                     2 * max(numbers.count, inputs.count) * IndexPage.contentByteCount)
             }
-            for (number, page) in zip(numbers, try await index.pages(numbers, from: shards)) {
+            for (number, page) in zip(numbers, try await index.provenPages(numbers, from: shards)) {
                 if missing.contains(number) { view.pin(try page.get().content, as: number) }
                 guard case .success(let found) = page else { continue }
                 pages.withLock {
-                    $0.insert(found.content, for: Key(index: index.upload, page: number))
+                    $0.insert(found.content, for: Key(index, page: number))
                 }
             }
         }
@@ -102,11 +107,11 @@ private final class PageView: PositionedReader, Sendable {
     }
 
     private let cache: IndexPageCache
-    private let index: UploadID
+    private let index: StoredIndex
     /// Uncontended: `IndexReader` requires a `Sendable` source.
     private let pinned = Mutex<[Int: [UInt8]]>([:])
 
-    init(cache: IndexPageCache, index: UploadID) {
+    init(cache: IndexPageCache, index: StoredIndex) {
         self.cache = cache
         self.index = index
     }
@@ -134,7 +139,7 @@ private final class PageView: PositionedReader, Sendable {
 
     private func page(_ number: Int) -> [UInt8]? {
         if let page = pinned.withLock({ $0[number] }) { return page }
-        guard let page = cache.page(IndexPageCache.Key(index: index, page: number)) else {
+        guard let page = cache.page(IndexPageCache.Key(index, page: number)) else {
             return nil
         }
         pin(page, as: number)

@@ -1,25 +1,44 @@
 import DatasetIndex
+import Importer
 import Multiformats
 import NIOCore
 import Pinset
 import PosixIO
 import ShardPlanner
+import Synchronization
 
 /// The files of an index, and how to read verified pages from them.
 struct StoredIndex: Sendable {
+    /// The pages that the list node of each file links to, by file number.
+    private final class PageLists: Sendable {
+        /// Shared by the copies of a `StoredIndex`.
+        let keys = Mutex<[Int: Set<Key32>]>([:])
+    }
+
+    /// Covers a link in a list node, or the node's section head.
+    private static let linkByteCount = 64
+
     let root: CID
     let upload: UploadID
     let byteCount: Int
     /// Whether this peer has every file.
     let isLocal: Bool
     private let files: [CID]
+    private let fileByteCounts: [Int]
+    private let lists: PageLists?
 
-    init?(root: CID, layout: UploadID, in state: PinsetState, localPeer: PeerID) {
+    /// - Parameter provesPages: Whether `provenPages` checks anything beyond the checksums.
+    init?(
+        root: CID, layout: UploadID, in state: PinsetState, localPeer: PeerID,
+        provesPages: Bool = false
+    ) {
         guard let record = state.index(ofLayout: layout) else { return nil }
         let records = state.shards(ofUpload: record.upload)
         self.root = root
         upload = record.upload
         files = records.map(\.description.cid)
+        fileByteCounts = records.map(\.description.fileByteCount)
+        lists = provesPages ? PageLists() : nil
         isLocal = records.allSatisfy { $0.hasGoodCopy(on: localPeer) }
         byteCount = records.map(\.description).reduce(0) {
             $0 + $1.payloadByteCount - $1.blockCount * IndexPage.prefixByteCount
@@ -28,6 +47,28 @@ struct StoredIndex: Sendable {
     }
 
     var pageCount: Int { IndexPage.count(forByteCount: byteCount) }
+
+    var provesPages: Bool { lists != nil }
+
+    /// Like `pages`. With `provesPages`, a page of another index is an error although it is intact.
+    func provenPages(
+        _ numbers: [Int], from shards: ShardReader
+    ) async throws -> [Result<(cid: CID, content: [UInt8]), any Error>] {
+        var pages = try await pages(numbers, from: shards)
+        guard let lists else { return pages }
+        for (position, number) in numbers.enumerated() {
+            guard case .success(let page) = pages[position] else { continue }
+            let file = number / IndexPage.maximumCountPerFile
+            if lists.keys.withLock({ $0[file] == nil }) {
+                let keys = try await pageKeys(ofFile: file, from: shards)
+                lists.keys.withLock { $0[file] = keys }
+            }
+            if lists.keys.withLock({ $0[file]?.contains(page.cid.multihashKey32) }) != true {
+                pages[position] = .failure(CorruptIndex("page \(number) is of another index"))
+            }
+        }
+        return pages
+    }
 
     /// The CID and content of each page.
     func pages(
@@ -89,6 +130,34 @@ struct StoredIndex: Sendable {
         let placement = try await shards.placement(of: Set(files))
         for file in placement.routes.values.flatMap(\.files) {
             await shards.files.requestInspection(of: file, on: placement.members[file.peer])
+        }
+    }
+
+    /// Reads the list node that follows a file's last page. Its CID is that of the file.
+    private func pageKeys(ofFile number: Int, from shards: ShardReader) async throws -> Set<Key32> {
+        let (file, first) = (files[number], number * IndexPage.maximumCountPerFile)
+        let count = min(IndexPage.maximumCountPerFile, pageCount - first)
+        let start = section(ofPage: first + count - 1).range.upperBound
+        let end = min(start + (count + 1) * Self.linkByteCount, fileByteCounts[number])
+        let (outcomes, _) = try await shards.read([ShardRange(shard: file, range: start..<end)]) {
+            // The reader tries the other replicas and reports the failure.
+            $0.map { (try? Self.links(of: file, in: $0.fetched.bytes)) != nil }
+        }
+        let section = try outcomes[0].mapError { $0.error(for: file) }.get()
+        return Set(try Self.links(of: file, in: section).map(\.multihashKey32))
+    }
+
+    private static func links(of file: CID, in section: ByteBuffer) throws -> [CID] {
+        try section.withUnsafeReadableBytes { bytes in
+            var cursor = ByteCursor(bytes)
+            let length = try cursor.count()
+            let cid = try cursor.cid()
+            let node = UnsafeRawBufferPointer(
+                rebasing: bytes[cursor.position...].prefix(max(0, length - cid.byteCount)))
+            guard try BlockVerifier().verify(file, node) else {
+                throw CorruptIndex("file \(file) has no intact list of its pages")
+            }
+            return try DAGLinks.links(of: file, node)
         }
     }
 

@@ -1,9 +1,17 @@
 import AsyncSupport
+import Multiformats
 import ShardPlanner
 
 /// Shares derived indexes between reads, and frees their scratch files once they are unused.
 actor TemporaryIndexes {
     private typealias Waiter = OneShot<DerivedIndex, any Error>
+
+    typealias Derive = @Sendable () async throws -> DerivedIndex
+
+    struct Key: Hashable {
+        let root: CID
+        let layers: [UploadID]
+    }
 
     private enum Slot {
         case building([Waiter])
@@ -16,54 +24,47 @@ actor TemporaryIndexes {
     /// Each index keeps a file open.
     private static let slotLimit = 64
 
-    private var slots: [UploadID: Slot] = [:]
+    private var slots: [Key: Slot] = [:]
     /// Admits four builders, each of which sorts in 8 MiB.
     private let memory = ReadBudget(limit: 32 << 20)
-    private let derive: @Sendable (IndexDerivation) async throws -> DerivedIndex
 
-    init(derive: @escaping @Sendable (IndexDerivation) async throws -> DerivedIndex) {
-        self.derive = derive
-    }
-
-    func index(_ derivation: IndexDerivation) async throws -> DerivedIndex {
-        let layout = derivation.layout
+    func index(of key: Key, derive: @escaping Derive) async throws -> DerivedIndex {
         let waiter = Waiter()
-        switch slots[layout] {
+        switch slots[key] {
         case .ready(let index, _)?:
-            slots[layout] = .ready(index, isUsed: true)
+            slots[key] = .ready(index, isUsed: true)
             return index
         case .building(let waiters)?:
-            slots[layout] = .building(waiters.filter { !$0.isDone } + [waiter])
+            slots[key] = .building(waiters.filter { !$0.isDone } + [waiter])
         case nil:
-            slots[layout] = .building([waiter])
+            slots[key] = .building([waiter])
             // Unstructured: a scan may outlast the request that started it, and serves its retry.
-            Task { await maintain(derivation) }
+            Task { await maintain(key, derive) }
         }
         return try await waiter.value(ifCancelled: CancellationError())
     }
 
-    private func maintain(_ derivation: IndexDerivation) async {
-        let layout = derivation.layout
-        defer { slots[layout] = nil }
-        let result = await build(derivation)
-        if case .building(let waiters)? = slots[layout] {
+    private func maintain(_ key: Key, _ derive: Derive) async {
+        defer { slots[key] = nil }
+        let result = await build(derive)
+        if case .building(let waiters)? = slots[key] {
             for waiter in waiters { waiter.resolve(result) }
         }
         guard case .success(let index) = result, slots.count <= Self.slotLimit else { return }
         while true {
-            slots[layout] = .ready(index, isUsed: false)
+            slots[key] = .ready(index, isUsed: false)
             // Nothing cancels this task.
             try? await Task.sleep(
                 for: index.gap == nil ? Self.idleLifetime : Self.incompleteLifetime)
-            guard index.gap == nil, case .ready(_, true)? = slots[layout] else { return }
+            guard index.gap == nil, case .ready(_, true)? = slots[key] else { return }
         }
     }
 
-    private func build(_ derivation: IndexDerivation) async -> Result<DerivedIndex, any Error> {
+    private func build(_ derive: Derive) async -> Result<DerivedIndex, any Error> {
         do {
             let reservation = try await memory.reserve(8 << 20)
             defer { withExtendedLifetime(reservation) {} }
-            return .success(try await derive(derivation))
+            return .success(try await derive())
         } catch {
             return .failure(error)
         }

@@ -1,0 +1,49 @@
+import Multiformats
+import NIOCore
+import Pinset
+
+extension BlockReader {
+    /// Begins a read that finds blocks only in the given layers, which the caller keeps alive.
+    /// They may be open, sealed uploads. The caller has checked the access to them.
+    package func open(_ root: CID, layers: [IndexedLayer]) async throws -> DatasetReader {
+        try await open(root) { _ in layers }
+    }
+
+    /// - Parameter layers: Called again after a failure, so that the read survives a merge or a
+    ///   compaction.
+    package func open(
+        _ root: CID, layers: @escaping @Sendable (PinsetState) -> [IndexedLayer]
+    ) async throws -> DatasetReader {
+        try await DatasetReader(self, root: root, layers: layers)
+    }
+}
+
+/// Locations in the reader's layers, or in the current layout of its pinned root.
+extension DatasetReader {
+    /// Prefers a copy in a usable shard. A layer without a stored index also lists the foreign
+    /// blocks in the shards that it borrowed, so this is no basis for deduplication.
+    package func locate(_ cids: [CID]) async throws -> [IndexedBlock?] {
+        try await openForWalk().locate(cids)
+    }
+
+    /// Visits each distinct block below a CID, without reading leaves.
+    ///
+    /// - Parameters:
+    ///   - entering: Returns `false` to skip a block and everything below it.
+    ///   - visit: Receives the verified bytes of every block that is not a leaf.
+    /// - Throws: `BlockReadError.notFound` for a block that no layer lists.
+    package func walk(
+        _ root: CID, entering: (CID) throws -> Bool = { _ in true },
+        visit: (IndexedBlock, _ bytes: ByteBuffer?) async throws -> Void
+    ) async throws {
+        try await openForWalk().walk(root, shards: reader.shards, entering: entering, visit: visit)
+    }
+
+    private func openForWalk() async throws -> IndexHandle {
+        try await reader.environment.driver.read { [reader, root, explicitLayers] state in
+            let pin = state.root(root, seenBy: reader.restrictedToken)
+            let layers = explicitLayers?(state) ?? pin.map { state.indexedLayers(of: $0.upload) }
+            return reader.indexes.openForWalk(root, layers: layers ?? [], in: state)
+        }
+    }
+}
