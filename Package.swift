@@ -58,6 +58,8 @@ let package = Package(
             ]),
         .target(name: "IngestAPI", dependencies: ["CShims", "Importer", "Multiformats"]),
         .target(
+            name: "S3Protocol", dependencies: ["CLibcrypto", "CZlib", "IngestAPI", "Multiformats"]),
+        .target(
             name: "ImportPipeline",
             dependencies: ["Chunker", "Importer", "Multiformats", "PosixIO", "Spill"]),
         .target(
@@ -245,8 +247,9 @@ let package = Package(
             name: "FuzzTargets",
             dependencies: [
                 "DatasetIndex", "ErasureCoding", "FileImport", "ImportPipeline", "Importer",
-                "IngestAPI", "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "SeededRandom",
-                "ShardPlanner", "ShardReading", "ShardStorage", "Spill", "UploadService",
+                "IngestAPI", "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "S3Protocol",
+                "SeededRandom", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
+                "UploadService",
                 .product(name: "NIOCore", package: "swift-nio"),
             ], path: "Tests/FuzzTargets"),
         .target(
@@ -326,6 +329,9 @@ let package = Package(
             dependencies: ["Multiformats", "Pinset", "SeededRandom", "ShardPlanner"],
             exclude: ["Scenarios", "Vectors"]),
         .testTarget(name: "PosixIOTests", dependencies: ["CLibcrypto", "PosixIO", "Spill"]),
+        .testTarget(
+            name: "S3ProtocolTests", dependencies: ["IngestAPI", "S3Protocol"], exclude: ["Vectors"]
+        ),
         .testTarget(
             name: "ShardPlannerTests",
             dependencies: ["Multiformats", "SeededRandom", "ShardPlanner"], exclude: ["Vectors"]),

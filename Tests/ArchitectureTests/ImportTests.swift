@@ -10,6 +10,7 @@ struct ImportTests {
         "Chunker": [],
         "Importer": ["Chunker", "Multiformats", "Spill"],
         "DatasetIndex": ["Multiformats", "Spill"],
+        "S3Protocol": ["CLibcrypto", "CZlib", "IngestAPI", "Multiformats"],
         "ShardPlanner": ["Multiformats"],
         "Pinset": ["Multiformats", "ShardPlanner"],
     ]

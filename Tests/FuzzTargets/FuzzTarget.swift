@@ -31,6 +31,9 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
     case peerRequest = "peer-request"
     case pinningRequest = "pinning-request"
     case rootReceipt = "root-receipt"
+    case s3Chunks = "s3-chunks"
+    case s3Document = "s3-document"
+    case s3Request = "s3-request"
     case savedState = "saved-state"
     case sectionHead = "section-head"
     case settingURL = "setting-url"
@@ -64,6 +67,9 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
         case .peerRequest: Self.peerRequest(bytes)
         case .pinningRequest: Self.pinningRequest(bytes)
         case .rootReceipt: Self.rootReceipt(bytes)
+        case .s3Chunks: S3Fuzzing.chunkedBody(bytes)
+        case .s3Document: S3Fuzzing.document(bytes)
+        case .s3Request: S3Fuzzing.request(bytes)
         case .savedState: Self.savedState(bytes)
         case .sectionHead: Self.sectionHead(bytes)
         case .settingURL: Self.settingURL(bytes)

@@ -1,0 +1,53 @@
+import CLibcrypto
+
+/// A running MD5, SHA-1 or SHA-256.
+final class Digest {
+    /// An implementation, looked up once because the lookup costs more than hashing a request.
+    /// libcrypto's are immutable and may be shared between threads.
+    struct Function: @unchecked Sendable {
+        static let md5 = Function("MD5"), sha1 = Function("SHA1"), sha256 = Function("SHA2-256")
+
+        fileprivate let implementation: OpaquePointer?
+
+        /// S3 uses MD5 to detect corruption, which is allowed where FIPS mode is the default.
+        private init(_ name: String) { implementation = EVP_MD_fetch(nil, name, "-fips") }
+
+        func hash(_ bytes: some Sequence<UInt8>) -> [UInt8] {
+            let digest = Digest(self)
+            Array(bytes).withUnsafeBytes(digest.update)
+            return digest.finish()
+        }
+    }
+
+    private let context = EVP_MD_CTX_new()
+
+    init(_ function: Function) {
+        let result = EVP_DigestInit_ex2(context, function.implementation, nil)
+        precondition(result == 1, "libcrypto lacks MD5, SHA-1 or SHA-256")
+    }
+
+    deinit { EVP_MD_CTX_free(context) }
+
+    func update(_ bytes: UnsafeRawBufferPointer) {
+        let result = EVP_DigestUpdate(context, bytes.baseAddress, bytes.count)
+        precondition(result == 1, "libcrypto could not hash")
+    }
+
+    /// Returns the digest and starts a new message.
+    func finish() -> [UInt8] {
+        var digest = [UInt8](repeating: 0, count: Int(EVP_MAX_MD_SIZE))
+        var count: UInt32 = 0
+        let result = EVP_DigestFinal_ex(context, &digest, &count)
+        precondition(
+            result == 1 && EVP_DigestInit_ex2(context, nil, nil) == 1, "libcrypto could not hash")
+        return Array(digest.prefix(Int(count)))
+    }
+
+    /// HMAC-SHA256 (RFC 2104).
+    static func authenticate(_ message: some Sequence<UInt8>, key: [UInt8]) -> [UInt8] {
+        let short = key.count > 64 ? Function.sha256.hash(key) : key
+        let padded = short + [UInt8](repeating: 0, count: 64 - short.count)
+        let inner = Function.sha256.hash(padded.map { $0 ^ 0x36 } + message)
+        return Function.sha256.hash(padded.map { $0 ^ 0x5C } + inner)
+    }
+}

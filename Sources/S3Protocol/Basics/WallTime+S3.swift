@@ -1,0 +1,48 @@
+import IngestAPI
+
+/// The three notations of time in S3.
+extension WallTime {
+    private static let weekdays = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"]
+    private static let months = [
+        "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
+    ]
+
+    /// Reads `20130524T000000Z`.
+    package init?(signingText text: String) {
+        var bytes = Array(text.utf8)
+        guard bytes.count == 16, bytes.last == UInt8(ascii: "Z") else { return nil }
+        for (offset, separator) in zip([13, 11, 6, 4], "::--".utf8) {
+            bytes.insert(separator, at: offset)
+        }
+        self.init(bytes.lossyText)
+    }
+
+    /// Reads `Fri, 24 May 2013 00:00:00 GMT` (RFC 9110, 5.6.7).
+    package init?(httpDate text: String) {
+        let words = text.fields(separatedBy: " ")
+        guard words.count == 6, ["GMT", "UTC", "+0000", "-0000"].contains(words[5]),
+            let month = Self.months.firstIndex(of: words[2])
+        else { return nil }
+        let day = words[1].utf8.count == 1 ? "0" + words[1] : words[1]
+        self.init("\(words[3])-\(month < 9 ? "0" : "")\(month + 1)-\(day)T\(words[4])Z")
+    }
+
+    package var signingText: String {
+        wholeSeconds.filter { $0 != UInt8(ascii: "-") && $0 != UInt8(ascii: ":") }.lossyText + "Z"
+    }
+
+    package var httpDate: String {
+        let text = wholeSeconds
+        let week: Int64 = 7 * 86400
+        let weekday = Self.weekdays[Int((seconds % week + week) % week / 86400)]
+        let month = Self.months[Int(text[5] - 48) * 10 + Int(text[6] - 48) - 1]
+        let (day, year, clock) = (text[8..<10], text[0..<4], text[11...])
+        return "\(weekday), \(day.lossyText) \(month) \(year.lossyText) \(clock.lossyText) GMT"
+    }
+
+    /// Whole seconds, as in `Last-Modified`: sync tools compare the two.
+    package var documentText: String { wholeSeconds.lossyText + ".000Z" }
+
+    /// `2013-05-24T00:00:00`.
+    private var wholeSeconds: [UInt8] { Array(description.utf8.prefix(19)) }
+}

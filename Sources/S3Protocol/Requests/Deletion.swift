@@ -1,0 +1,26 @@
+/// The document of a `DeleteObjects`.
+package struct Deletion: Sendable {
+    package let objects: [(key: [UInt8], version: String?)]
+    /// The response lists only failures.
+    package let isQuiet: Bool
+
+    package init(document: [UInt8]) throws(S3Error) {
+        let root = try XMLTree(parsing: document, root: "Delete")
+        isQuiet = root["Quiet"]?.lowercased() == "true"
+        objects = try root.children(named: "Object").map { element throws(S3Error) in
+            if let other = element.children.first(where: {
+                !["Key", "VersionId"].contains($0.name)
+            }) {
+                throw S3Error(
+                    .notImplemented, "'\(other.name.prefix(40))' is not supported in DeleteObjects")
+            }
+            guard let key = element.children(named: "Key").first?.content, !key.isEmpty else {
+                throw S3Error(.malformedXML, "each Object needs a Key")
+            }
+            return (key, element["VersionId"])
+        }
+        guard (1...S3Limits.pageSize).contains(objects.count) else {
+            throw S3Error(.malformedXML, "the document must list 1 to \(S3Limits.pageSize) objects")
+        }
+    }
+}
