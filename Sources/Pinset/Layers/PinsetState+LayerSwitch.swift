@@ -87,9 +87,11 @@ extension PinsetState {
         guard item.shardCount >= 0, !old.isEmpty else {
             throw .badArgument("a switch replaces at least one layer")
         }
-        _ = try completeContent(item.upload, shardCount: item.shardCount)
+        // The stacks have these shards already, so a switch need not wait for their repair.
+        let inherited = Set(old.flatMap(shardCIDs(ofUpload:)))
+        _ = try completeContent(item.upload, shardCount: item.shardCount, inheriting: inherited)
         guard item.holders == nil else { return old }
-        guard Set(shardCIDs(ofUpload: item.upload)) == Set(old.flatMap(shardCIDs(ofUpload:))) else {
+        guard Set(shardCIDs(ofUpload: item.upload)) == inherited else {
             throw .badArgument("a merge has exactly the shards of its layers")
         }
         return old

@@ -81,7 +81,8 @@ extension PinsetState {
         }
         // The layouts of one compaction share its new shards, which are in no base.
         let layers = options.purpose == .compaction ? nil : Set(upload.heldLayers)
-        for cid in cids { try checkReuse(of: cid, from: layers, by: id) }
+        let replaced = options.purpose == .compaction ? Set(options.sources) : []
+        for cid in cids { try checkReuse(of: cid, from: layers, replacing: replaced, by: id) }
         truncate(id, to: start)
         for (offset, cid) in cids.enumerated() {
             addUse(ShardUse(upload: id, number: start + offset), of: cid)
@@ -89,10 +90,12 @@ extension PinsetState {
         return .done
     }
 
-    private func checkReuse(of cid: CID, from layers: Set<UploadID>?, by id: UploadID)
-        throws(Refusal)
-    {
-        guard let shard = shards[cid], strength(of: shard) > 0,
+    /// - Parameter replaced: Layers whose successor must list even their unreadable shards.
+    private func checkReuse(
+        of cid: CID, from layers: Set<UploadID>?, replacing replaced: Set<UploadID>, by id: UploadID
+    ) throws(Refusal) {
+        guard let shard = shards[cid],
+            strength(of: shard) > 0 || shard.uses.contains(where: { replaced.contains($0.upload) }),
             shard.uses.contains(where: { layers?.contains($0.upload) ?? true })
         else { throw .shardNotReusable(cid) }
         if let use = shard.uses.first(where: { $0.upload == id }) {

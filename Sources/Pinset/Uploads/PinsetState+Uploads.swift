@@ -172,7 +172,7 @@ extension PinsetState {
 
     /// Checks that exactly the first `shardCount` shards are sealed, and that all are durable.
     func completeContent(
-        _ id: UploadID, shardCount: Int
+        _ id: UploadID, shardCount: Int, inheriting inherited: Set<CID> = []
     ) throws(Refusal) -> (blockCount: Int, payloadByteCount: Int) {
         guard let manifest = manifests[id] else { throw .unknownUpload(id) }
         let redundancy = manifest.policy.redundancy
@@ -182,7 +182,7 @@ extension PinsetState {
                 case .sealed(let cid) = manifest.entries[number], let shard = shards[cid]
             else { throw .uploadIncomplete(unsealedNumber: number, shardCount: shardCount) }
             let found = strength(of: shard)
-            guard redundancy.isDurable(strength: found) else {
+            guard redundancy.isDurable(strength: found) || inherited.contains(cid) else {
                 throw .tooFewCopies(
                     number: number, found: found, required: redundancy.requiredStrength)
             }
