@@ -4,6 +4,7 @@ import Multiformats
 package enum VerificationError: Error, CustomStringConvertible {
     case wrongBytes(CID)
     case differentRoot(ours: CID, service: String)
+    case differentEntry(ours: CID, service: String)
     case incomplete(root: CID, reason: String)
     case badEntryName(directory: CID, name: [UInt8])
 
@@ -15,6 +16,9 @@ package enum VerificationError: Error, CustomStringConvertible {
         case .differentRoot(let ours, let service):
             "the service stored root \(service), but the local root is \(ours): the data was "
                 + "corrupted in transit; run ingest-cli pin rm \(service) and upload again"
+        case .differentEntry(let ours, let service):
+            "the service stored \(service), but the source has the CID \(ours): the data was "
+                + "corrupted in transit; put it again to replace it"
         case .incomplete(let root, let reason):
             "\(root) is incomplete: \(reason); run ingest-cli verify \(root)"
         case .badEntryName(let directory, let name):

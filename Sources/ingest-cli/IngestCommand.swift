@@ -15,12 +15,15 @@ struct IngestCommand: AsyncParsableCommand {
 
             Examples:
               ingest-cli add --name photos ./photos
+              ingest-cli put cover.jpg photos/2025/
               ingest-cli shards photos
               ingest-cli get photos -o restored
             """,
         version: Version.text,
         subcommands: [
             AddCommand.self, GetCommand.self, CatCommand.self, LsCommand.self, ShardsCommand.self,
+            PutCommand.self, RemoveCommand.self, MoveCommand.self, CopyCommand.self,
+            CommitCommand.self, DraftCommand.self,
             DatasetCommand.self, PinCommand.self, VersionsCommand.self, DiffCommand.self,
             PruneCommand.self,
             MirrorCommand.self,

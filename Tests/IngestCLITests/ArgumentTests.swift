@@ -8,7 +8,7 @@ struct ArgumentTests {
     @Test func everyByteSurvivesTheArgumentParser() throws {
         let path = RawArgument(bytes: UInt8(1)...UInt8.max)
         let command = try AddCommand.parse([path.encoded, "--ignore=" + path.encoded])
-        #expect(command.paths == [path] && command.ignore == [path])
+        #expect(command.paths == [path] && command.sourceFlags.ignore == [path])
         try RawArgument.rejectInvalidText(in: command)
     }
 

@@ -38,9 +38,11 @@ package struct CatalogEntry: Equatable, Sendable, Codable {
     package var tags: [String: Int] = [:]
     /// Absent if no version is live.
     package var latest: CatalogVersion?
+    /// The names of the drafts; absent if there is none.
+    package var drafts: [String]?
 
     private enum CodingKeys: String, CodingKey {
-        case name, owner, created, policy, versions, tags, latest
+        case name, owner, created, policy, versions, tags, latest, drafts
         case ownerName = "owner_name"
         case removedVersions = "removed_versions"
         case lastVersion = "last_version"

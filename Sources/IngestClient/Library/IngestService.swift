@@ -1,7 +1,7 @@
 import FileImport
 import IngestAPI
 
-/// An ingestd service to upload to.
+/// An ingestd service to upload to, edit and read from.
 ///
 /// ```swift
 /// let service = IngestService(address: "http://127.0.0.1:9094")
@@ -11,7 +11,7 @@ import IngestAPI
 public struct IngestService: Sendable {
     /// `SCHEME://HOST[:PORT][/PREFIX]`. An `https` address honours `HTTPS_PROXY` and `NO_PROXY`.
     public var address: String
-    /// A bearer token with the `ingest` scope, if the service requires tokens.
+    /// A bearer token if the service requires one: with the `ingest` scope to write, `read` to read.
     public var token: String?
     /// Certificates in PEM format to trust instead of the system's.
     public var trustedCertificates: String?
@@ -39,31 +39,36 @@ public struct IngestService: Sendable {
     /// Like `upload`, and also reports the dataset version.
     public func uploadVersion(_ tree: FileTree, options: UploadOptions) async throws -> UploadResult
     {
-        do {
+        try await withClient { client in
             let (input, parameters) = (try tree.makeInput(), try options.parameters(for: tree))
-            return try await ServiceClient.withClient(try configuration()) { client in
-                var identity = [
-                    client.address, QueryString.encode(parameters.queryItems),
-                    "\(tree.includesHidden) \(tree.followsSymlinks)",
-                ]
-                identity += try tree.ignorePatterns + input.absolutePaths()
-                var context = try UploadContext(
-                    client, retryDuration: options.retryDuration, notify: onNotice)
-                (context.base, context.rehashes) = (options.base, options.rehashes)
-                let target = try await context.targetDataset(of: parameters.pin)
-                if let warning = target.cidOptionsWarning(for: parameters) { onNotice(warning) }
-                let upload = SourceUpload(
-                    input, target.recordingCIDOptions(in: parameters), identity: identity,
-                    in: context)
-                let outcome = try await upload.run()
-                return UploadResult(
-                    root: ImportedTree(outcome.root, outcome.omissions),
-                    version: outcome.dataset?.version,
-                    isNewVersion: outcome.dataset?.created ?? false)
-            }
+            let identity =
+                try [client.address, QueryString.encode(parameters.queryItems)]
+                + tree.identity(input)
+            var context = try UploadContext(
+                client, retryDuration: options.retryDuration, notify: onNotice)
+            (context.base, context.rehashes) = (options.base, options.rehashes)
+            let target = try await context.targetDataset(of: parameters.pin)
+            if let warning = target.cidOptionsWarning(for: parameters) { onNotice(warning) }
+            let upload = SourceUpload(
+                input, target.recordingCIDOptions(in: parameters), identity: identity,
+                in: context)
+            let outcome = try await upload.run()
+            return UploadResult(
+                root: ImportedTree(outcome.root, outcome.omissions),
+                version: outcome.dataset?.version,
+                isNewVersion: outcome.dataset?.created ?? false)
+        }
+    }
+
+    /// Runs one public call, and converts its errors.
+    func withClient<Value>(_ body: (ServiceClient) async throws -> Value) async throws -> Value {
+        do {
+            return try await ServiceClient.withClient(try configuration(), body)
+        } catch let error as CallerError {
+            throw error.cause
         } catch {
             try Task.checkCancellation()
-            throw UploadFailure(error)
+            throw ServiceFailure(error)
         }
     }
 
@@ -74,5 +79,25 @@ public struct IngestService: Sendable {
         configuration.proxy = try ForwardProxy.selected(
             for: configuration, environment: environment)
         return configuration
+    }
+}
+
+/// An error of a closure that the caller passed, which reaches the caller unchanged.
+struct CallerError: Error {
+    let cause: any Error
+
+    static func wrapping(_ body: () throws -> Void) throws(CallerError) {
+        do {
+            try body()
+        } catch {
+            throw CallerError(cause: error)
+        }
+    }
+}
+
+extension FileTree {
+    /// What distinguishes this source from others when an upload is resumed.
+    func identity(_ input: AddInput) throws -> [String] {
+        try ["\(includesHidden) \(followsSymlinks)"] + ignorePatterns + input.absolutePaths()
     }
 }

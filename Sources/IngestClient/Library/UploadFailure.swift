@@ -1,7 +1,10 @@
 import FileImport
 import IngestAPI
 
-/// Why `IngestService.upload` failed.
+/// The name of `UploadFailure` for calls that are not uploads.
+public typealias ServiceFailure = UploadFailure
+
+/// Why a call of `IngestService` failed.
 public struct UploadFailure: Error, CustomStringConvertible {
     /// What happened, for people.
     public let description: String
@@ -17,9 +20,14 @@ public struct UploadFailure: Error, CustomStringConvertible {
             (upload, cause) = (id, inner)
         }
         openUpload = upload
+        if case DownloadError.unresolved(let document) = cause {
+            cause = ClientError.refused(document)
+        }
         // The full descriptions of these errors recommend flags of the CLI.
         let plain = (cause as? ClientError)?.cause ?? (cause as? SourceError)?.firstFailure
         description = plain ?? "\(cause)"
-        code = (cause as? ClientError)?.errorCode?.rawValue
+        code =
+            ((cause as? ClientError)?.errorCode ?? (cause as? CIDOptionsDiffer)?.errorCode)?
+            .rawValue
     }
 }

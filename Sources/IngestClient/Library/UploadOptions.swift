@@ -35,8 +35,7 @@ public struct UploadOptions: Sendable {
         self.redundancy = redundancy
     }
 
-    /// Validates the options with the service's own parser.
-    func parameters(for tree: FileTree) throws -> AddParameters {
+    var queryItems: [QueryItem] {
         var values: [String: String] = [:]
         values["name"] = name
         values["message"] = message
@@ -51,8 +50,13 @@ public struct UploadOptions: Sendable {
         case nil: break
         }
         for (key, value) in metadata { values["meta-\(key)"] = value }
+        return values.map { QueryItem(name: $0.key, value: $0.value) }
+    }
+
+    /// Validates the options with the service's own parser.
+    func parameters(for tree: FileTree) throws -> AddParameters {
         var parameters = try AddParameters(
-            parsing: values.map { QueryItem(name: $0.key, value: $0.value) },
+            parsing: queryItems,
             now: WallTime(seconds: Int64(time(nil))))
         parameters.profile = tree.profile
         parameters.overrides = tree.overrides

@@ -126,11 +126,14 @@ extension SourceUpload {
             parameters.importOptions(), base: base, log: EntryLog(cache: writer, context.onEntry),
             workshop: context.workshop)
         planner.cache = context.rehashes ? nil : cache.map(HashCacheReader.init)
-        planner.listing = try BaseListing(
-            root: base.root, client, scratch: context.workshop.scratch)
-        // The counts must not fail an upload.
-        planner.baseFileCount = (try? await client.dataset("\(base.root)"))?.files.map {
-            Int(clamping: $0)
+        // The paths of a put's source are not those of its base, and it reports no file counts.
+        if parameters.target == nil {
+            planner.listing = try BaseListing(
+                root: base.root, client, scratch: context.workshop.scratch)
+            // The counts must not fail an upload.
+            planner.baseFileCount = (try? await client.dataset("\(base.root)"))?.files.map {
+                Int(clamping: $0)
+            }
         }
         planner.newBlocks = newBlocks
         do {

@@ -46,6 +46,8 @@ package struct SourceUpload: Sendable {
         package var otherRoots: [CID] = []
         /// `nil` without a name, and before cluster version 3.
         package var dataset: AddedVersion?
+        /// Set for an upload with a target.
+        package var edit: EditDocument?
     }
 
     /// What one upload is made with.
@@ -107,8 +109,12 @@ package struct SourceUpload: Sendable {
             await body.abandon()
             throw error
         }
-        return body.byteCount == nil
-            ? try await inPieces(work) : try await sendSmall(work, nil)
+        guard let byteCount = body.byteCount else { return try await inPieces(work) }
+        var upload = self
+        if parameters.target != nil, byteCount < PutSource.comparedByteCount {
+            upload.parameters.base = nil
+        }
+        return try await upload.sendSmall(work, nil)
     }
 
     /// Sends one request, or a resumable upload if that request is too large for a proxy.
@@ -176,7 +182,11 @@ package struct SourceUpload: Sendable {
                     pace: context.pace,
                     meter: meter,
                     retries: retries, isWatched: context.progress.isShown)
-                let (root, answer) = try await transfer.run()
+                let (root, received) = try await transfer.run()
+                var answer = received
+                if parameters.target != nil, answer.edit?.entry == nil {
+                    answer.edit = try await recoveredEdit(of: id, entry: root.cid)
+                }
                 forget(memory)
                 let stored = try stored(root, answer, work)
                 // There is nothing to go on with, whatever becomes of the output.
@@ -287,14 +297,18 @@ package struct SourceUpload: Sendable {
     private func stored(_ root: ImportedEntry, _ answer: AddedOutput, _ work: Work) throws
         -> Outcome
     {
-        let text = answer.cid ?? "(none)"
+        let text = (parameters.target == nil ? answer.cid : answer.edit?.entry) ?? "(none)"
         // A text that is no CID is a different root, whatever else is wrong with it.
         guard let found = try? CID(text), found.asV1 == root.cid.asV1 else {
+            if parameters.target != nil {
+                throw VerificationError.differentEntry(ours: root.cid, service: text)
+            }
             throw VerificationError.differentRoot(ours: root.cid, service: text)
         }
         work.log.cache?.commit(root: root.cid, warn: context.notify)
         var outcome = Outcome(root: root, omissions: work.body.omissions, version: plan?.summary)
         outcome.dataset = answer.dataset
+        outcome.edit = answer.edit
         guard plan == nil else { return outcome }
         outcome.otherRoots = try (answer.otherRoots ?? []).map { try CID($0) }
         if isArchive { outcome.root.cumulativeByteCount = answer.size ?? 0 }

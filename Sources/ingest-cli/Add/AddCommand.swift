@@ -39,17 +39,9 @@ struct AddCommand: AsyncParsableCommand {
               ingest-cli add --format car dataset.car
             """)
 
-    enum Resume: String, ExpressibleByArgument, CaseIterable {
-        case auto, never
-    }
-
     @Argument(
         help: "Files, directories or pipes to upload; - for standard input.", completion: .file())
     var paths: [RawArgument]
-
-    @Flag(
-        name: .shortAndLong, help: "Accepted for compatibility. Directories are always recursive.")
-    var recursive = false
 
     @Flag(name: [.customShort("w"), .long], help: "Wrap all paths in one directory.")
     var wrapWithDirectory = false
@@ -60,43 +52,8 @@ struct AddCommand: AsyncParsableCommand {
     @Flag(name: [.customShort("Q"), .long], help: "Print only the root CID.")
     var quieter = false
 
-    @Flag(name: [.customShort("H"), .long], help: "Include entries whose names start with a dot.")
-    var hidden = false
-
-    @Option(
-        name: .long, parsing: .singleValue,
-        help: "Skip entries that match this .gitignore pattern. Repeatable.")
-    var ignore: [RawArgument] = []
-
-    @Option(help: "File of .gitignore patterns, one per line.", completion: .file())
-    var ignoreRulesPath: RawArgument?
-
-    @Flag(help: "Follow symlinks that are given as arguments.")
-    var dereferenceArgs = false
-
-    @Flag(help: "Follow all symlinks and store their targets. Broken links and cycles are errors.")
-    var dereferenceSymlinks = false
-
-    @Option(help: "File name for data read from standard input or a pipe.")
-    var stdinName: RawArgument?
-
-    @Option(help: "Input format: unixfs for files and directories, car for CAR files.")
-    var format = ContentFormat.unixfs
-
-    @Option(
-        help: ArgumentHelp(
-            "auto: retry after failures and resume an open upload with the same source, options "
-                + "and service. never: send a single request without retries."))
-    var resume = Resume.auto
-
-    @Option(
-        help: ArgumentHelp(
-            "How long to retry without progress, e.g. 90s or 1h. Default: 10m, but fail "
-                + "immediately if the service is unreachable at the start."))
-    var retryFor: String?
-
-    @Option(help: "Maximum upload rate in bytes per second, e.g. 500KiB or 20MB.")
-    var limitUpload: String?
+    @OptionGroup var sourceFlags: SourceFlags
+    @OptionGroup var transferFlags: TransferFlags
 
     @Option(
         name: .shortAndLong,
@@ -111,27 +68,13 @@ struct AddCommand: AsyncParsableCommand {
     @Flag(help: "Compute the CIDs locally, without a service.")
     var onlyHash = false
 
-    @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
-    var progress: Bool?
-
     @OptionGroup(title: "CID options") var importFlags: ImportFlags
     @OptionGroup(title: "Version options") var versionFlags: VersionFlags
     @OptionGroup(title: "Pin options") var pinFlags: PinFlags
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func validate() throws {
-        let standardInputReaders =
-            (paths + [ignoreRulesPath, service.tokenFile, service.caFile].compactMap { $0 })
-            .filter(StreamInput.isStandardInput)
-        if standardInputReaders.count > 1 {
-            throw ValidationError("standard input can be read only once")
-        }
-        if paths.count > 1, paths.contains(where: \.isStandardStream) {
-            throw ValidationError("- (standard input) cannot be combined with other paths")
-        }
-        if let stdinName, !PathSafety.isComponent(stdinName.bytes) {
-            throw ValidationError("--stdin-name must be a file name without a directory")
-        }
+        try sourceFlags.validate(paths, service)
         if jobs < 1 || jobs > 64 { throw ValidationError("--jobs must be between 1 and 64") }
         if onlyHash && versionFlags.base != nil {
             throw ValidationError("--only-hash works offline; use --dry-run to compare with --base")
@@ -147,14 +90,13 @@ struct AddCommand: AsyncParsableCommand {
 
     func run() async throws {
         let parameters = try addParameters()
-        // Once: it may be a pipe.
-        let rules = try ignoreRulesPath.map { try TypedFile($0) }
+        let rules = try sourceFlags.loadRules()
         let inputs = try makeInputs(ignoring: rules)
         // A single upload checks its own files while it measures them.
         if dryRun || inputs.count > 1 && !onlyHash {
             try SourceScan.check(inputs, report: Console.notify)
         }
-        let bar = ProgressBar(isWanted: progress)
+        let bar = ProgressBar(isWanted: transferFlags.progress)
         let isPartial =
             if onlyHash {
                 try await hash(inputs, parameters, bar)
@@ -167,11 +109,11 @@ struct AddCommand: AsyncParsableCommand {
                         parameters: parameters, client: client, context: context,
                         policy: target.entry?.policy,
                         isJSON: service.isJSON)
-                    return try await plan.run(inputs, bar: bar, report)
+                    return try await plan.run(inputs, bar: bar, SourceFlags.report)
                 }
             } else {
                 try await service.withClient { client in
-                    try await upload(inputs, ignoring: rules?.bytes, parameters, client, bar)
+                    try await upload(inputs, ignoring: rules, parameters, client, bar)
                 }
             }
         if isPartial { throw CommandOutcome(.partial, nil) }
@@ -192,38 +134,15 @@ struct AddCommand: AsyncParsableCommand {
     }
 
     private func makeInputs(ignoring rules: TypedFile?) throws -> [AddInput] {
-        var input = AddInput(source: .trees([]))
-        input.followsArguments = followsArguments
-        input.followsSymlinks = dereferenceSymlinks
-        input.includesHidden = hidden
-        input.preservesMode = importFlags.preserveMode
-        input.preservesMtime = importFlags.preserveMtime
-        if let rules {
-            for warning in try input.rules.add(file: rules) { Console.shared.warn(warning) }
-        }
-        for pattern in ignore { input.rules.add(line: pattern.bytes) }
-        let groups =
-            format == .car
-            ? ArchivePart.groups(paths) : wrapWithDirectory ? [paths] : paths.map { [$0] }
-        return try groups.map { group in
-            input.source = try source(of: group)
+        try sourceFlags.makeInputs(paths, ignoring: rules, areJoined: wrapWithDirectory).map {
+            var input = $0
+            input.preservesMode = importFlags.preserveMode
+            input.preservesMtime = importFlags.preserveMtime
             return input
         }
     }
 
-    private var followsArguments: Bool { dereferenceArgs || dereferenceSymlinks || format == .car }
-
-    private func source(of paths: [RawArgument]) throws -> AddInput.Source {
-        let pipe = paths.first { StreamInput.isStream($0, followingLinks: followsArguments) }
-        guard let pipe else { return .trees(try paths.map(AddInput.tree)) }
-        guard paths.count == 1 else {
-            throw CommandOutcome(
-                .local,
-                "-w cannot combine the pipe \(pipe) with other paths; save it to a file or omit -w")
-        }
-        let ownName = pipe.isStandardStream ? nil : try AddInput.tree(pipe).name
-        return .stream(StreamInput(pipe), name: stdinName?.bytes ?? ownName)
-    }
+    private var format: ContentFormat { sourceFlags.format }
 
     private var style: AddOutputStyle {
         service.isJSON ? .json : quieter ? .rootOnly : quiet ? .quiet : .full
@@ -247,14 +166,14 @@ struct AddCommand: AsyncParsableCommand {
             let (root, omissions) = try await bar.showing(meter, totalByteCount: nil, job.run)
             try log.closeBefore(root)
             try Console.shared.printLines(style.line(root))
-            if report(omissions) { isPartial = true }
+            if SourceFlags.report(omissions) { isPartial = true }
         }
         reportProfile(parameters)
         return isPartial
     }
 
     private func upload(
-        _ inputs: [AddInput], ignoring rules: [UInt8]?, _ parameters: AddParameters,
+        _ inputs: [AddInput], ignoring rules: TypedFile?, _ parameters: AddParameters,
         _ client: ServiceClient, _ bar: ProgressBar
     ) async throws -> Bool {
         let context = try makeContext(client, bar)
@@ -267,7 +186,7 @@ struct AddCommand: AsyncParsableCommand {
             replicaWarning: ReplicaWarning(client: client, pin: parameters.pin),
             datasetWarnings: DatasetWarnings(
                 client: client, name: parameters.pin.name, previous: target.entry?.latest)
-        ).run(report)
+        ).run(SourceFlags.report)
         if format != .car { reportProfile(parameters) }
         return isPartial
     }
@@ -288,7 +207,7 @@ struct AddCommand: AsyncParsableCommand {
     }
 
     private func makeUploads(
-        _ inputs: [AddInput], ignoring rules: [UInt8]?, _ parameters: AddParameters,
+        _ inputs: [AddInput], ignoring rules: TypedFile?, _ parameters: AddParameters,
         _ target: TargetDataset, _ context: UploadContext
     ) throws -> [SourceUpload] {
         var identities = try inputs.map { try identity(of: $0, ignoring: rules, context.client) }
@@ -308,34 +227,21 @@ struct AddCommand: AsyncParsableCommand {
     }
 
     private func makeContext(_ client: ServiceClient, _ bar: ProgressBar) throws -> UploadContext {
-        var context = try UploadContext(
-            client, retryDuration: retryFor.map { try FlagValue.duration($0, flag: "--retry-for") },
-            bytesPerSecond: limitUpload.map { try FlagValue.rate($0, flag: "--limit-upload") },
-            notify: Console.notify)
-        context.isResumable = resume == .auto
+        var context = try transferFlags.makeContext(client, bar)
         context.base = versionFlags.uploadBase
         context.rehashes = versionFlags.rehash
-        context.progress = bar
         context.onEntry = style.printEntry
         return context
     }
 
     /// Adds with the same words are the same: where, what and how.
     private func identity(
-        of input: AddInput, ignoring rules: [UInt8]?, _ client: ServiceClient
+        of input: AddInput, ignoring rules: TypedFile?, _ client: ServiceClient
     ) throws -> [String] {
         guard case .trees = input.source else { return [] }
-        let rules = rules.map { [String(decoding: $0, as: UTF8.self)] }
-        var words: [String] = [
-            client.address,
-            QueryString.encode(try importFlags.queryItems() + pinFlags.queryItems()),
-            "\(hidden) \(dereferenceArgs) \(wrapWithDirectory)",
-        ]
-        if format == .car { words.append("car") }
-        if dereferenceSymlinks { words.append("--dereference-symlinks") }
-        words += ignore.map(\.encoded)
-        words += ["rules"] + (rules ?? []) + ["paths"]
-        return words + (try input.absolutePaths())
+        let query = QueryString.encode(try importFlags.queryItems() + pinFlags.queryItems())
+        return try [client.address, query]
+            + sourceFlags.identity(of: input, ignoring: rules, isWrapped: wrapWithDirectory)
     }
 
     // MARK: Reporting
@@ -343,31 +249,5 @@ struct AddCommand: AsyncParsableCommand {
     private func reportProfile(_ parameters: AddParameters) {
         if quiet || quieter || service.isJSON { return }
         Console.shared.printError("profile \(parameters.profile.rawValue)")
-    }
-
-    /// - Returns: Whether something was left out that nobody asked to leave out.
-    private func report(_ omissions: [WalkOmissions]) -> Bool {
-        let hiddenCount = omissions.reduce(0) { $0 + $1.hiddenCount }
-        if hiddenCount > 0 {
-            Console.shared.printError(
-                "ingest-cli: \(hiddenCount) hidden \(hiddenCount == 1 ? "entry was" : "entries were")"
-                    + " skipped; use --hidden to include hidden entries")
-        }
-        let formatPaths = omissions.flatMap { $0.formatPaths.values.sorted() }
-        if !formatPaths.isEmpty {
-            Console.shared.warn(
-                "the Zarr data is unreadable without its hidden files, such as "
-                    + "\(formatPaths.joined(separator: ", ")); add it with --hidden")
-        }
-        for path in omissions.flatMap(\.clientPaths) {
-            Console.notify("skipped \(path): it holds the cache or resume state of ingest-cli")
-        }
-        let special = omissions.flatMap(\.specialPaths)
-        for path in special {
-            Console.shared.printError(
-                "ingest-cli: skipped \(path): it is a socket, FIFO or device; "
-                    + "exclude it with --ignore to suppress this warning")
-        }
-        return !special.isEmpty
     }
 }

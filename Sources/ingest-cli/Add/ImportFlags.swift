@@ -1,11 +1,17 @@
 import ArgumentParser
+import Importer
 import IngestAPI
 
 /// Options of an add that decide about CIDs. They carry the names of Kubo's `add` and are checked
 /// by the same code as a request's.
 struct ImportFlags: ParsableArguments {
-    @Option(help: "Import defaults: unixfs-v1-2025, or unixfs-v0-2015 to match older tools.")
-    var profile = "unixfs-v1-2025"
+    static let defaultProfile = ImportProfile.unixfsV1_2025
+
+    @Option(
+        help:
+            "Import defaults: unixfs-v1-2025 (the default), or unixfs-v0-2015 to match older tools."
+    )
+    var profile: String?
 
     @Option(
         name: [.customShort("s"), .long],
@@ -67,13 +73,13 @@ struct ImportFlags: ParsableArguments {
     var mtimeNsecs: Int64?
 
     /// The flags as a request's query has them.
-    func queryItems() throws -> [QueryItem] {
+    func queryItems(defaultProfile: ImportProfile? = defaultProfile) throws -> [QueryItem] {
         func size(_ text: String?, _ flag: String) throws -> String? {
             try text.map { String(try FlagValue.size($0, flag: flag)) }
         }
         let threshold = try size(hamtDirectorySizeThreshold, "--hamt-directory-size-threshold")
         let values: [(String, String?)] = [
-            ("profile", profile),
+            ("profile", profile ?? defaultProfile?.rawValue),
             ("chunker", chunker),
             ("layout", layout),
             ("trickle", trickle ? "true" : nil),
@@ -95,9 +101,7 @@ struct ImportFlags: ParsableArguments {
             ("mtime", mtime.map(String.init)),
             ("mtime-nsecs", mtimeNsecs.map(String.init)),
         ]
-        return values.compactMap { name, value in
-            value.map { QueryItem(name: name, value: $0) }
-        }
+        return [QueryItem](given: values)
     }
 }
 
@@ -117,6 +121,42 @@ struct PinFlags: ParsableArguments {
             valueName: "number"))
     var ifVersion: Int?
 
+    @OptionGroup var storage: StorageFlags
+
+    @Option(help: "Pin lifetime, e.g. 72h or 7d. Default: permanent.")
+    var expireIn: String?
+
+    @Option(help: ArgumentHelp("Pin metadata. Repeatable.", valueName: "key=value"))
+    var metadata: [String] = []
+
+    func validate() throws {
+        if name?.isEmpty != false, message != nil || ifVersion != nil {
+            throw ValidationError("--message and --if-version require --name")
+        }
+    }
+
+    func queryItems() throws -> [QueryItem] {
+        let values: [(String, String?)] = [
+            ("expire-in", expireIn),
+            ("message", message),
+            ("if-version", ifVersion.map(String.init)),
+        ]
+        let pairs = try metadata.map { text in
+            guard let separator = text.firstIndex(of: "="), separator > text.startIndex else {
+                throw CommandOutcome(
+                    .local, "invalid --metadata '\(text)'; expected key=value")
+            }
+            return QueryItem(
+                name: "meta-\(text[..<separator])",
+                value: String(text[text.index(after: separator)...]))
+        }
+        return try [QueryItem](given: [("name", name)]) + storage.queryItems()
+            + [QueryItem](given: values) + pairs
+    }
+}
+
+/// Options of an upload that decide about its shards and their redundancy.
+struct StorageFlags: ParsableArguments {
     @Option(
         help:
             "Size limit for the blocks of one shard, e.g. 500MiB. Default: the dataset's, or 100MiB."
@@ -148,43 +188,21 @@ struct PinFlags: ParsableArguments {
     @Option(help: "Restrict replicas to these peers (comma-separated peer IDs).")
     var allocations: String?
 
-    @Option(help: "Pin lifetime, e.g. 72h or 7d. Default: permanent.")
-    var expireIn: String?
-
-    @Option(help: ArgumentHelp("Pin metadata. Repeatable.", valueName: "key=value"))
-    var metadata: [String] = []
-
-    func validate() throws {
-        if name?.isEmpty != false, message != nil || ifVersion != nil {
-            throw ValidationError("--message and --if-version require --name")
-        }
-    }
-
     func queryItems() throws -> [QueryItem] {
         let shardByteCount = try shardSize.map { try FlagValue.size($0, flag: "--shard-size") }
-        let values: [(String, String?)] = [
-            ("name", name),
+        return [QueryItem](given: [
             ("shard-size", shardByteCount.map(String.init)),
             ("replication-min", replicationMin.map(String.init)),
             ("replication-max", replicationMax.map(String.init)),
             ("erasure", erasure),
             ("erasure-min", erasureMin.map(String.init)),
             ("user-allocations", allocations),
-            ("expire-in", expireIn),
-            ("message", message),
-            ("if-version", ifVersion.map(String.init)),
-        ]
-        let pairs = try metadata.map { text in
-            guard let separator = text.firstIndex(of: "="), separator > text.startIndex else {
-                throw CommandOutcome(
-                    .local, "invalid --metadata '\(text)'; expected key=value")
-            }
-            return QueryItem(
-                name: "meta-\(text[..<separator])",
-                value: String(text[text.index(after: separator)...]))
-        }
-        return values.compactMap { name, value in
-            value.map { QueryItem(name: name, value: $0) }
-        } + pairs
+        ])
+    }
+}
+
+extension [QueryItem] {
+    fileprivate init(given values: [(String, String?)]) {
+        self = values.compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
     }
 }

@@ -95,12 +95,17 @@ extension DatasetCommand {
                 ("created", "\(entry.created)"), ("versions", "\(entry.versions)\(removed)"),
                 ("latest", entry.latest.map { "\($0.version) \($0.pin.root)" } ?? ""),
                 ("tags", tags.joined(separator: ", ")),
+                ("drafts", entry.drafts?.joined(separator: ", ") ?? ""),
             ]
             fields.rows += [
                 ("redundancy", policy.redundancy?.description ?? "default"),
                 ("allocations", policy.allocations.joined(separator: " ")),
                 ("shard size", shardSize ?? "default"),
                 ("retention", retention.isEmpty ? "all versions" : retention),
+                (
+                    "auto-commit",
+                    policy.autoCommitSeconds.map { "after \(Int($0)) s without a write" } ?? ""
+                ),
             ]
             try fields.print()
         }

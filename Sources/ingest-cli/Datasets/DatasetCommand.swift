@@ -47,6 +47,12 @@ struct DatasetCommand: AsyncParsableCommand {
         @Flag(help: "Remove all retention rules, so that every version is kept.")
         var noRetention = false
 
+        @Option(
+            help: ArgumentHelp(
+                "Commit a draft after this long without a write, e.g. 10m; off to stop.",
+                valueName: "duration"))
+        var autoCommit: String?
+
         @OptionGroup var rootOptions: RootOptions
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
@@ -73,6 +79,7 @@ struct DatasetCommand: AsyncParsableCommand {
             }
             let own = [QueryItem](nonEmpty: [
                 "shard-size": shardByteCount?.description, "retention": noRetention ? "off" : nil,
+                "auto-commit": autoCommit,
             ])
             return try policy.queryItems() + retention.queryItems + own
         }

@@ -1,31 +1,50 @@
 import ArgumentParser
 import FileImport
+import IngestAPI
 import IngestClient
 import Multiformats
 
 struct DiffCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "diff", abstract: "List the paths that differ between two roots.",
+        commandName: "diff",
+        abstract: "List the paths that differ between two roots, or in a draft.",
         discussion: """
             Each line starts with + (added), - (removed) or M (modified). Directories end with a \
             slash. Entries are compared by CID, so equal subtrees are not read, and a file that was \
-            imported with other CID options counts as modified.
+            imported with other CID options counts as modified. With --draft, the only \
+            argument is a dataset, and its newest version is compared with that draft.
 
             Examples:
               ingest-cli diff photos@6 photos
               ingest-cli diff photos@paper/2025 photos/2025
+              ingest-cli diff photos --draft import
             """)
 
     @Argument(help: "CID or dataset name of the old tree, with an optional path.")
     var old: RawArgument
 
     @Argument(help: "CID or dataset name of the new tree, with an optional path.")
-    var new: RawArgument
+    var new: RawArgument?
+
+    @Option(help: "List the changes in this draft of the dataset.")
+    var draft: String?
 
     @OptionGroup var rootOptions: RootOptions
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
+    func validate() throws {
+        guard (new == nil) != (draft == nil) else {
+            throw ValidationError("specify two roots, or a dataset name and --draft")
+        }
+    }
+
     func run() async throws {
+        guard let new else {
+            let dataset = DatasetAddress(old.description, owner: rootOptions.owner)
+            return try await service.withDatasetClient {
+                try await $0.draftChanges(draft, of: dataset, visit: show)
+            }
+        }
         try await service.withClient { client in
             let before = try await resolve(old, client)
             let after = try await resolve(new, client)
@@ -46,15 +65,31 @@ struct DiffCommand: AsyncParsableCommand {
     }
 
     private func show(_ change: TreeDiff.Change) throws {
+        try show(
+            change.old == nil ? .added : change.new == nil ? .removed : .changed,
+            path: RawPath(names: change.path).description, isDirectory: change.isDirectory,
+            old: change.old?.description, new: change.new?.description)
+    }
+
+    private func show(_ change: DraftChangesPage.Change) throws {
+        try show(
+            change.change, path: change.path, isDirectory: change.type == .directory, old: nil,
+            new: change.cid)
+    }
+
+    private func show(
+        _ kind: DraftChangesPage.Change.Kind, path: String, isDirectory: Bool, old: String?,
+        new: String?
+    ) throws {
         let (sign, word) =
-            change.old == nil
-            ? ("+", "added") : change.new == nil ? ("-", "removed") : ("M", "modified")
-        let path = RawPath(names: change.path)
-        var fields = [
-            "change": word, "path": "\(path)", "type": change.isDirectory ? "directory" : "file",
-        ]
-        fields["old"] = change.old?.description
-        fields["new"] = change.new?.description
-        try service.report(fields, as: "\(sign) \(path)\(change.isDirectory ? "/" : "")")
+            switch kind {
+            case .added: ("+", "added")
+            case .removed: ("-", "removed")
+            case .changed: ("M", "modified")
+            }
+        var fields = ["change": word, "path": path, "type": isDirectory ? "directory" : "file"]
+        fields["old"] = old
+        fields["new"] = new
+        try service.report(fields, as: "\(sign) \(path)\(isDirectory ? "/" : "")")
     }
 }

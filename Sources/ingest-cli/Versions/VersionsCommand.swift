@@ -27,6 +27,9 @@ struct VersionsCommand: AsyncParsableCommand {
     func run() async throws {
         let dataset = try DatasetAddress(nonEmpty: name, owner: rootOptions.owner)
         try await service.withDatasetClient { client in
+            // Only a hint: the listing reports what is wrong with the name or the service.
+            let entry = try? await client.catalogEntry(dataset)
+            DraftNotice.show(entry?.drafts, of: entry?.name)
             let versions = try await list(dataset, client)
             guard service.isJSON else { return try Self.table(versions).print() }
             for version in versions { try Console.shared.printLine(JSONBody.encode(version)) }

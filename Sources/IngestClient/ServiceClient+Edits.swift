@@ -1,0 +1,65 @@
+import IngestAPI
+
+/// Edits that send no content, and drafts.
+extension ServiceClient {
+    /// Splits `NAME/path` and reports what is there.
+    ///
+    /// - Parameter isOwn: Considers only the caller's datasets, as an upload does.
+    package func editTarget(
+        _ reference: String, owner: String? = nil, isOwn: Bool = false, draft: String?
+    ) async throws -> EditTargetDocument {
+        // Reports a malformed reference in the same words, also an empty one.
+        _ = try DatasetLocation(reference) { _ in false }
+        let query = Self.items(["ref": reference, "owner": owner, "own": isOwn ? "true" : nil])
+        return try await get(APIPath.editTarget, query + Self.items(draft: draft))
+    }
+
+    /// Reports what is at a path of one of the caller's datasets.
+    func editTarget(_ location: DatasetLocation, draft: String?) async throws -> EditTargetDocument
+    {
+        let query = Self.items(["name": location.name, "target": "\(location.path)", "own": "true"])
+        return try await get(APIPath.editTarget, query + Self.items(draft: draft))
+    }
+
+    /// Sends one request. It is never repeated, because a second move or removal would fail.
+    package func edit(_ parameters: EditParameters) async throws -> EditDocument {
+        let route = parameters.operation.kind.route
+        return try decoded(try await call(request(.POST, route, parameters.queryItems)).bytes)
+    }
+
+    /// - Parameter dataset: `nil` for the drafts of all datasets.
+    package func drafts(of dataset: String?, owner: String?) async throws -> [DraftDocument] {
+        try await page(APIPath.drafts, Self.items(["name": dataset, "owner": owner])).values
+    }
+
+    /// Reports how a draft differs from the newest version. `nil` means the only draft.
+    package func draftChanges(
+        _ draft: String?, of dataset: DatasetAddress,
+        visit: (DraftChangesPage.Change) throws -> Void
+    ) async throws {
+        var next: String?
+        repeat {
+            let page: DraftChangesPage = try await get(
+                APIPath.draftChanges, Self.items(draft, of: dataset) + Self.items(["after": next]))
+            try page.changes.forEach(visit)
+            next = page.next
+        } while next != nil
+    }
+
+    /// - Parameter draft: `nil` means the only draft.
+    package func discardDraft(_ draft: String?, of dataset: DatasetAddress) async throws
+        -> DraftDocument
+    {
+        let request = request(.DELETE, APIPath.drafts, Self.items(draft, of: dataset))
+        return try decoded(try await call(request).bytes)
+    }
+
+    private static func items(_ draft: String?, of dataset: DatasetAddress) -> [QueryItem] {
+        items(["name": dataset.name, "owner": dataset.owner]) + items(draft: draft)
+    }
+
+    /// Keeps an empty name, so that the service refuses it.
+    private static func items(draft: String?) -> [QueryItem] {
+        draft.map { [QueryItem(name: "draft", value: $0)] } ?? []
+    }
+}

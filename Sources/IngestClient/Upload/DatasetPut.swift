@@ -1,0 +1,185 @@
+import FileImport
+import Glibc
+import ImportPipeline
+import Importer
+import IngestAPI
+import Multiformats
+
+/// Uploads a source to a path of a dataset, with that dataset's CID options.
+package struct DatasetPut: Sendable {
+    /// What a put would do.
+    package struct Preview: Encodable, Sendable {
+        package enum Action: String, Encodable, Sendable {
+            case add, replace, merge, keep
+        }
+
+        package let dataset: String
+        package let path: String
+        package let draft: String?
+        package let action: Action
+        /// The CID of the source.
+        package let entry: String
+        /// The block bytes that would be sent.
+        package let bytes: UInt64
+    }
+
+    /// What is at the path that the source goes to.
+    package let target: EditTargetDocument
+    private let upload: SourceUpload
+
+    /// Finds the destination and checks what can be checked without reading the source.
+    ///
+    /// - Parameters:
+    ///   - destination: `NAME/path`. The source keeps its name in it if it ends in a slash, if there
+    ///     are several sources, or if a file is put at the root.
+    ///   - options: The parameters of an add, without `name`, `target` and `draft`.
+    ///   - defaultProfile: For a new dataset, if `options` has no profile.
+    ///   - identity: What distinguishes the source from others when an upload is resumed.
+    package init(
+        _ input: AddInput, to destination: String, draft: String?, options: [QueryItem],
+        defaultProfile: ImportProfile, identity: [String], in context: UploadContext
+    ) async throws {
+        let client = context.client
+        let isArchive = options.contains(QueryItem(name: "format", value: "car"))
+        var target = try await context.retrying {
+            try await client.editTarget(destination, isOwn: true, draft: draft)
+        }
+        var location = try target.location
+        if !isArchive {
+            let source = try PutSource(input)
+            let path = try source.path(at: location.path)
+            let isDeeper = path.components != location.path.components
+            location.path = path
+            if isDeeper {
+                target = try await context.retrying {
+                    try await client.editTarget(location, draft: draft)
+                }
+            }
+            try source.check(against: target, at: path)
+        }
+        let parameters = try Self.parameters(options, location, draft, target, defaultProfile)
+        var (input, context) = (input, context)
+        input.preservesMode = parameters.overrides.preserveMode ?? false
+        input.preservesMtime = parameters.overrides.preserveMtime ?? false
+        if context.base == .newestVersion, !isArchive,
+            try await !Self.basePaysOff(for: input, at: location, target, context)
+        {
+            context.base = .disabled
+        }
+        let request = [client.address, QueryString.encode(parameters.queryItems)]
+        self.target = target
+        upload = SourceUpload(input, parameters, identity: request + identity, in: context)
+    }
+
+    /// - Returns: The upload's outcome, whose root is the source's, and its effect on the dataset.
+    package func run() async throws -> (outcome: SourceUpload.Outcome, edit: EditDocument) {
+        let outcome = try await upload.run()
+        guard let edit = outcome.edit else {
+            throw ClientError.notUnderstood(
+                address: upload.client.address, what: "the response describes no edit")
+        }
+        return (outcome, edit)
+    }
+
+    /// Hashes the source without sending it.
+    package func preview() async throws -> (preview: Preview, omissions: [WalkOmissions]) {
+        let (parameters, context) = (upload.parameters, upload.context)
+        if let expected = parameters.pin.version.expectedVersion, expected != target.version ?? 0 {
+            throw ClientError.refused(
+                ErrorDocument(
+                    .versionConflict,
+                    "the newest version of '\(target.dataset)' is \(target.version ?? 0), not \(expected)"
+                ))
+        }
+        try SourceScan.check([upload.input], report: context.notify)
+        let discarded = EntryLog { _ in }
+        if let plan = try await upload.preview(newBlocks: discarded) {
+            return (preview(of: plan.root, byteCount: plan.summary.sentByteCount), plan.omissions)
+        }
+        let meter = ProgressMeter()
+        let pipeline = try context.workshop.makePipeline(
+            parameters.importOptions(), sink: discarded)
+        let job = LocalImport(input: upload.input, pipeline: pipeline, meter: meter)
+        let (root, omissions) = try await context.progress.showing(
+            meter, totalByteCount: nil, job.run)
+        return (preview(of: root, byteCount: root.cumulativeByteCount), omissions)
+    }
+
+    private func preview(of root: ImportedEntry, byteCount: UInt64) -> Preview {
+        let action: Preview.Action =
+            switch target.entry {
+            case nil: .add
+            case let entry? where entry.cid == root.cid.description: .keep
+            case let entry?: entry.type == .directory ? .merge : .replace
+            }
+        return Preview(
+            dataset: target.dataset, path: target.path, draft: upload.parameters.target?.draft,
+            action: action, entry: root.cid.description, bytes: byteCount)
+    }
+
+    static func parameters(
+        _ options: [QueryItem], _ location: DatasetLocation, _ draft: String?,
+        _ target: EditTargetDocument, _ defaultProfile: ImportProfile
+    ) throws -> AddParameters {
+        let hasProfile = options.contains { $0.name == "profile" }
+        let recorded = hasProfile && target.areOptionsInferred ? nil : target.cidOptions
+        var items =
+            options + ServiceClient.items(["name": location.name, "target": "\(location.path)"])
+        if let draft { items.append(QueryItem(name: "draft", value: draft)) }
+        if recorded == nil, !hasProfile {
+            guard target.root == nil else {
+                throw SourceError(
+                    "the CID options of '\(location.name)' are not recorded; specify its profile")
+            }
+            items.append(QueryItem(name: "profile", value: defaultProfile.rawValue))
+        }
+        return try AddParameters(parsing: items, now: WallTime(seconds: Int64(time(nil))))
+            .adoptingCIDOptions(recorded)
+    }
+
+    /// A base costs a pass over the source before it is sent, which is wasted on new data.
+    private static func basePaysOff(
+        for input: AddInput, at location: DatasetLocation, _ target: EditTargetDocument,
+        _ context: UploadContext
+    ) async throws -> Bool {
+        guard target.root != nil, target.entry != nil else { return false }
+        // The service compares a stream with the base while it arrives.
+        guard input.stream == nil else { return true }
+        for names in try PutSource.sample(of: input) {
+            var file = DatasetLocation(
+                name: location.name, path: DatasetPath(components: location.path.components))
+            file.path.components += names.dropFirst(location.path.endsInSlash ? 0 : 1)
+            do {
+                let found = try await context.retrying {
+                    try await context.client.editTarget(file, draft: nil)
+                }
+                if found.entry != nil { return true }
+            } catch let error as ClientError where error.errorCode == .typeConflict {
+                // The draft may have removed the file that is in the way. If not, the upload reports it.
+            }
+        }
+        return false
+    }
+}
+
+extension UploadContext {
+    /// Repeats a request that changes nothing after transient failures.
+    func retrying<Value>(_ request: () async throws -> Value) async throws -> Value {
+        var retries = self.retries
+        return isResumable ? try await retries.run(request) : try await request()
+    }
+}
+
+extension SourceUpload {
+    /// Describes an edit whose response was lost. The numbers of entries are lost with it.
+    func recoveredEdit(of upload: String, entry: CID) async throws -> EditDocument {
+        let status = try await context.retrying { try await client.upload(upload) }
+        var edit = EditDocument(
+            dataset: parameters.pin.name, draft: parameters.target?.draft,
+            changed: status.dataset?.created ?? true)
+        // The completing request carried this root, and the service compared it with its own.
+        edit.entry = entry.description
+        if edit.draft == nil { (edit.version, edit.root) = (status.dataset?.version, status.root) }
+        return edit
+    }
+}

@@ -1,0 +1,125 @@
+import ArgumentParser
+import FileImport
+import IngestClient
+
+/// Options of `add` and `put` that select what is read.
+struct SourceFlags: ParsableArguments {
+    @Flag(
+        name: .shortAndLong, help: "Accepted for compatibility. Directories are always recursive.")
+    var recursive = false
+
+    @Flag(name: [.customShort("H"), .long], help: "Include entries whose names start with a dot.")
+    var hidden = false
+
+    @Option(
+        name: .long, parsing: .singleValue,
+        help: "Skip entries that match this .gitignore pattern. Repeatable.")
+    var ignore: [RawArgument] = []
+
+    @Option(help: "File of .gitignore patterns, one per line.", completion: .file())
+    var ignoreRulesPath: RawArgument?
+
+    @Flag(help: "Follow symlinks that are given as arguments.")
+    var dereferenceArgs = false
+
+    @Flag(help: "Follow all symlinks and store their targets. Broken links and cycles are errors.")
+    var dereferenceSymlinks = false
+
+    @Option(help: "File name for data read from standard input or a pipe.")
+    var stdinName: RawArgument?
+
+    @Option(help: "Input format: unixfs for files and directories, car for CAR files.")
+    var format = ContentFormat.unixfs
+
+    func validate(_ paths: [RawArgument], _ service: ServiceOptions) throws {
+        let standardInputReaders =
+            (paths + [ignoreRulesPath, service.tokenFile, service.caFile].compactMap { $0 })
+            .filter(StreamInput.isStandardInput)
+        if standardInputReaders.count > 1 {
+            throw ValidationError("standard input can be read only once")
+        }
+        if paths.count > 1, paths.contains(where: \.isStandardStream) {
+            throw ValidationError("- (standard input) cannot be combined with other paths")
+        }
+        if let stdinName, !PathSafety.isComponent(stdinName.bytes) {
+            throw ValidationError("--stdin-name must be a file name without a directory")
+        }
+    }
+
+    /// Call it once, because the file may be a pipe.
+    func loadRules() throws -> TypedFile? { try ignoreRulesPath.map { try TypedFile($0) } }
+
+    /// - Parameter areJoined: All files and directories are one upload.
+    func makeInputs(_ paths: [RawArgument], ignoring rules: TypedFile?, areJoined: Bool) throws
+        -> [AddInput]
+    {
+        var input = AddInput(source: .trees([]))
+        input.followsArguments = followsArguments
+        input.followsSymlinks = dereferenceSymlinks
+        input.includesHidden = hidden
+        if let rules {
+            for warning in try input.rules.add(file: rules) { Console.shared.warn(warning) }
+        }
+        for pattern in ignore { input.rules.add(line: pattern.bytes) }
+        let groups =
+            format == .car
+            ? ArchivePart.groups(paths) : areJoined ? [paths] : paths.map { [$0] }
+        return try groups.map { group in
+            input.source = try source(of: group)
+            return input
+        }
+    }
+
+    /// What distinguishes a source from others when an upload is resumed.
+    func identity(of input: AddInput, ignoring rules: TypedFile?, isWrapped: Bool) throws
+        -> [String]
+    {
+        var words = ["\(hidden) \(dereferenceArgs) \(isWrapped)"]
+        if format == .car { words.append("car") }
+        if dereferenceSymlinks { words.append("--dereference-symlinks") }
+        words += ignore.map(\.encoded) + ["rules"]
+        if let rules { words.append(String(decoding: rules.bytes, as: UTF8.self)) }
+        return try words + ["paths"] + input.absolutePaths()
+    }
+
+    /// - Returns: Whether something was left out that nobody asked to leave out.
+    static func report(_ omissions: [WalkOmissions]) -> Bool {
+        let hiddenCount = omissions.reduce(0) { $0 + $1.hiddenCount }
+        if hiddenCount > 0 {
+            Console.shared.printError(
+                "ingest-cli: \(hiddenCount) hidden \(hiddenCount == 1 ? "entry was" : "entries were")"
+                    + " skipped; use --hidden to include hidden entries")
+        }
+        let formatPaths = omissions.flatMap { $0.formatPaths.values.sorted() }
+        if !formatPaths.isEmpty {
+            Console.shared.warn(
+                "the Zarr data is unreadable without its hidden files, such as "
+                    + "\(formatPaths.joined(separator: ", ")); add it with --hidden")
+        }
+        for path in omissions.flatMap(\.clientPaths) {
+            Console.notify("skipped \(path): it holds the cache or resume state of ingest-cli")
+        }
+        let special = omissions.flatMap(\.specialPaths)
+        for path in special {
+            Console.shared.printError(
+                "ingest-cli: skipped \(path): it is a socket, FIFO or device; "
+                    + "exclude it with --ignore to suppress this warning")
+        }
+        return !special.isEmpty
+    }
+
+    private var followsArguments: Bool { dereferenceArgs || dereferenceSymlinks || format == .car }
+
+    private func source(of paths: [RawArgument]) throws -> AddInput.Source {
+        let pipe = paths.first { StreamInput.isStream($0, followingLinks: followsArguments) }
+        guard let pipe else { return .trees(try paths.map(AddInput.tree)) }
+        guard paths.count == 1 else {
+            throw CommandOutcome(
+                .local,
+                "cannot combine the pipe \(pipe) with other paths; save it to a file or upload it alone"
+            )
+        }
+        let ownName = pipe.isStandardStream ? nil : try AddInput.tree(pipe).name
+        return .stream(StreamInput(pipe), name: stdinName?.bytes ?? ownName)
+    }
+}

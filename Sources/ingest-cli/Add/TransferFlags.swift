@@ -1,0 +1,37 @@
+import ArgumentParser
+import IngestClient
+
+/// Options of `add` and `put` that control how data is sent.
+struct TransferFlags: ParsableArguments {
+    enum Resume: String, ExpressibleByArgument, CaseIterable {
+        case auto, never
+    }
+
+    @Option(
+        help: ArgumentHelp(
+            "auto: retry after failures and resume an open upload with the same source, options "
+                + "and service. never: send a single request without retries."))
+    var resume = Resume.auto
+
+    @Option(
+        help: ArgumentHelp(
+            "How long to retry without progress, e.g. 90s or 1h. Default: 10m, but fail "
+                + "immediately if the service is unreachable at the start."))
+    var retryFor: String?
+
+    @Option(help: "Maximum upload rate in bytes per second, e.g. 500KiB or 20MB.")
+    var limitUpload: String?
+
+    @Flag(inversion: .prefixedNo, help: "Show a progress bar. Default: on a terminal.")
+    var progress: Bool?
+
+    func makeContext(_ client: ServiceClient, _ bar: ProgressBar) throws -> UploadContext {
+        var context = try UploadContext(
+            client, retryDuration: retryFor.map { try FlagValue.duration($0, flag: "--retry-for") },
+            bytesPerSecond: limitUpload.map { try FlagValue.rate($0, flag: "--limit-upload") },
+            notify: Console.notify)
+        context.isResumable = resume == .auto
+        context.progress = bar
+        return context
+    }
+}

@@ -1,0 +1,89 @@
+import ArgumentParser
+import Importer
+import IngestAPI
+import IngestClient
+
+/// Options of the commands that edit a dataset or commit a draft.
+struct EditFlags: ParsableArguments {
+    @Option(name: .shortAndLong, help: "Describe the new version.")
+    var message: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Fail unless this version is still the newest; 0 if there must be none.",
+            valueName: "number"))
+    var ifVersion: Int?
+
+    @Flag(help: "Check and print what would change, without changing it.")
+    var dryRun = false
+
+    @Flag(name: [.customShort("Q"), .long], help: "Print only the root CID of the newest version.")
+    var quieter = false
+
+    func request(draft: String?, profile: String?, owner: String?) throws -> EditRequest {
+        var request = EditRequest()
+        request.owner = owner
+        request.draft = draft
+        request.isDryRun = dryRun
+        request.profile = try profile.map { try ImportProfile(named: $0) }
+        request.version.message = message ?? ""
+        request.version.expectedVersion = ifVersion
+        return request
+    }
+
+    /// - Parameter draft: The draft that an edit writes to.
+    func validate(draft: String?) throws {
+        guard let draft else { return }
+        if draft.isEmpty { throw ValidationError("--draft needs a name") }
+        if message != nil || ifVersion != nil {
+            throw ValidationError(
+                "--message and --if-version apply to a version; with --draft, pass them to commit")
+        }
+    }
+
+    func print(_ edit: EditDocument, isCommit: Bool = false, _ service: ServiceOptions) throws {
+        guard quieter, !service.isJSON else {
+            return try service.report(edit, as: Self.summary(edit, isCommit: isCommit))
+        }
+        if let cid = edit.root ?? edit.entry { try Console.shared.printLine(cid) }
+    }
+
+    static func summary(_ edit: EditDocument, isCommit: Bool) -> String {
+        let counts = [
+            (edit.added, "added"), (edit.replaced, "replaced"), (edit.removed, "removed"),
+        ]
+        .filter { $0.0 > 0 }.map { "\($0) \($1)" }.joined(separator: ", ")
+        let subject: String
+        if let draft = edit.draft, !isCommit {
+            subject = "draft \(draft) of \(edit.dataset)"
+        } else {
+            let name = edit.dataset + (edit.version.map { "@\($0)" } ?? "")
+            subject = name + (edit.root.map { " \($0)" } ?? "")
+        }
+        let effect = !edit.changed ? "no change" : counts.isEmpty ? "changed" : counts
+        return "\(subject): \(effect)\(edit.isDryRun ? " (dry run)" : "")"
+    }
+}
+
+/// Options of `rm`, `mv` and `cp`.
+struct PathEditFlags: ParsableArguments {
+    @Option(help: "Write to this draft instead of creating a version.")
+    var draft: String?
+
+    @OptionGroup var edit: EditFlags
+
+    @Option(help: "Import profile of a dataset that has no recorded CID options.")
+    var profile: String?
+
+    @OptionGroup var rootOptions: RootOptions
+
+    func validate() throws { try edit.validate(draft: draft) }
+
+    func run(
+        _ service: ServiceOptions,
+        _ perform: (EditRequest, ServiceClient) async throws -> EditDocument
+    ) async throws {
+        let request = try edit.request(draft: draft, profile: profile, owner: rootOptions.owner)
+        try await service.withDatasetClient { try edit.print(await perform(request, $0), service) }
+    }
+}

@@ -1,0 +1,137 @@
+import ArgumentParser
+import FileImport
+import IngestAPI
+import IngestClient
+import ShardPlanner
+
+struct PutCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "put", abstract: "Upload files and directories to a path of a dataset.",
+        usage: "ingest-cli put [<options>] <source> ... <name/path>",
+        discussion: """
+            The source becomes the entry at that path in a new version: a file replaces a file, \
+            directories merge, and missing parents and the dataset are created. Sources keep their \
+            names if the path ends with a slash, if there are several, or if a file is put at the root.
+
+            The name is the prefix that is a dataset, or else the first component. To create a \
+            dataset with slashes in its name, write lab/raw@latest/path.
+
+            CID options default to the dataset's, and different ones are refused. Sources are read \
+            as by `add`. Rerun an interrupted command to resume it. With --draft, -Q prints the CID \
+            of the source.
+
+            Examples:
+              ingest-cli put cover.jpg photos/2025/
+              ingest-cli put -m 'Add 2026' ./new photos/2026
+              ingest-cli put --draft import part-3.parquet events/2026/
+              tar -c logs | ingest-cli put - backups/logs.tar
+            """)
+
+    @Argument(
+        help: ArgumentHelp(
+            "Files, directories or a pipe (- for standard input), followed by the destination.",
+            valueName: "source"), completion: .file())
+    var paths: [RawArgument]
+
+    @Option(help: "Write to this draft instead of creating a version.")
+    var draft: String?
+
+    @OptionGroup var edit: EditFlags
+
+    @Flag(name: .shortAndLong, help: "Print only the summary, not every entry.")
+    var quiet = false
+
+    @OptionGroup var sourceFlags: SourceFlags
+    @OptionGroup var transferFlags: TransferFlags
+
+    @Flag(help: "Send and store everything, even if the dataset already has it.")
+    var noBase = false
+
+    @Flag(help: "Read every file, even if the hash cache lists it as unchanged.")
+    var rehash = false
+
+    @OptionGroup(title: "CID options") var importFlags: ImportFlags
+    @OptionGroup(title: "Storage options") var storageFlags: StorageFlags
+    @OptionGroup(title: "Service options") var service: ServiceOptions
+
+    private var sources: [RawArgument] { paths.dropLast() }
+
+    func validate() throws {
+        guard paths.count >= 2 else {
+            throw ValidationError(
+                "specify a source and a destination, e.g. put cover.jpg photos/2025/")
+        }
+        try edit.validate(draft: draft)
+        try sourceFlags.validate(sources, service)
+        if sourceFlags.format == .car, edit.dryRun {
+            throw ValidationError("--format car cannot be combined with --dry-run")
+        }
+    }
+
+    func run() async throws {
+        guard let destination = paths.last.flatMap({ String(validating: $0.bytes, as: UTF8.self) })
+        else {
+            throw CommandOutcome(
+                .local,
+                "the destination is not valid UTF-8; end it with / to keep the source's name")
+        }
+        let rules = try sourceFlags.loadRules()
+        let inputs = try sourceFlags.makeInputs(sources, ignoring: rules, areJoined: true)
+        guard inputs.count == 1 else {
+            throw CommandOutcome(
+                .local, "the CAR files have different roots; put one root at a time")
+        }
+        try await service.withDatasetClient { client in
+            let put = try await DatasetPut(
+                inputs[0], to: destination, draft: draft, options: try options(),
+                defaultProfile: ImportFlags.defaultProfile,
+                identity: try sourceFlags.identity(
+                    of: inputs[0], ignoring: rules, isWrapped: false),
+                in: try makeContext(client))
+            let omissions = try await edit.dryRun ? preview(put) : upload(put)
+            if SourceFlags.report(omissions) { throw CommandOutcome(.partial, nil) }
+        }
+    }
+
+    func options() throws -> [QueryItem] {
+        let own = [QueryItem](nonEmpty: [
+            "format": sourceFlags.format.rawValue, "message": edit.message,
+            "if-version": edit.ifVersion?.description,
+        ])
+        return try importFlags.queryItems(defaultProfile: nil) + storageFlags.queryItems() + own
+    }
+
+    private var style: AddOutputStyle {
+        edit.quieter || quiet || edit.dryRun ? .rootOnly : service.isJSON ? .json : .full
+    }
+
+    private func makeContext(_ client: ServiceClient) throws -> UploadContext {
+        var context = try transferFlags.makeContext(
+            client, ProgressBar(isWanted: transferFlags.progress))
+        if noBase { context.base = .disabled }
+        context.rehashes = rehash
+        context.onEntry = style.printEntry
+        return context
+    }
+
+    private func upload(_ put: DatasetPut) async throws -> [WalkOmissions] {
+        let (outcome, result) = try await put.run()
+        if !outcome.root.path.isEmpty { try style.printEntry(outcome.root) }
+        try edit.print(result, service)
+        try Console.shared.flush()
+        if !put.target.exists { Console.notify("created the dataset '\(result.dataset)'") }
+        return outcome.omissions
+    }
+
+    private func preview(_ put: DatasetPut) async throws -> [WalkOmissions] {
+        let (plan, omissions) = try await put.preview()
+        let place = plan.dataset + ([".", "/"].contains(plan.path) ? "" : "/\(plan.path)")
+        let verb = plan.action == .merge ? "merge into" : plan.action.rawValue
+        let text =
+            "would \(verb) \(place)\(plan.draft.map { " in draft \($0)" } ?? ""): \(plan.entry), "
+            + "\(ByteCountText.text(Int(clamping: plan.bytes))) to send"
+        try service.report(plan, as: edit.quieter ? plan.entry : text)
+        if !put.target.exists { Console.notify("the dataset '\(plan.dataset)' would be created") }
+        return omissions
+    }
+}
