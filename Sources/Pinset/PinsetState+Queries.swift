@@ -173,9 +173,13 @@ extension PinsetState {
     }
 
     private func roots(on peer: PeerID, unreadableWithout offline: Set<PeerID>) -> [CID] {
-        let groups = placements.groups { $0.kind == .data && $0.holders.contains(peer) }
-        return roots(in: groups.filter { strength(of: sample(of: $0), offline: offline) == 0 })
+        roots(in: groups(on: peer, unreadableWithout: offline))
             .filter { !hasOtherLayout($0, readableWithout: offline) }.sorted()
+    }
+
+    func groups(on peer: PeerID, unreadableWithout offline: Set<PeerID>) -> [PlacementGroup] {
+        placements.groups { $0.kind == .data && $0.holders.contains(peer) }
+            .filter { strength(of: sample(of: $0), offline: offline) == 0 }
     }
 
     private func hasOtherLayout(_ root: CID, readableWithout offline: Set<PeerID>) -> Bool {

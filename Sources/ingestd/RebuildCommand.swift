@@ -19,8 +19,8 @@ struct RebuildCommand: AsyncParsableCommand {
             directory. The output lists each pin that was recovered, revived or lost. An elapsed \
             expiry is discarded, so that its data is not deleted at the next start.
 
-            Datasets keep their versions, tags and policies, and a new token with an owner's name \
-            gets that owner's datasets. Retention that would remove a version is turned off.
+            Datasets keep their versions, drafts, tags and policies, and a new token with an owner's \
+            name gets that owner's datasets. Retention that would remove a version is turned off.
 
             Tokens created with `ingest-cli tokens add`, open uploads, the upload history and \
             read-only mode are lost. If you have a backup, use `ingestd restore`, which keeps \
@@ -91,7 +91,8 @@ struct RebuildCommand: AsyncParsableCommand {
             state: rebuild.state, previous: backup ?? loadPreviousState(in: directory),
             isFromBackup: backup != nil,
             suspended: rebuild.suspended, conflicts: rebuild.conflicts,
-            present: Set(copies.map(\.shard)), time: time)
+            missing: Set(rebuild.state.shards(limit: .max).map(\.description.cid))
+                .subtracting(copies.map(\.shard)), time: time)
         for warning in selection.warnings { print("warning: \(warning)") }
         if selection.reassembledCount > 0 {
             print("reassembled \(selection.reassembledCount) erasure-coded shards")

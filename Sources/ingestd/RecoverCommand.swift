@@ -161,6 +161,11 @@ struct RecoverCommand: AsyncParsableCommand {
                     + "the backup; if it completed later, see \"Recover unknown shards\" in the manual"
             )
         }
+        for draft in state.allDrafts where !draft.isInternal {
+            print(
+                "restored draft\(RecoveryReport.label(draft, in: state)): as in the backup; if it "
+                    + "has changed since, see \"Recover unknown shards\" in the manual")
+        }
         print("roots pinned: \(state.rootCount)")
         print("warning: pins and tokens are as in the backup, including tokens revoked since")
         return applied

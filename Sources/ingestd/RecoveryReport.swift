@@ -4,7 +4,7 @@ import Multiformats
 import Pinset
 import ShardPlanner
 
-/// Lists each pin, owner, token and open upload that `restore` or `rebuild` recovered, revived or lost.
+/// Lists each pin, draft, owner, token and open upload that `restore` or `rebuild` recovered, revived or lost.
 struct RecoveryReport {
     let state: PinsetState
     /// The backup or the replaced state, if one is readable.
@@ -12,22 +12,20 @@ struct RecoveryReport {
     let isFromBackup: Bool
     let suspended: SuspendedDeletions
     let conflicts: [RecoveryConflict]
-    /// The shards on disk.
-    let present: Set<CID>
+    /// The shards that the state lists and the disk lacks.
+    let missing: Set<CID>
     let time: LogTime
 
     private var previousName: String { isFromBackup ? "the backup" : "the previous state" }
 
     var lines: [String] {
-        let missing = state.shards(limit: .max).map(\.description.cid).filter {
-            !present.contains($0)
-        }
         let summary =
             "\(state.rootCount) \(state.rootCount == 1 ? "root" : "roots") pinned, "
             + "\(state.allRemovedRoots.count) removed but restorable"
-        let shardLines = missing.map { "missing shard \($0)" }
+        let shardLines = missing.sorted().map { "missing shard \($0)" }
         return [
-            pinLines, conflicts.map(Self.line), Self.retentionLines(suspended), ownerLines,
+            pinLines, draftLines, conflicts.map(Self.line), Self.retentionLines(suspended),
+            ownerLines,
             tokenLines, uploadLines, shardLines, [summary], warnings,
         ].flatMap { $0 }
     }
@@ -71,11 +69,42 @@ struct RecoveryReport {
             notes.append("tagged \(TerminalText.escaped(tags.joined(separator: ", ")))")
         }
         if let end = pin.expireAt { notes.append("expires \(Self.text(end))") }
-        let shards = pin.record.uploads.flatMap { state.shards(ofUpload: $0) }
-        let missingCount = shards.count { !present.contains($0.description.cid) }
-        if missingCount > 0 { notes.append("\(missingCount) of \(shards.count) shards missing") }
+        notes += missingShards(of: pin.record.uploads)
         let details = notes.isEmpty ? "" : ": " + notes.joined(separator: "; ")
         return "\(verb) pin \(pin.label)\(details)"
+    }
+
+    private func missingShards(of layouts: [UploadID]) -> [String] {
+        // Listing the shards of every version would take long.
+        if missing.isEmpty { return [] }
+        let shards = layouts.flatMap { state.shardCIDs(ofUpload: $0) }
+        let count = shards.count(where: missing.contains)
+        return count > 0 ? ["\(count) of \(shards.count) shards missing"] : []
+    }
+
+    /// An internal draft is listed only if it lacks shards.
+    private var draftLines: [String] {
+        let recovered = state.allDrafts.compactMap { draft -> String? in
+            let missing = missingShards(of: draft.writes.map(\.id))
+            if draft.isInternal, missing.isEmpty { return nil }
+            let count = draft.writes.reduce(0) { $0 + $1.changeCount }
+            return "recovered draft\(Self.label(draft, in: state)): "
+                + ([count.counting("change")] + missing).joined(separator: "; ")
+        }
+        guard let previous else { return recovered }
+        let labels = Set(state.allDrafts.map { state.label(of: $0.id) })
+        let absent = previous.allDrafts.filter {
+            !$0.isInternal && !labels.contains(previous.label(of: $0.id))
+        }
+        return recovered
+            + absent.map {
+                "absent draft\(Self.label($0, in: previous)): it is in \(previousName), but has been "
+                    + "committed or discarded since, or its root records are gone"
+            }
+    }
+
+    static func label(_ draft: Draft, in state: PinsetState) -> String {
+        "\(quoted(draft.id.name)) of\(quoted(state.dataset(draft.id.dataset)?.name ?? ""))"
     }
 
     private static func line(for conflict: RecoveryConflict) -> String {
@@ -90,6 +119,10 @@ struct RecoveryReport {
             "conflict: tag\(quoted(tag)) is on two versions; removed it from\(quoted(reference))"
         case .ownerJoined(let old, let new):
             "conflict: owners\(quoted(old)) and\(quoted(new)) have one name; joined them as\(quoted(new))"
+        case .layerMissing(let layer, let root, let name, nil):
+            "lost pin \(root)\(quoted(name)): the root record of its layer \(layer) is gone"
+        case .layerMissing(let layer, _, let name, let draft?):
+            "lost write of draft\(quoted(draft)) of\(quoted(name)): the root record of its layer \(layer) is gone"
         }
     }
 

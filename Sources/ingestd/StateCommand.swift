@@ -14,7 +14,7 @@ struct StateCommand: AsyncParsableCommand {
         commandName: "state",
         abstract: "Check, export, import or reset a peer's state.",
         discussion: """
-            The state holds pins, shard allocations, uploads and tokens.
+            The state holds pins, drafts, shard allocations, uploads and tokens.
 
             Example:
               ingestd state export --data /var/lib/ingestd state.ndjson

@@ -227,20 +227,4 @@ extension RecordingPeer {
         try await perform(.catalog(command))
         try await recordAll()
     }
-
-    fileprivate func recordAll() async throws {
-        recorder.note(nil)
-        try await recorder.refresh()
-        try await recorder.removeUnused()
-    }
-
-    /// Rebuilds from records whose shards are all present.
-    fileprivate func rebuild(from records: [StoredRootRecord]) async throws -> StateRebuild {
-        let copies = records.flatMap(\.file.shards).map {
-            ShardCopyID(shard: $0.description.cid, generation: 0)
-        }
-        let rebuild = try StateRebuild(join, copies: copies, records: records, at: .wallClock())
-        #expect(rebuild.state.checkInvariants() == [])
-        return rebuild
-    }
 }

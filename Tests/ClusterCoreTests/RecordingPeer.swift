@@ -60,23 +60,14 @@ struct RecordingPeer {
         owner: String? = nil, request: ClaimRequest? = nil, intent: AddIntent? = nil,
         isAcknowledged: Bool = true
     ) async throws -> CID {
-        // Descending, so that the order of IDs cannot stand in for the order of uploads.
-        let id = UploadID(high: 1, low: .max - driver.position.applied.rawValue)
         var options = try StoreFixture.options(name)
         (options.expireAt, options.owner, options.request) = (expireAt, owner, request)
-        let shard = ShardDescription(
-            cid: try StoreFixture.block("\(content) \(layout)").cid, blockCount: 1,
-            payloadByteCount: 5, fileByteCount: 50, depth: 1)
-        let receipt = Receipt(
-            peer: join.peer, storageID: join.storageID, generation: 0, fileByteCount: 50)
+        let (id, shard) = try await seal("\(content) \(layout)", options)
         var commit = UploadCommit(
             root: try StoreFixture.block(content).cid,
             clusterDAG: try ListNode.root(of: [shard.cid]),
             shardCount: 1, contentByteCount: 5)
         commit.intent = intent
-        try await perform(.openUpload(id, options))
-        try await perform(.reserveShard(id, number: 0, byteCount: 50))
-        try await perform(.sealShard(id, number: 0, shard, receipts: [receipt]))
         try await roots.write(
             RootRecordFile(
                 upload: id, options: options, commit: commit,
@@ -85,6 +76,23 @@ struct RecordingPeer {
         try await perform(.commitUpload(id, commit))
         if isAcknowledged { try await recorder.record(commit.root) }
         return commit.root
+    }
+
+    /// Opens an upload and seals its only shard.
+    func seal(_ content: String, _ options: UploadOptions) async throws -> (
+        UploadID, ShardDescription
+    ) {
+        // Descending, so that the order of IDs cannot stand in for the order of uploads.
+        let id = UploadID(high: 1, low: .max - driver.position.applied.rawValue)
+        let shard = ShardDescription(
+            cid: try StoreFixture.block(content).cid, blockCount: 1,
+            payloadByteCount: 5, fileByteCount: 50, depth: 1)
+        let receipt = Receipt(
+            peer: join.peer, storageID: join.storageID, generation: 0, fileByteCount: 50)
+        try await perform(.openUpload(id, options))
+        try await perform(.reserveShard(id, number: 0, byteCount: 50))
+        try await perform(.sealShard(id, number: 0, shard, receipts: [receipt]))
+        return (id, shard)
     }
 
     func rename(_ root: CID, to name: String) async throws {

@@ -149,7 +149,7 @@ extension World {
         if !peer.disk.staging.isEmpty { unrest.append("has staging files") }
         if !peer.disk.markers.isEmpty { unrest.append("has markers") }
         if !peer.disk.journals.isEmpty { unrest.append("has journals") }
-        if peer.disk.rootRecords.keys.contains(where: { truth.savedPin(using: $0) == nil }) {
+        if peer.disk.rootRecords.keys.contains(where: { !truth.needsRecord($0) }) {
             unrest.append("has unused root records")
         }
         return unrest

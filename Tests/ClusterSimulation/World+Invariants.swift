@@ -114,7 +114,9 @@ extension World {
         for root in truth.savedPins.map(\.record.root) {
             let uploads = truth.contentUploads(of: root)
             if layouts[root]?.uploads != uploads { layouts[root] = (uploads, truth.appliedIndex) }
-            if !peers.contains(where: { $0.disk.rootRecords.values.contains(root) }) {
+            if !unacknowledgedRoots.contains(root),
+                !peers.contains(where: { $0.disk.rootRecords.values.contains(root) })
+            {
                 report("no peer has a record of root \(root)")
             }
             for upload in uploads { checkLayout(upload, of: root) }

@@ -43,6 +43,8 @@ final class World {
     let executor = ManualExecutor()
     /// The layouts of each root, and the log index at which they were last replaced.
     var layouts: [CID: (uploads: [UploadID], since: LogIndex)] = [:]
+    /// Roots of composed commits whose coordinator has not written their record yet.
+    var unacknowledgedRoots: Set<CID> = []
     /// The cluster has converged, and all roots are being removed.
     private(set) var isEmptying = false
     private(set) var clients: [SimulatedClient] = []

@@ -53,6 +53,7 @@ final class CommitDriver {
         case .deliver(let number): files.deliver(number: number)
         case .awaitDelivery(let number): try await files.awaitDelivery(number: number)
         case .writeRootRecord(let record): try await peer.storage.roots.write(record)
+        case .requireRecord(let root): try await peer.recorder.record(root)
         case .cleanUp(let step): await cleanUp(step)
         }
     }

@@ -58,7 +58,9 @@ extension CommitMachine {
         }
         var actions: [Action] = []
         // An upload that has ended gets no record. The refusal of its commit gives the reason.
-        if state.upload(plan.upload)?.isOpen == true, sealed.count == shards.count {
+        // A composed commit depends on its base and may be refused, so its record follows it.
+        let isComposed = commit.composition != nil
+        if !isComposed, state.upload(plan.upload)?.isOpen == true, sealed.count == shards.count {
             let record = RootRecordFile(
                 upload: plan.upload, options: options, commit: commit,
                 clusterNodes: try clusterDAG().nodes, shards: sealed)
@@ -68,13 +70,15 @@ extension CommitMachine {
             ShardCopyID(shard: $0.description.cid, generation: $0.generation)
         }
         let steps: [CleanUp] =
-            [.recordRoot(commit.root), .makeReadable(replicas)] + Self.completion
+            (isComposed ? [] : [.recordRoot(commit.root)]) + [.makeReadable(replicas)]
+            + Self.completion
         if defersCommit {
             let root = RootCommit(upload: plan.upload, commit: commit)
             prepared = PreparedCommit(root: root, cleanUp: steps)
             return actions
         }
-        return actions + [.settle(.commitUpload(plan.upload, commit))] + steps.map(Action.cleanUp)
+        actions += [.settle(.commitUpload(plan.upload, commit))] + steps.map(Action.cleanUp)
+        return isComposed ? actions + [.requireRecord(commit.root)] : actions
     }
 
     private mutating func prepareExpiryCheck(_ commit: UploadCommit) -> [Action] {

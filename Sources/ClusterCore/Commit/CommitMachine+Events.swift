@@ -40,7 +40,7 @@ extension CommitMachine {
         }
     }
 
-    /// A commit that has passed the coordinator's checks and has a root record.
+    /// A commit that has passed the coordinator's checks.
     package struct PreparedCommit: Equatable, Sendable {
         let root: RootCommit
         /// The steps that follow once the state has accepted it.
@@ -103,6 +103,8 @@ extension CommitMachine {
         /// Waits until a delivery has sealed its shard, and takes over its claim.
         case awaitDelivery(number: Int)
         case writeRootRecord(RootRecordFile)
+        /// Records a pinned root. A failure fails the request, although the pin stays.
+        case requireRecord(CID)
         case cleanUp(CleanUp)
     }
 

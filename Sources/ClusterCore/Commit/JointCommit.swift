@@ -6,13 +6,15 @@ import Pinset
 /// One task uses it. After an error, the owner aborts or suspends each upload.
 package final class JointCommit {
     private let state: any ReplicatedState
+    private let recorder: RootRecorder
     private var members: [(driver: CommitDriver, prepared: CommitMachine.PreparedCommit)] = []
 
     package init(in environment: CommitEnvironment) {
         state = environment.driver
+        recorder = environment.recorder
     }
 
-    /// Checks an upload and writes its root record. The upload stays open.
+    /// Checks an upload and, unless it is composed, writes its root record. It stays open.
     package func add(_ content: CommitMachine.Content, of writer: ShardedWriter) async throws {
         try await writer.driver.run(.prepareCommit(content))
         guard let prepared = writer.driver.machine.read(\.prepared) else {
@@ -24,5 +26,8 @@ package final class JointCommit {
     package func commit() async throws {
         try await state.settle(.commitUploads(members.map(\.prepared.root)))
         for member in members { await member.driver.cleanUp(member.prepared.cleanUp) }
+        for commit in members.map(\.prepared.root.commit) where commit.composition != nil {
+            try await recorder.record(commit.root)
+        }
     }
 }

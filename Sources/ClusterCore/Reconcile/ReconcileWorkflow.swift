@@ -50,9 +50,9 @@ package struct ReconcileWorkflow: Sendable {
             && state.isNeededByRoot(copy.shard)
     }
 
-    /// Whether an upload is neither open nor used by a pin.
+    /// Whether an upload is neither open nor used by a pin, a stack or a draft.
     package static func isRecordUnused(_ upload: UploadID, in state: PinsetState) -> Bool {
-        state.upload(upload)?.isOpen != true && !state.hasContent(of: upload)
+        state.upload(upload)?.isOpen != true && !state.needsRecord(upload)
     }
 
     package mutating func step(_ event: Event, in state: PinsetState) -> [Action] {

@@ -89,7 +89,8 @@ package final class Reconciler: BackgroundWorker {
         // Otherwise such records belong to pins that were deleted while this peer was down.
         if isStateNew || !isStateOfOthers || hasUnknownShards {
             let records = storage.roots.uploads
-            let unknown = try await driver.read { state in records.filter { !state.knows($0) } }
+            let unknown = try await driver.read { state in records.filter { !state.knowsRecord($0) }
+            }
             try await unknownFiles.setAside(records: unknown.sorted())
         }
         for action in steps {

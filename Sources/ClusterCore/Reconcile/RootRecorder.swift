@@ -1,4 +1,3 @@
-import AsyncSupport
 import Logging
 import Multiformats
 import PeerRuntime
@@ -8,7 +7,7 @@ import ShardPlanner
 import ShardStorage
 import Synchronization
 
-/// Keeps a root record of every pinned or restorable layout on this peer.
+/// Keeps a root record of every pinned or restorable layout, layer and draft write on this peer.
 ///
 /// Each peer derives all records from its own state. Any disk that has a shard therefore has the
 /// records that name it, wherever drains and repairs have moved the shard.
@@ -17,9 +16,8 @@ import Synchronization
 package final class RootRecorder: BackgroundWorker {
     private struct Backlog {
         var dirty: Set<UploadID> = []
+        var dirtyDrafts: Set<DraftID> = []
         var needsListing = false
-        /// The part of `dirty` whose last write failed.
-        var failed: Set<UploadID> = []
         var passStart: ContinuousClock.Instant?
     }
 
@@ -27,52 +25,56 @@ package final class RootRecorder: BackgroundWorker {
     private static let refreshDelay = Duration.seconds(1)
     /// A pass that takes longer is reported.
     private static let overdueDelay = Duration.seconds(60)
-    /// Records or shards examined in one read of the state.
+    /// Records examined in one read of the state.
     private static let sliceCount = 1024
 
     package let monitor = WorkerMonitor(name: "root-records")
-    private let peer: PeerID
     private let driver: any ReplicatedState
     private let roots: RootRecords
     private let log: Logger
-    /// The pin in each record that this process has read or written, or `nil` after a failed
-    /// write, whose file may be visible without being durable. The lock is never held across I/O.
-    private let recorded = Mutex<[UploadID: SavedPin?]>([:])
     private let backlog = Mutex(Backlog())
-    /// Serializes changes to one file, while most changes to different files run concurrently.
-    private let stripes = (0..<32).map { _ in AsyncLock() }
+    private let writer: RecordWriter
 
     init(peer: PeerID, driver: any ReplicatedState, roots: RootRecords, log: Logger) {
-        self.peer = peer
         self.driver = driver
         self.roots = roots
         self.log = log
+        writer = RecordWriter(peer: peer, driver: driver, roots: roots, monitor: monitor)
     }
 
     /// The number of records that could not be written or that a long pass has yet to create, and
     /// the last error.
     var overdue: (count: Int, error: String?) {
-        let (failed, waiting) = backlog.withLock { backlog -> (Set<UploadID>, Set<UploadID>) in
+        let failed = writer.failedRecords
+        let waiting = backlog.withLock { backlog -> Set<UploadID> in
             let isLate = backlog.passStart.map { .now - $0 > Self.overdueDelay } ?? false
-            return (backlog.failed, isLate ? backlog.dirty : [])
+            return isLate ? backlog.dirty : []
         }
         let count = failed.union(waiting.filter { !roots.contains($0) }).count
         return (count, failed.isEmpty ? nil : monitor.status.lastError?.message)
     }
 
-    /// Makes the current pin of a root durable, in one record per shard layout.
-    package func record(_ root: CID) async throws {
-        var saved: [UploadID] = []
-        // A concurrent add can replace a layout before its record is written.
-        while true {
-            let current = try await uploads(of: root)
-            if current == saved { return }
-            // New layouts first: a record must not name a layout whose shard list is not saved.
-            for upload in current.filter({ !roots.contains($0) }) + current {
-                try await save(upload)
-            }
-            saved = current
+    /// Makes the current pin of a root durable, in one record per shard layout and layer.
+    package func record(_ root: CID) async throws { try await writer.saveLayouts(of: root) }
+
+    /// Makes the write durable that an upload has added to a draft. That takes one file, and one
+    /// more for each absorbed upload.
+    package func recordWrite(of upload: UploadID) async throws {
+        let found = try await driver.read { state -> (DraftID, Int)? in
+            guard let record = state.upload(upload), let index = record.endedIndex,
+                let draft = state.holder(upload.stackID)?.draft
+                    ?? state.draftID(writtenWith: record.options)
+            else { return nil }
+            return (draft, Int(index.rawValue))
         }
+        // Otherwise the dataset has been deleted since.
+        if let (draft, sequence) = found { try await writer.saveChanges(at: sequence, in: draft) }
+    }
+
+    /// Makes a change to a dataset durable in the records of its drafts.
+    package func recordDrafts(of dataset: DatasetID) async throws {
+        let ids = try await driver.read { $0.drafts(of: dataset).flatMap(\.writes).map(\.recordID) }
+        for id in ids { try await writer.save(id) }
     }
 
     /// Writes missing and outdated records: those from version 1, those of pins that were added or
@@ -86,22 +88,26 @@ package final class RootRecorder: BackgroundWorker {
         }
     }
 
-    /// Deletes the records of uploads that are neither open nor used by a pin.
-    func removeUnused() async throws {
-        try await remove(select(roots.uploads) { ReconcileWorkflow.isRecordUnused($0, in: $1) })
+    /// Deletes the records that nothing uses.
+    func removeUnused() async throws { try await removeUnused(among: roots.uploads) }
+
+    /// Deletes the records of these uploads, layouts and draft writes, where present and unused.
+    func remove(_ ids: [UploadID]) async throws {
+        try await removeUnused(among: Set(ids + ids.map(\.stackID)).filter(roots.contains))
     }
 
-    /// Deletes the records of these uploads, where present.
-    func remove(_ uploads: [UploadID]) async throws {
-        try await uploads.filter { roots.contains($0) }.forEachDespiteFailures {
-            try await removeRecord(of: $0)
-        }
+    private func removeUnused(among ids: Set<UploadID>) async throws {
+        try await writer.remove(select(ids) { ReconcileWorkflow.isRecordUnused($0, in: $1) })
     }
 
     /// - Parameter changes: `nil` if anything may have changed.
     func note(_ changes: ChangeSet?) {
+        let layouts = changes?.layouts ?? []
+        // A draft write is in the record of its upload's layer, which may outlast it.
+        let ownLayers = layouts.map(\.stackID).filter(roots.contains)
         updateBacklog { backlog in
-            backlog.dirty.formUnion(changes?.layouts ?? [])
+            backlog.dirty.formUnion(layouts.union(ownLayers))
+            backlog.dirtyDrafts.formUnion(changes?.drafts ?? [])
             // The activation of a cluster version outdates every record.
             if changes?.settings ?? true { backlog.needsListing = true }
         }
@@ -110,12 +116,8 @@ package final class RootRecorder: BackgroundWorker {
     /// Schedules the records that another program has deleted.
     func noteDeletedFiles() async throws {
         let deleted = try await roots.findDeleted()
-        for upload in deleted {
-            // The next pass then reads the file, which may just have been written after all.
-            try await stripe(of: upload).withLock {
-                self.recorded.withLock { if case .some(.some) = $0[upload] { $0[upload] = nil } }
-            }
-        }
+        // The next pass then reads the file, which may just have been written after all.
+        for upload in deleted { try await writer.forget(upload) }
         updateBacklog { $0.dirty.formUnion(deleted) }
     }
 
@@ -123,13 +125,18 @@ package final class RootRecorder: BackgroundWorker {
         backlog.withLock { $0.passStart = .now }
         defer { backlog.withLock { $0.passStart = nil } }
         try await listLayoutsIfNeeded()
-        let uploads = backlog.withLock { Array($0.dirty) }
-        try await uploads.forEachDespiteFailures { upload in
+        try await listChangedDrafts()
+        let uploads = writer.failedRecords.union(backlog.withLock { $0.dirty })
+        try await Array(uploads).forEachDespiteFailures { upload in
             try Task.checkCancellation()
             monitor.setProgress("checking the record of upload \(upload)")
             updateBacklog { _ = $0.dirty.remove(upload) }
-            try await save(upload)
-            backlog.withLock { _ = $0.failed.remove(upload) }
+            do {
+                try await writer.save(upload)
+            } catch {
+                updateBacklog { _ = $0.dirty.insert(upload) }
+                throw error
+            }
         }
     }
 
@@ -148,7 +155,9 @@ package final class RootRecorder: BackgroundWorker {
             return backlog.needsListing
         }
         guard isNeeded else { return }
-        var layouts = try await driver.read { $0.allRemovedRoots.flatMap(\.record.uploads) }
+        var layouts = try await driver.read {
+            $0.allRemovedRoots.flatMap(\.record.uploads) + $0.allLayers + $0.stackRecordIDs
+        }
         var cursor: CID?
         repeat {
             let page = try await driver.read { [cursor] in
@@ -157,7 +166,18 @@ package final class RootRecorder: BackgroundWorker {
             layouts += page.flatMap(\.uploads)
             cursor = page.count < Self.sliceCount ? nil : page.last?.root
         } while cursor != nil
-        let changed = try await select(layouts) { self.changedPin(using: $0, in: $1) != nil }
+        try await schedule(layouts)
+    }
+
+    private func listChangedDrafts() async throws {
+        let drafts = backlog.withLock { exchange(&$0.dirtyDrafts, with: []) }
+        if drafts.isEmpty { return }
+        try await schedule(
+            driver.read { drafts.compactMap($0.draft).flatMap(\.writes).map(\.recordID) })
+    }
+
+    private func schedule(_ ids: [UploadID]) async throws {
+        let changed = try await select(ids) { [writer] in writer.isOutdated($0, in: $1) }
         updateBacklog { $0.dirty.formUnion(changed) }
     }
 
@@ -175,93 +195,13 @@ package final class RootRecorder: BackgroundWorker {
         }
         return selected
     }
+}
 
-    private func removeRecord(of upload: UploadID) async throws {
-        // After a merge or a compaction, this may be the only record of the pin.
-        if let root = try await roots.loadIfValid(upload)?.commit.root { try await record(root) }
-        try await stripe(of: upload).withLock { try await self.delete(upload) }
-    }
-
-    private func delete(_ upload: UploadID) async throws {
-        recorded.withLock { _ = $0.removeValue(forKey: upload) }
-        try await roots.remove(upload)
-    }
-
-    private func uploads(of root: CID) async throws -> [UploadID] {
-        try await driver.read { $0.clusterVersion >= 2 ? $0.contentUploads(of: root) : [] }
-    }
-
-    /// The pin that uses a layout, unless this process has already recorded it.
-    private func changedPin(using upload: UploadID, in state: PinsetState) -> WantedRecord? {
-        guard let wanted = WantedRecord(upload, in: state) else { return nil }
-        guard let known = recorded.withLock({ $0[upload, default: nil] }) else { return wanted }
-        return wanted.isSatisfied(by: known) ? nil : wanted
-    }
-
-    /// Writes a record if it is missing or outdated. After a failure, the worker retries.
-    private func save(_ upload: UploadID) async throws {
-        // A cancelled request has still changed the pin.
-        await stripe(of: upload).lockIgnoringCancellation()
-        defer { stripe(of: upload).unlock() }
-        guard let current = try await driver.read({ self.changedPin(using: upload, in: $0) })
-        else { return }
-        if let stored = await storedPin(of: upload, satisfying: current) {
-            return recorded.withLock { $0[upload] = stored }
-        }
-        let isNew = !roots.contains(upload)
-        guard let shards = try await shards(of: upload) else { return }
-        try await write(RootRecordFile(upload, pin: current.sequenced, shards: shards))
-        // The reconciler skips a layout that is released before its first record exists.
-        if isNew, try await !driver.read({ $0.hasContent(of: upload) }) {
-            return try await delete(upload)
-        }
-        recorded.withLock { $0[upload] = current.sequenced.pin }
-    }
-
-    private func write(_ file: RootRecordFile) async throws {
-        recorded.withLock { $0[file.upload] = .some(nil) }
-        do {
-            try await roots.write(file)
-        } catch {
-            updateBacklog {
-                $0.dirty.insert(file.upload)
-                $0.failed.insert(file.upload)
-            }
-            throw error
-        }
-        monitor.recordSuccess()
-    }
-
-    /// Reads a layout in slices; `nil` if it is released meanwhile.
-    private func shards(of upload: UploadID) async throws -> [RootRecordFile.Shard]? {
-        var shards: [RootRecordFile.Shard] = []
-        while true {
-            let slice = try await driver.read {
-                [peer, start = shards.count] state -> [RootRecordFile.Shard]? in
-                guard state.hasContent(of: upload) else { return nil }
-                return state.shards(ofUpload: upload, from: start, limit: Self.sliceCount).map {
-                    RootRecordFile.Shard($0, on: peer)
-                }
-            }
-            guard let slice else { return nil }
-            shards += slice
-            if slice.count < Self.sliceCount { return shards }
-        }
-    }
-
-    /// The pin in a record from an earlier process, unless the record must be written again.
-    private func storedPin(of upload: UploadID, satisfying wanted: WantedRecord) async -> SavedPin?
-    {
-        guard recorded.withLock({ $0.index(forKey: upload) == nil }), roots.contains(upload),
-            // Replacing an unreadable record is safe: the new one is complete before it takes its place.
-            let stored = try? await roots.loadIfValid(upload)?.sequenced,
-            // A sequence from the future belongs to a state that has been replaced.
-            stored.sequence <= wanted.sequenced.sequence, wanted.isSatisfied(by: stored.pin)
+extension PinsetState {
+    fileprivate func draftID(writtenWith options: UploadOptions) -> DraftID? {
+        guard let name = options.request?.draft,
+            let dataset = dataset(named: options.name, owner: options.owner)
         else { return nil }
-        return stored.pin
-    }
-
-    private func stripe(of upload: UploadID) -> AsyncLock {
-        stripes[abs(upload.hashValue % stripes.count)]
+        return DraftID(dataset: dataset.id, name: name)
     }
 }

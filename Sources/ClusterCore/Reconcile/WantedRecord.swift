@@ -1,29 +1,96 @@
+import Multiformats
 import Pinset
 import ShardPlanner
+import ShardStorage
 
-/// What the root record of a layout must contain.
+/// What a root record on disk says besides its shards.
+struct RecordedUse {
+    /// The root that a rebuild would pin.
+    var root: CID?
+    /// `nil` for a record that precedes its commit, and for one without a root.
+    var pin: SavedPin?
+    var write: SavedWrite?
+
+    var isSequenced: Bool { pin != nil || root == nil }
+
+    /// The layers whose records a rebuild needs together with this one.
+    var layers: [UploadID] {
+        (pin?.record.layouts.flatMap(\.layers) ?? []) + (write?.write.layers ?? [])
+    }
+}
+
+extension RecordedUse {
+    init(_ file: RootRecordFile) {
+        self.init(
+            root: file.layer == nil ? file.commit.root : nil, pin: file.sequenced?.pin,
+            write: file.layer?.write)
+    }
+}
+
+/// What the root record of a layout or a layer must contain.
 ///
-/// Every record describes the datasets and owners of its claims as they were when it was written.
-/// Only that of a dataset's newest version is kept current, so an add rewrites no other record.
+/// Every record describes its datasets and owners as they were when it was written. Only that of a
+/// dataset's newest version is kept current, so an add rewrites no other record. Without a version,
+/// the last write of each draft takes its place.
 struct WantedRecord {
-    let sequenced: SequencedPin
-    /// The datasets whose newest version has this root.
-    private let newestOf: [Dataset]
+    let content: RootRecordFile.Content
+    /// The datasets that this record must describe as they are now.
+    private let currentDatasets: [Dataset]
 
-    /// `nil` if no pin uses the layout, and before cluster version 2.
-    init?(_ upload: UploadID, in state: PinsetState) {
-        guard state.clusterVersion >= 2, let pin = state.savedPin(using: upload) else { return nil }
-        sequenced = SequencedPin(pin, in: state)
-        newestOf = (sequenced.pin.catalog?.datasets ?? []).filter {
-            state.version(.latest, of: $0.id, in: .pinnedOrRemoved)?.root == pin.record.root
+    /// `nil` if nothing uses the layout or layer, and before cluster version 2.
+    init?(_ id: UploadID, in state: PinsetState) {
+        guard let content = RootRecordFile.Content(id, in: state), state.clusterVersion >= 2 else {
+            return nil
+        }
+        self.content = content
+        switch content {
+        case .pin(let sequenced):
+            let newest = sequenced.draftBounds.map(\.dataset)
+            currentDatasets =
+                sequenced.pin.catalog?.datasets.filter { newest.contains($0.id) } ?? []
+        case .layer(let layer):
+            guard let saved = layer.write,
+                state.draft(saved.draft.id)?.writes.last == saved.write,
+                state.version(.latest, of: saved.dataset.id, in: .pinnedOrRemoved) == nil
+            else {
+                currentDatasets = []
+                return
+            }
+            currentDatasets = [saved.dataset]
         }
     }
 
-    func isSatisfied(by saved: SavedPin) -> Bool {
-        let pin = sequenced.pin
-        return saved.record == pin.record && saved.removedUntil == pin.removedUntil
-            && saved.catalog?.claims == pin.catalog?.claims
-            && saved.catalog?.owners.map(\.name) == pin.catalog?.owners.map(\.name)
-            && newestOf.allSatisfy { saved.catalog?.datasets.contains($0) == true }
+    var use: RecordedUse {
+        switch content {
+        case .pin(let sequenced): RecordedUse(root: sequenced.pin.record.root, pin: sequenced.pin)
+        case .layer(let layer): RecordedUse(write: layer.write)
+        }
+    }
+
+    func isSatisfied(by stored: RecordedUse) -> Bool {
+        let wanted = use
+        let datasets = stored.pin?.catalog?.datasets ?? stored.write.map { [$0.dataset] } ?? []
+        return stored.root == wanted.root && Self.isSame(stored.pin, wanted.pin)
+            && Self.isSame(stored.write, wanted.write)
+            && currentDatasets.allSatisfy(datasets.contains)
+    }
+
+    /// Whether writing this record erases a pin or a draft write.
+    func ends(_ stored: RecordedUse) -> Bool {
+        let wanted = use
+        return stored.root != nil && wanted.root == nil
+            || stored.write != nil && wanted.write == nil
+    }
+
+    private static func isSame(_ left: SavedPin?, _ right: SavedPin?) -> Bool {
+        left?.record == right?.record && left?.removedUntil == right?.removedUntil
+            && left?.catalog?.claims == right?.catalog?.claims
+            && left?.catalog?.owners.map(\.name) == right?.catalog?.owners.map(\.name)
+    }
+
+    private static func isSame(_ left: SavedWrite?, _ right: SavedWrite?) -> Bool {
+        left?.write == right?.write && left?.dataset.name == right?.dataset.name
+            && left?.dataset.owner == right?.dataset.owner
+            && left?.owner?.name == right?.owner?.name
     }
 }

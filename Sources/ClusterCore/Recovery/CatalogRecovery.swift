@@ -1,7 +1,7 @@
 import Multiformats
 import Pinset
 
-/// Reconstructs claims, datasets and owners from pins that were saved at different times.
+/// Reconstructs claims, datasets, drafts and owners from pins and writes that were saved at different times.
 struct CatalogRecovery {
     /// One description of a root.
     struct Source {
@@ -10,10 +10,12 @@ struct CatalogRecovery {
         /// `nil` for a record that precedes its commit, or is from cluster version 1.
         var sequence: LogIndex?
         var request: ClaimRequest?
+        var draftBounds: [DraftBounds] = []
     }
 
     /// The sources' pins with the IDs of the recovered claims in their layouts.
     private(set) var pins: [SavedPin] = []
+    private(set) var drafts: [Draft] = []
     private var owners = OwnerRecovery()
     private var datasets: DatasetRecovery
     private var claims: [CID: [Claim]] = [:]
@@ -41,7 +43,9 @@ struct CatalogRecovery {
     }
 
     /// - Parameter sources: No two have a claim or a layout in common.
-    init(_ sources: [Source], backup: PinsetState?) {
+    init(_ sources: [Source], writes: [DraftRecovery.Source], backup: PinsetState?) {
+        let pending = DraftRecovery(writes, versions: sources).drafts
+        let written = pending.joined().sorted { $0.saved.write.id < $1.saved.write.id }
         // Compared by time, because a recovery can lower the log index.
         let claimed = sources.filter { $0.pin.catalog != nil }.sorted {
             ($0.time, $0.sequence ?? .beforeFirst) > ($1.time, $1.sequence ?? .beforeFirst)
@@ -49,17 +53,34 @@ struct CatalogRecovery {
         let catalogs = claimed.compactMap(\.pin.catalog)
         let backedUp = backup?.datasets(limit: .max) ?? []
         let claimIDs = catalogs.flatMap(\.claims).map { max($0.id.rawValue, $0.rank) }
-        let datasetIDs = (catalogs.flatMap(\.datasets) + backedUp).map(\.id.rawValue)
+        let described =
+            claimed.flatMap { source in
+                (source.pin.catalog?.datasets ?? []).map { (dataset: $0, time: source.time) }
+            } + written.map { (dataset: $0.saved.dataset, time: $0.time) }
+        let datasetIDs = (described.map(\.dataset) + backedUp).map(\.id.rawValue)
         datasets = DatasetRecovery(lastID: (claimIDs + datasetIDs).max() ?? 0)
 
         // The tokens come from the backup, so its owners take precedence.
         for owner in backup?.ownersAtVersion3 ?? [] { owners.add(owner) }
-        for owner in catalogs.flatMap(\.owners) { owners.add(owner) }
-        addDatasets(of: claimed, and: backedUp, savedAt: backup?.logTime ?? .zero)
+        for owner in catalogs.flatMap(\.owners) + written.compactMap(\.saved.owner) {
+            owners.add(owner)
+        }
+        addDatasets(described, and: backedUp, savedAt: backup?.logTime ?? .zero)
         for source in claimed { addClaims(of: source.pin) }
         for source in sources.filter({ $0.pin.catalog == nil }).sorted(by: Self.wasAddedEarlier) {
             addClaim(for: source)
         }
+        drafts = pending.compactMap { draft(of: $0.map(\.saved)) }.sorted { $0.id < $1.id }
+    }
+
+    private func draft(of writes: [SavedWrite]) -> Draft? {
+        guard let last = writes.last, let dataset = datasets.id(of: last.dataset) else {
+            return nil
+        }
+        var draft = last.draft
+        draft.id = DraftID(dataset: dataset, name: draft.id.name)
+        draft.writes = writes.map(\.write)
+        return draft
     }
 
     private static func wasAddedEarlier(_ left: Source, _ right: Source) -> Bool {
@@ -74,11 +95,10 @@ struct CatalogRecovery {
     }
 
     private mutating func addDatasets(
-        of sources: [Source], and backedUp: [Dataset], savedAt backupTime: LogTime
+        _ described: [(dataset: Dataset, time: LogTime)], and backedUp: [Dataset],
+        savedAt backupTime: LogTime
     ) {
-        var saved = sources.flatMap { source in
-            (source.pin.catalog?.datasets ?? []).map { (dataset: $0, time: source.time) }
-        }
+        var saved = described.sorted { $0.time > $1.time }
         let used = Set(saved.map { DatasetRecovery.Origin($0.dataset) })
         let isUsed = { (dataset: Dataset) in used.contains(DatasetRecovery.Origin(dataset)) }
         saved.insert(
@@ -88,7 +108,7 @@ struct CatalogRecovery {
             dataset.owner = owners.current(dataset.owner)
             datasets.add(dataset, savedAt: time)
         }
-        // A dataset without a version has no record, but keeps its numbering and policy.
+        // A dataset without a version or draft has no record, but keeps its numbering and policy.
         for var dataset in backedUp where !isUsed(dataset) && !dataset.isRemoved {
             dataset.owner = owners.current(dataset.owner)
             if datasets.contains(name: dataset.name, owner: dataset.owner) { continue }
@@ -116,6 +136,11 @@ struct CatalogRecovery {
             }) {
                 datasets.add(claim, of: DatasetRecovery.Origin(dataset))
             }
+        }
+        // Layers must not be shared with another dataset that gets the same ID.
+        pin.updateLayouts { layout in
+            let lineage = saved.catalog?.datasets.first { $0.id == layout.lineage }
+            layout.lineage = lineage.flatMap(datasets.id(of:))
         }
         pins.append(pin)
     }
@@ -153,9 +178,11 @@ extension SavedPin {
     }
 
     fileprivate mutating func updateKeepers(_ change: ([ClaimID]) -> [ClaimID]) {
-        record.layout.keepers = change(record.layout.keepers)
-        for index in record.retained.indices {
-            record.retained[index].keepers = change(record.retained[index].keepers)
-        }
+        updateLayouts { $0.keepers = change($0.keepers) }
+    }
+
+    fileprivate mutating func updateLayouts(_ change: (inout ShardLayout) -> Void) {
+        change(&record.layout)
+        for index in record.retained.indices { change(&record.retained[index]) }
     }
 }

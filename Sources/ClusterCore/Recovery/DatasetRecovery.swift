@@ -56,6 +56,9 @@ struct DatasetRecovery {
         byAddress[Address(name: name, owner: owner)] != nil
     }
 
+    /// The ID of a dataset that has been added.
+    func id(of saved: Dataset) -> DatasetID? { byOrigin[Origin(saved)]?.id }
+
     mutating func add(_ saved: Dataset, savedAt time: LogTime) {
         if let known = byOrigin[Origin(saved)], let dataset = datasets[known.id] {
             datasets[known.id]?.lastNumber = max(dataset.lastNumber, saved.lastNumber)

@@ -3,7 +3,7 @@ import Pinset
 import ShardPlanner
 import ShardStorage
 
-/// Decides which pins a rebuilt state has, given the root records and an optional backup.
+/// Decides which pins and drafts a rebuilt state has, given the root records and an optional backup.
 struct PinRecovery {
     /// The shard lists, by upload.
     private(set) var files: [UploadID: RootRecordFile] = [:]
@@ -11,6 +11,7 @@ struct PinRecovery {
     private(set) var elapsed: Set<CID> = []
     /// `nil` unless a record or the backup is from cluster version 3.
     private(set) var catalog: SavedCatalog?
+    private(set) var drafts: [Draft] = []
     private(set) var conflicts: [RecoveryConflict] = []
     private var pinned: [CID: SavedPin] = [:]
     private var removed: [SavedPin] = []
@@ -35,7 +36,7 @@ struct PinRecovery {
             // The backup can show that a record was waiting to be deleted.
             let isUnused =
                 backup?.upload(upload)?.isOpen == false && backup?.hasContent(of: upload) == false
-            return record.file.sequenced == nil && !isUnused
+            return record.file.sequenced == nil && record.file.layer == nil && !isUnused
         }.map { record in
             let written = min(record.writtenAt, time)
             return CatalogRecovery.Source(
@@ -44,12 +45,15 @@ struct PinRecovery {
         }
         if backup?.hasClaims == true || sequenced.contains(where: { $0.pin.catalog != nil })
             || unsequenced.contains(where: { $0.request != nil })
+            || records.contains(where: { $0.file.layer != nil })
         {
             let sources = sequenced.map {
-                CatalogRecovery.Source(pin: $0.pin, time: $0.time, sequence: $0.sequence)
+                CatalogRecovery.Source(
+                    pin: $0.pin, time: $0.time, sequence: $0.sequence, draftBounds: $0.draftBounds)
             }
             addWithClaims(sources + unsequenced, backup: backup)
             preferCompleteLayouts()
+            reportMissingLayers(of: sequenced.map(\.pin.record))
         } else {
             for saved in sequenced { add(saved.pin) }
             for source in unsequenced where !usedUploads.contains(source.pin.record.upload) {
@@ -67,15 +71,23 @@ struct PinRecovery {
             files.values.compactMap(\.sequenced).filter { $0.time > backup.logTime }
                 .map(\.pin.record.root))
         let unrecorded = present.subtracting(files.values.flatMap(\.shards).map(\.description.cid))
-        func survives(_ upload: UploadID) -> Bool {
-            files.isEmpty || files[upload] != nil
-                || backup.shards(ofUpload: upload).contains {
-                    unrecorded.contains($0.description.cid)
-                }
+        let hasRecords = !files.isEmpty
+        func survives(_ layout: UploadID, in record: UploadID) -> Bool {
+            if let file = files[record] {
+                // A record that lists only a layer shows that its pin or write has ended.
+                return file.layer == nil || file.layer?.write != nil
+            }
+            return !hasRecords
+                || backup.shardCIDs(ofUpload: layout).contains(where: unrecorded.contains)
         }
-        let kept = backup.savedPins.filter { $0.record.uploads.contains(where: survives) }
-        for upload in kept.flatMap(\.record.uploads) where files[upload] == nil {
-            files[upload] = try RootRecordFile(upload, in: backup, on: peer)
+        let kept = backup.savedPins.filter { $0.record.uploads.contains { survives($0, in: $0) } }
+        let writes = backup.allDrafts.flatMap(\.writes).filter { survives($0.id, in: $0.recordID) }
+        let layouts = kept.flatMap(\.record.layouts)
+        let needed =
+            layouts.map(\.upload) + layouts.flatMap(\.layers) + writes.map(\.recordID)
+            + writes.flatMap(\.layers)
+        for id in needed where files[id] == nil {
+            files[id] = try RootRecordFile(id, in: backup, on: peer)
         }
         return kept.filter { !changed.contains($0.record.root) }.map {
             SequencedPin($0, in: backup)
@@ -100,16 +112,45 @@ struct PinRecovery {
             known[root, default: []] += claims
             accepted.append(source)
         }
-        let recovery = CatalogRecovery(accepted, backup: backup)
-        (catalog, conflicts) = (recovery.catalog, recovery.conflicts)
+        let recovery = CatalogRecovery(accepted, writes: recordedWrites(), backup: backup)
+        (catalog, drafts) = (recovery.catalog, recovery.drafts)
+        conflicts += recovery.conflicts
         for var pin in recovery.pins {
             pin.catalog = nil
             if pinned[pin.record.root] == nil {
                 pinned[pin.record.root] = pin
             } else {
-                let complete = pin.record.layouts.filter { isComplete($0.upload) }
+                let complete = pin.record.layouts.filter(isComplete)
                 pinned[pin.record.root]?.record.retained += complete
             }
+        }
+    }
+
+    /// The draft writes whose shards are known.
+    private mutating func recordedWrites() -> [DraftRecovery.Source] {
+        var sources: [DraftRecovery.Source] = []
+        for (_, file) in files.sorted(by: { $0.key < $1.key }) {
+            guard let layer = file.layer, let saved = layer.write else { continue }
+            if let missing = saved.write.layers.first(where: { files[$0] == nil }) {
+                conflicts.append(
+                    .layerMissing(
+                        missing, root: saved.write.run, name: saved.dataset.name,
+                        draft: saved.draft.id.name))
+            } else {
+                sources.append(DraftRecovery.Source(saved: saved, time: layer.time))
+            }
+        }
+        return sources
+    }
+
+    private mutating func reportMissingLayers(of roots: [RootRecord]) {
+        var reported: Set<CID> = []
+        for root in roots where pinned[root.root] == nil {
+            guard let missing = root.layout.layers.first(where: { files[$0] == nil }),
+                reported.insert(root.root).inserted
+            else { continue }
+            conflicts.append(
+                .layerMissing(missing, root: root.root, name: root.options.name, draft: nil))
         }
     }
 
@@ -124,7 +165,7 @@ struct PinRecovery {
     /// The pin with the layouts whose shards are known; `nil` without any, or if one is in use.
     private mutating func takeLayouts(of saved: SavedPin) -> SavedPin? {
         var pin = saved
-        let layouts = pin.record.layouts.filter { files[$0.upload] != nil }
+        let layouts = pin.record.layouts.filter { $0.shardLists.allSatisfy { files[$0] != nil } }
         guard let current = layouts.first, usedUploads.isDisjoint(with: pin.record.uploads) else {
             return nil
         }
@@ -138,7 +179,7 @@ struct PinRecovery {
     private mutating func addUnsequenced(_ added: SavedPin) {
         guard var pin = pinned[added.record.root] else { return add(added) }
         pin.extendLifetime(to: added)
-        if !isComplete(pin.record.upload), isComplete(added.record.upload) {
+        if !isComplete(pin.record.layout), isComplete(added.record.layout) {
             pin.record.layout = added.record.layout
         }
         pinned[added.record.root] = pin
@@ -149,10 +190,10 @@ struct PinRecovery {
     private mutating func preferCompleteLayouts() {
         var spare: [CID: ShardLayout] = [:]
         for (upload, file) in files.sorted(by: { $0.key < $1.key })
-        where !usedUploads.contains(upload) && isComplete(upload) {
+        where !usedUploads.contains(upload) {
             guard
                 let layout = file.sequenced?.pin.record.layouts.first(where: { $0.upload == upload }
-                )
+                ), isComplete(layout)
             else { continue }
             // One with unreachable blocks has everything that the others have.
             if spare[file.commit.root]?.hasOnlyReachableBlocks != false {
@@ -161,8 +202,8 @@ struct PinRecovery {
         }
         func repaired(_ saved: SavedPin) -> SavedPin {
             var pin = saved
-            var complete = pin.record.layouts.filter { isComplete($0.upload) }
-            let damaged = pin.record.layouts.filter { !isComplete($0.upload) }
+            var complete = pin.record.layouts.filter(isComplete)
+            let damaged = pin.record.layouts.filter { !isComplete($0) }
             if complete.isEmpty, let layout = spare.removeValue(forKey: pin.record.root) {
                 complete = [layout]
             }
@@ -177,8 +218,10 @@ struct PinRecovery {
         (pinned, removed) = (allPinned, allRemoved)
     }
 
-    private func isComplete(_ upload: UploadID) -> Bool {
-        files[upload]?.shards.allSatisfy { present.contains($0.description.cid) } ?? false
+    private func isComplete(_ layout: ShardLayout) -> Bool {
+        layout.shardLists.allSatisfy { id in
+            files[id]?.shards.allSatisfy { present.contains($0.description.cid) } ?? false
+        }
     }
 
     /// The lost state may have extended a deadline, and restoring it would delete the data at the
@@ -195,4 +238,9 @@ struct PinRecovery {
             elapsed.insert(root)
         }
     }
+}
+
+extension ShardLayout {
+    /// The records that list the layout's shards.
+    var shardLists: [UploadID] { layers.isEmpty ? [upload] : layers }
 }

@@ -1,3 +1,6 @@
+import Multiformats
+import ShardPlanner
+
 /// A disagreement between root records, or with a backup, that the newer one has decided.
 package enum RecoveryConflict: Hashable, Sendable {
     /// An older record has another name for the dataset.
@@ -10,4 +13,6 @@ package enum RecoveryConflict: Hashable, Sendable {
     case tagTaken(String, removedFrom: String)
     /// Two owners had the same name. Both texts are owner IDs.
     case ownerJoined(String, with: String)
+    /// A root, or a write of a draft, is omitted because one of its layers has no record.
+    case layerMissing(UploadID, root: CID, name: String, draft: String?)
 }

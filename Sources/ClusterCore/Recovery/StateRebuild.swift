@@ -23,7 +23,7 @@ package struct StateRebuild {
         let recovery = try PinRecovery(
             records: records, backup: backup, peer: join.peer, present: Set(copies.map(\.shard)),
             at: time)
-        let sequence = records.compactMap { $0.file.sequenced?.sequence }.max()
+        let sequence = records.map(\.file.sequence).filter { $0 != .beforeFirst }.max()
         let recorded = records.flatMap(\.file.shards).map(\.generation)
         var builder = StateBuilder(
             state: PinsetState(
@@ -80,19 +80,30 @@ private struct StateBuilder {
             && pins.allSatisfy { backup.savedPin(using: $0.record.upload) == $0 }
             && backup.clusterVersion == state.clusterVersion
             && claims.allSatisfy { backup.claim($0.id) == $0 }
+            && backup.allDrafts.map(\.writes) == recovery.drafts.map(\.writes)
     }
 
     mutating func build(_ recovery: PinRecovery) throws {
         try apply(.joinPeer(join))
         var pins = recovery.pins
         for index in pins.indices { try makeStandalone(&pins[index].record.options) }
+        var drafts = recovery.drafts
+        for index in drafts.indices { try makeStandalone(&drafts[index]) }
+        let stacked =
+            pins.flatMap(\.record.layouts).flatMap(\.layers)
+            + drafts.flatMap(\.writes).flatMap(\.layers)
         for pin in pins {
-            for upload in pin.record.uploads {
-                var options = pin.record.options
-                options.expectedByteCount = nil
-                try apply(.openUpload(upload, options))
-                try seal(recovery.files[upload]?.shards ?? [], of: upload)
+            for layout in pin.record.layouts where layout.layers.isEmpty {
+                try enter(layout.upload, with: pin.record.options, from: recovery)
             }
+        }
+        let plain = UploadOptions(
+            name: "", policy: try AllocationPolicy(), shardLimitByteCount: nil,
+            coordinator: join.peer)
+        var layerRoots: [UploadID: CID] = [:]
+        for layer in stacked where !state.knows(layer) {
+            try enter(layer, with: plain, from: recovery)
+            layerRoots[layer] = recovery.files[layer]?.commit.root
         }
         for copy in state.holdings(of: join.peer).copies where generations[copy.shard] == nil {
             try apply(.markDamaged(join.peer, shard: copy.shard, generation: copy.generation))
@@ -103,7 +114,17 @@ private struct StateBuilder {
         }
         for index in catalog.claims.indices { try makeStandalone(&catalog.claims[index].options) }
         for index in catalog.datasets.indices { makeStandalone(&catalog.datasets[index].policy) }
-        try state.install(pins.map(\.record), with: catalog)
+        try state.install(pins.map(\.record), with: catalog, drafts: drafts, layerRoots: layerRoots)
+    }
+
+    /// Opens an upload and seals the recorded shards.
+    private mutating func enter(
+        _ upload: UploadID, with given: UploadOptions, from recovery: PinRecovery
+    ) throws {
+        var options = given
+        options.expectedByteCount = nil
+        try apply(.openUpload(upload, options))
+        try seal(recovery.files[upload]?.shards ?? [], of: upload)
     }
 
     /// Resets a policy from a cluster that one peer cannot satisfy.
@@ -113,6 +134,13 @@ private struct StateBuilder {
         {
             options.coordinator = join.peer
             options.policy = try AllocationPolicy()
+        }
+    }
+
+    private func makeStandalone(_ draft: inout Draft) throws {
+        for (index, write) in draft.writes.enumerated()
+        where !isStandalone(write.policy.redundancy, on: write.policy.userAllocations) {
+            draft.writes[index].policy = try AllocationPolicy()
         }
     }
 

@@ -1,6 +1,6 @@
 import Multiformats
 
-/// The health of all roots.
+/// The health of all roots and drafts.
 package struct RootSurvey: Equatable, Sendable {
     package struct Root: Equatable, Sendable {
         package var cid: CID
@@ -17,7 +17,7 @@ package struct RootSurvey: Equatable, Sendable {
     package var rootCount = 0
     /// Roots whose policy allows only one replica.
     package var singleReplicaCount = 0
-    /// A shard that several roots share counts once for each.
+    /// A shard that several roots or draft writes share counts once for each.
     package var shards = ShardCensus()
     /// That of the weakest readable shard.
     package var toleratedFailures: FailureTolerance?
@@ -53,8 +53,9 @@ extension PinsetState {
             guard counts.health != .healthy else { continue }
             survey.unhealthy.append(.init(cid: cid, name: root.options.name, shards: counts))
         }
-        for draft in deviating.isEmpty ? [] : allDrafts {
+        for draft in drafts(in: deviating).compactMap(draft) {
             let counts = census(of: draft, offline: offline)
+            survey.shards.add(counts)
             if counts.health != .healthy { survey.unhealthyDrafts[draft.id] = counts }
         }
         let pinned = placements.groups(where: \.isPinned)
@@ -66,6 +67,9 @@ extension PinsetState {
         survey.rootCount = roots.count
         survey.singleReplicaCount = rootIndex.singleReplicaCount
         survey.shards.total = rootIndex.shardCount
+        for layer in allDrafts.lazy.flatMap(\.writes).flatMap(\.layers) {
+            survey.shards.total += manifests[layer]?.sealedCount ?? 0
+        }
         for group in groups where group.placement.isPinned {
             for file in group.placement.files where !file.isGood {
                 survey.corrupt[file.peer, default: []].formUnion(group.members)

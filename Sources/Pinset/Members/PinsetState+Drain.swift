@@ -15,6 +15,8 @@ package struct DrainStall: Equatable, Sendable {
     package var shardCount: Int
     /// The names of the affected roots, including removed roots that are still restorable.
     package var roots: [CID: String]
+    /// The labels of the affected drafts.
+    package var drafts: [String] = []
 
     package init(peer: PeerID, cause: Cause, shardCount: Int, roots: [CID: String]) {
         self.peer = peer
@@ -39,30 +41,32 @@ extension PinsetState {
     }
 
     private func drainStalls(of peer: PeerID) -> [DrainStall] {
-        var stalls: [DrainStall.Cause: (count: Int, roots: Set<CID>)] = [:]
-        func add(_ cause: DrainStall.Cause?, count: Int, _ affected: () -> [CID]) {
+        var stalls: [DrainStall.Cause: (count: Int, layers: Set<UploadID>)] = [:]
+        func add(_ cause: DrainStall.Cause?, count: Int, usedBy layers: some Sequence<UploadID>) {
             guard let cause else { return }
             stalls[cause, default: (0, [])].count += count
-            stalls[cause]?.roots.formUnion(affected())
+            stalls[cause]?.layers.formUnion(layers)
         }
         for group in placements.groups(where: { $0.kind == .data && $0.holders.contains(peer) }) {
             let causes = extremes(of: group).map { stall(of: $0, leaving: peer) }
             if Set(causes).count == 1 {
-                add(causes[0], count: group.members.count) { Array(roots(in: [group])) }
+                add(causes[0], count: group.members.count, usedBy: group.uses.keys)
                 continue
             }
             // Only some of these shards fit elsewhere.
             for shard in members(of: [group], after: nil, limit: .max) {
-                add(stall(of: files(of: shard), leaving: peer), count: 1) {
-                    roots(ofShard: shard.description.cid)
-                }
+                add(
+                    stall(of: files(of: shard), leaving: peer), count: 1,
+                    usedBy: uses(of: shard.description.cid).map(\.upload))
             }
         }
         return DrainStall.Cause.allCases.compactMap { cause in
-            stalls[cause].map {
-                DrainStall(
-                    peer: peer, cause: cause, shardCount: $0.count, roots: names(ofRoots: $0.roots))
-            }
+            guard let (count, layers) = stalls[cause] else { return nil }
+            var stall = DrainStall(
+                peer: peer, cause: cause, shardCount: count,
+                roots: names(ofRoots: Set(layers.flatMap { roots(ofLayer: $0) })))
+            stall.drafts = drafts(withLayerIn: layers).map(label(of:))
+            return stall
         }
     }
 

@@ -40,12 +40,17 @@ package struct SequencedPin: Equatable, Sendable {
     package var sequence: LogIndex
     /// The cluster time at that position.
     package var time: LogTime
+    /// One for each dataset whose newest version has this root.
+    package var draftBounds: [DraftBounds]
 
     package init(_ pin: SavedPin, in state: PinsetState) {
         self.pin = pin
         self.pin.catalog = state.savedCatalog(of: pin.record.root)
         sequence = state.appliedIndex
         time = state.logTime
+        draftBounds = (self.pin.catalog?.datasets ?? []).filter {
+            state.version(.latest, of: $0.id, in: .pinnedOrRemoved)?.root == pin.record.root
+        }.map { DraftBounds(of: $0.id, in: state) }
     }
 
     package var encoded: [UInt8] {
@@ -55,6 +60,7 @@ package struct SequencedPin: Equatable, Sendable {
         fields.put("removedUntil", optional: pin.removedUntil)
         fields.put("row", bytes: pin.record.rowValue.encoded)
         fields.put("catalog", optional: pin.catalog)
+        fields.put("drafts", nonEmpty: draftBounds)
         return fields.wire.encoded
     }
 
@@ -62,6 +68,7 @@ package struct SequencedPin: Equatable, Sendable {
         var fields = try FieldReader(try Wire.decode(bytes), "saved pin")
         sequence = try fields.take("sequence")
         time = try fields.take("time")
+        draftBounds = try fields.takeOptional("drafts") ?? []
         let end: LogTime? = try fields.takeOptional("removedUntil")
         let row = try Wire.decode(try fields.takeBytes("row"))
         pin = SavedPin(try RootRecord(root, rowValue: row), removedUntil: end)

@@ -7,12 +7,16 @@ import ShardPlanner
 /// A CARv1 whose root is the cluster DAG: the nodes of the cluster DAG, then one dag-cbor block with
 /// the rest. Written and durable before the commit command. From cluster version 2 on, it is
 /// rewritten with the resulting pin after the commit and after every later change, on every peer.
+///
+/// The record of a stack lists no shards: its pin names layers, which have records of their own.
 package struct RootRecordFile: Equatable, Sendable {
     package static let version: UInt64 = 2
     /// The format of a record that includes `sequenced`.
     package static let sequencedVersion: UInt64 = 3
     /// The format of a record whose pin has claims.
     package static let claimsVersion: UInt64 = 4
+    /// The format of a record that includes `layer`.
+    package static let layerVersion: UInt64 = 5
     /// The longest one read.
     package static let byteLimit = 1 << 30
 
@@ -31,6 +35,39 @@ package struct RootRecordFile: Equatable, Sendable {
         }
     }
 
+    /// What a record takes from the state besides its shards.
+    package enum Content: Sendable {
+        case pin(SequencedPin)
+        case layer(SequencedLayer)
+
+        /// `nil` if the state needs no record with this ID.
+        package init?(_ id: UploadID, in state: PinsetState) {
+            if let pin = state.savedPin(using: id) {
+                self = .pin(SequencedPin(pin, in: state))
+            } else if let layer = SequencedLayer(id, in: state) {
+                self = .layer(layer)
+            } else {
+                return nil
+            }
+        }
+
+        package var sequence: LogIndex {
+            switch self {
+            case .pin(let pin): pin.sequence
+            case .layer(let layer): layer.sequence
+            }
+        }
+
+        /// False for a stack, and for a draft write whose own layer has been replaced.
+        package func listsShards(of id: UploadID) -> Bool {
+            switch self {
+            case .pin(let pin):
+                pin.pin.record.layouts.contains { $0.upload == id && $0.layers.isEmpty }
+            case .layer(let layer): layer.hasShards
+            }
+        }
+    }
+
     package var upload: UploadID
     package var options: UploadOptions
     /// What makes the root visible.
@@ -40,6 +77,8 @@ package struct RootRecordFile: Equatable, Sendable {
     package var shards: [Shard]
     /// The pin that uses these shards; `nil` before the commit and in cluster version 1.
     package var sequenced: SequencedPin?
+    /// Set instead if the shards are only a layer. `commit.root` is then the root of its index.
+    package var layer: SequencedLayer?
 
     package init(
         upload: UploadID, options: UploadOptions, commit: UploadCommit,
@@ -52,26 +91,42 @@ package struct RootRecordFile: Equatable, Sendable {
         self.shards = shards
     }
 
-    /// The sequenced record of a committed upload; `nil` if no pin uses its shards.
-    package init?(_ upload: UploadID, in state: PinsetState, on peer: PeerID) throws {
-        guard let pin = state.savedPin(using: upload) else { return nil }
-        try self.init(
-            upload, pin: SequencedPin(pin, in: state),
-            shards: state.shards(ofUpload: upload).map { Shard($0, on: peer) })
+    /// The sequenced record of a layout or layer; `nil` if the state needs none.
+    package init?(_ id: UploadID, in state: PinsetState, on peer: PeerID) throws {
+        guard let content = Content(id, in: state) else { return nil }
+        let shards = content.listsShards(of: id) ? state.shards(ofUpload: id) : []
+        try self.init(id, content, shards: shards.map { Shard($0, on: peer) }, on: peer)
     }
 
-    /// The sequenced record of one layout of a pin. This hashes the list of shards.
-    package init(_ upload: UploadID, pin: SequencedPin, shards: [Shard]) throws {
-        let root = pin.pin.record
-        let layout = root.retained.first { $0.upload == upload } ?? root.layout
+    /// A sequenced record. This hashes the list of shards.
+    package init(_ id: UploadID, _ content: Content, shards: [Shard], on peer: PeerID) throws {
+        let (root, options, byteCount): (CID, UploadOptions, Int)
+        switch content {
+        case .pin(let pin):
+            let record = pin.pin.record
+            (root, options, byteCount) = (record.root, record.options, record.contentByteCount)
+        case .layer(let layer):
+            (root, byteCount) = (layer.root, 0)
+            options = UploadOptions(
+                name: "", policy: try AllocationPolicy(), shardLimitByteCount: nil,
+                coordinator: peer)
+        }
+        let nodes = try ListNode.blocks(for: shards.map(\.description.cid))
+        guard let clusterDAG = nodes.last?.cid else { preconditionFailure("a list has a top node") }
         self.init(
-            upload: upload, options: root.options,
+            upload: id, options: options,
             commit: UploadCommit(
-                root: root.root, clusterDAG: layout.clusterDAG, shardCount: shards.count,
-                contentByteCount: root.contentByteCount),
-            clusterNodes: try ListNode.blocks(for: shards.map(\.description.cid)), shards: shards)
-        sequenced = pin
+                root: root, clusterDAG: clusterDAG, shardCount: shards.count,
+                contentByteCount: byteCount),
+            clusterNodes: nodes, shards: shards)
+        switch content {
+        case .pin(let pin): sequenced = pin
+        case .layer(let layer): self.layer = layer
+        }
     }
+
+    /// The position in the log that the record describes.
+    package var sequence: LogIndex { sequenced?.sequence ?? layer?.sequence ?? .beforeFirst }
 
     /// The pin that this upload would create by itself.
     package func initialPin(at time: LogTime) -> SavedPin {
@@ -81,7 +136,7 @@ package struct RootRecordFile: Equatable, Sendable {
     }
 
     private var format: UInt64 {
-        guard let sequenced else { return Self.version }
+        guard let sequenced else { return layer == nil ? Self.version : Self.layerVersion }
         return sequenced.pin.catalog == nil ? Self.sequencedVersion : Self.claimsVersion
     }
 
@@ -99,6 +154,7 @@ package struct RootRecordFile: Equatable, Sendable {
             CBOR.Entry("version", .unsigned(format)),
         ]
         if let sequenced { entries.append(CBOR.Entry("pin", .bytes(sequenced.encoded))) }
+        if let layer { entries.append(CBOR.Entry("layer", .bytes(layer.encoded))) }
         let record = CBOR.map(entries).encoded
         let cid: CID
         do {
@@ -131,7 +187,7 @@ package struct RootRecordFile: Equatable, Sendable {
         try reader.finish()
         let record = try CBOR(decoding: blocks.popLast()?.bytes ?? [])
         let version = record["version"]?.unsignedValue ?? 0
-        guard (Self.version...Self.claimsVersion).contains(version) else {
+        guard (Self.version...Self.layerVersion).contains(version) else {
             throw RootRecordError.version(version)
         }
         guard let root = record["root"]?.cidValue, let clusterDAG = record["clusterDAG"]?.cidValue,
@@ -146,7 +202,10 @@ package struct RootRecordFile: Equatable, Sendable {
                 root: root, clusterDAG: clusterDAG, shardCount: shards.count,
                 contentByteCount: content),
             clusterNodes: blocks, shards: try shards.map(Shard.init))
-        if version >= Self.sequencedVersion {
+        if version == Self.layerVersion {
+            guard let bytes = record["layer"]?.bytesValue else { throw RootRecordError.incomplete }
+            layer = try SequencedLayer(decoding: bytes, root: root)
+        } else if version >= Self.sequencedVersion {
             guard let pin = record["pin"]?.bytesValue else { throw RootRecordError.incomplete }
             sequenced = try SequencedPin(decoding: pin, root: root)
         }

@@ -10,7 +10,7 @@ package struct StoredRootRecord: Sendable {
     package var writtenAt: LogTime
 }
 
-/// The directory of root records, one file per committed upload.
+/// The directory of root records, one file per layout and layer.
 package final class RootRecords: Sendable {
     private static let suffix = ".car"
 
@@ -50,7 +50,7 @@ package final class RootRecords: Sendable {
     package func missing(
         from state: PinsetState, on peer: PeerID, with present: Set<CID>
     ) throws -> [UploadID] {
-        let unknown = uploads.filter { !state.knows($0) }
+        let unknown = uploads.filter { !state.knowsRecord($0) }
         if unknown.isEmpty { return [] }
         let holdings = state.holdings(of: peer)
         let stray = present.subtracting(holdings.copies.map(\.shard) + holdings.drops.map(\.shard))
@@ -162,8 +162,4 @@ package final class RootRecords: Sendable {
     package func path(of upload: UploadID) -> String {
         directory + "/\(upload)" + Self.suffix
     }
-}
-
-extension RootRecordFile {
-    fileprivate var sequence: LogIndex { sequenced?.sequence ?? .beforeFirst }
 }

@@ -86,6 +86,9 @@ final class SimulatedWriter: Adapter {
         case .register: daemon.liveUploads.insert(upload)
         case .perform(let command): try await daemon.perform(command)
         case .settle(let command):
+            if case .commitUpload(_, let commit) = command, commit.composition != nil {
+                world.unacknowledgedRoots.insert(commit.root)
+            }
             world.provokeCrash(of: peer)
             try await daemon.perform(command, untilKnown: true)
         case .catchUp: try await attempt { try await daemon.catchUp() }
@@ -101,6 +104,9 @@ final class SimulatedWriter: Adapter {
         case .writeRootRecord(let record):
             try await daemon.disk("write a root record", needsSpace: true)
             peer.disk.rootRecords[upload] = record.commit.root
+        case .requireRecord(let root):
+            try await daemon.reconciler.record(root)
+            world.unacknowledgedRoots.remove(root)
         case .cleanUp(let step): try await cleanUp([step])
         }
     }
