@@ -17,7 +17,8 @@ extension CommitMachine {
             contentByteCount: content.contentByteCount)
         commit.intent = plan.intent
         commit.intent?.hasOnlyReachableBlocks = !content.hasUnreachableBlocks
-        if plan.options.base != nil {
+        commit.composition = content.composition
+        if plan.options.base != nil || !plan.options.sources.isEmpty {
             commit.liveByteCount = content.storedByteCount + content.reusedByteCount
         }
         if state.clusterVersion >= 2 {

@@ -32,6 +32,8 @@ extension CommitMachine {
         package var reusedByteCount = 0
         package var hasUnreachableBlocks = false
         package var fileCount: Int?
+        /// Set for an edit, and for a version that shares the layers of its base.
+        package var composition: Composition?
 
         package init(root: CID, contentByteCount: Int, storedByteCount: Int) {
             self.root = root
