@@ -21,6 +21,8 @@ struct BackgroundJobs {
             peer.commits, reader: reader, budget: budget, interval: timers.housekeeping)
         all = [
             scrubber, compactor,
+            LayerMerger(peer.commits, reader: reader, interval: timers.housekeeping),
+            LostShardRemover(peer.commits, reader: reader, interval: timers.repair),
             Housekeeper(
                 peer: peer.id, driver: peer.driver, clock: peer.clock, versions: peer.versions,
                 recorder: peer.reconciler.recorder, interval: timers.housekeeping, log: log),

@@ -14,6 +14,7 @@ final class BlockRelocation: @unchecked Sendable {
     private let live: SpillTable
     /// From multihash key to new shard number and offset.
     private let moved: SpillTable
+    private var usedShards: Set<CID> = []
     private(set) var usages: [CompactionMachine.Usage]
 
     init(shards: [CID], scratch: any ScratchSpace) {
@@ -24,16 +25,22 @@ final class BlockRelocation: @unchecked Sendable {
         moved = SpillTable(scratch: scratch, memoryEntryLimit: 1 << 16, seed: seed)
     }
 
+    /// - Parameter reachable: `nil` if every listed block is live.
     /// - Throws: If the index lists less than the layout was committed with.
-    func markLive(_ index: IndexReader, of layout: CompactionMachine.Layout) throws {
-        let table = try index.shards().map { positions[$0] }
+    func markLive(
+        _ index: IndexReader, of layout: CompactionMachine.Layout,
+        within reachable: ReachableBlocks?
+    ) throws {
+        let shards = try index.shards()
+        let table = shards.map { positions[$0] }
         var byteCount = 0
         try index.forEachEntry { entry in
             let extent = entry.extent
             byteCount += extent.byteCount
-            guard let position = table[extent.shard],
+            guard let position = table[extent.shard], try reachable?.contains(entry.key) ?? true,
                 try live.insertIfAbsent(Self.key(entry.key, position, extent.offset), 0) == nil
             else { return }
+            usedShards.insert(shards[extent.shard])
             usages[position].liveByteCount += extent.byteCount
             usages[position].largestBlockByteCount = max(
                 usages[position].largestBlockByteCount, extent.byteCount)
@@ -42,6 +49,8 @@ final class BlockRelocation: @unchecked Sendable {
             throw CompactionError.inconsistentIndex(layout.root)
         }
     }
+
+    func hasLiveBlocks(_ shard: CID) -> Bool { usedShards.contains(shard) }
 
     func isLive(_ block: LocatedBlock) throws -> Bool {
         guard let position = positions[block.shard] else { return false }
@@ -57,17 +66,20 @@ final class BlockRelocation: @unchecked Sendable {
         try moved.insert(SpillKey(cid.multihashKey32), value)
     }
 
-    /// Adds the entries of an index to `recorder`, with new positions for the rewritten shards.
+    /// Adds the live entries of an index to `recorder`, with new positions for rewritten shards.
     func relocate(
-        _ index: IndexReader, of root: CID, rewritten: Set<CID>, written: [CID],
+        _ index: IndexReader, of root: CID, within reachable: ReachableBlocks?, rewritten: Set<CID>,
+        written: [CID],
         into recorder: IndexRecorder
     ) throws {
         let table = try index.shards()
         try index.forEachEntry { entry in
+            guard try reachable?.contains(entry.key) ?? true else { return }
             var (shard, extent) = (table[entry.extent.shard], entry.extent)
             if rewritten.contains(shard) {
                 guard let value = try moved.lookup(SpillKey(entry.key)) else {
-                    throw CompactionError.inconsistentIndex(root)
+                    // A version that was added during the copying may reuse a dead block.
+                    throw reachable == nil ? CompactionError.inconsistentIndex(root) : .outdated
                 }
                 shard = written[Int(value >> Self.offsetBitCount)]
                 extent.offset = Int(value % (1 << Self.offsetBitCount))

@@ -3,6 +3,7 @@ import Multiformats
 /// Why shards are not compacted.
 package enum CompactionError: Error, CustomStringConvertible {
     case inconsistentIndex(CID)
+    case outdated
     case alreadyRunning
     case readOnly
 
@@ -11,6 +12,8 @@ package enum CompactionError: Error, CustomStringConvertible {
         case .inconsistentIndex(let root):
             "the index of \(root) does not match its shards, so they were left unchanged; add the "
                 + "dataset again without a base"
+        case .outdated:
+            "the versions changed during the compaction, so their shards were left unchanged; retry"
         case .readOnly: "the cluster is read-only; run `ingest-cli read-only off` first"
         case .alreadyRunning:
             "a compaction with other options is in progress on this peer; retry when it completes"

@@ -7,15 +7,23 @@ extension CompactionMachine {
         /// Rewrites every shard that has a dead block, not only those less than half live.
         package let purgesAll: Bool
         package let isDryRun: Bool
-        /// Limits the pass to these shards' layouts and earlier unfinished work; `nil` for all.
-        package let changedShards: Set<CID>?
+        /// Walks stacks only where deletions make that worthwhile.
+        let isBackground: Bool
+        /// Limits the pass to these changes and earlier unfinished work; `nil` for no limit.
+        let changes: ChangeSet?
 
-        package init(
-            purgesAll: Bool = false, isDryRun: Bool = false, changedShards: Set<CID>? = nil
-        ) {
-            self.purgesAll = purgesAll
-            self.isDryRun = isDryRun
-            self.changedShards = changedShards
+        /// The request of an operator.
+        package init(purgesAll: Bool = false, isDryRun: Bool = false) {
+            (self.purgesAll, self.isDryRun) = (purgesAll, isDryRun)
+            (isBackground, changes) = (false, nil)
+        }
+
+        /// A background pass.
+        ///
+        /// - Parameter changes: Since the previous one; `nil` if some were missed.
+        package init(following changes: ChangeSet?) {
+            (purgesAll, isDryRun) = (false, false)
+            (isBackground, self.changes) = (true, changes)
         }
     }
 
@@ -24,16 +32,22 @@ extension CompactionMachine {
         package var shardCount = 0
         package var copiedByteCount = 0
         package var reclaimedByteCount = 0
-        /// Shards that were skipped because an upload uses them or a version needs repair.
+        /// Shards that were skipped because an upload or draft uses them or a version needs repair.
         package var postponedShardCount = 0
     }
 
-    /// A layout that uses only some of the blocks in its shards.
+    /// A flat layout or a layer that uses only some of the blocks in its shards.
     package struct Layout: Equatable, Sendable {
+        /// The root in the header of its index.
         package let root: CID
         package let upload: UploadID
+        /// Its index lists at least so many bytes.
         package let liveByteCount: Int
-        let options: UploadOptions
+        /// Empty for a flat layout, all of whose listed blocks are live. For a layer, the stacks
+        /// that list it: a listed block is live if one of their roots reaches it.
+        package let stacks: [UploadID]
+        let policy: AllocationPolicy
+        let shardLimitByteCount: Int?
     }
 
     /// The blocks of a shard that at least one layout uses.
@@ -63,13 +77,15 @@ extension CompactionMachine {
 
     package enum Action: Equatable, Sendable {
         /// Finds the live blocks of shards in the layouts' indexes. Answered by `measured`.
-        case measure([CID], layouts: [Layout])
+        ///
+        /// - Parameter continuesWalk: The previous round examined the same stacks.
+        case measure([CID], layouts: [Layout], continuesWalk: Bool)
         /// Opens an upload, copies the live blocks into it and seals it. Answered by `rewritten`.
         case rewrite([CID], UploadOptions)
-        /// Builds the layout's index with the new block positions. Answered by `relocated`.
+        /// Builds the layout's index with the new positions of its live blocks. Answered by `relocated`.
         case relocate(Layout)
-        /// Opens the layout's replacement, which reuses `shards`, and attaches the relocated index.
-        /// Answered by `staged`.
+        /// Opens the layout's replacement, which reuses `shards`, and attaches the relocated index
+        /// unless there are none. Answered by `staged`.
         case stage(Layout, UploadOptions, shards: [CID])
         /// Answered by `done`.
         case settle(Command)

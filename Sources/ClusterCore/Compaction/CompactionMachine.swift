@@ -5,35 +5,44 @@ import ShardPlanner
 /// Decides which shards to rewrite without their dead blocks, and in which steps (RFC 0020).
 ///
 /// A pass consists of rounds. A round copies the live blocks of some shards, prepares a replacement
-/// for each layout that uses them, and switches all those layouts with one command. A step returns
-/// one action, or none when the pass is complete.
+/// for each flat layout and layer that uses them, and switches all those with one command. A step
+/// returns one action, or none when the pass is complete.
 package struct CompactionMachine: Sendable {
     private struct Round: Sendable {
-        /// The layout whose shards are examined.
-        let seed: UploadID
+        let seed: Seed
         var shards: [ShardRecord]
         var layouts: [Layout]
+        /// Shards of stacks that did not fit this round.
+        var remaining: [CID] = []
         var copiedByteCount = 0
         var written: [CID] = []
         var switches: [LayoutSwitch] = []
+        var roots: [CID] = []
         var isSwitched = false
 
         var cids: [CID] { shards.map(\.description.cid) }
     }
 
+    /// Each replaced layer is an open upload until the switch.
+    private static let roundLayerLimit = 256
+
     private let coordinator: PeerID
     private let roundByteLimit: Int
     private var request = Request()
-    /// Layouts whose shards this pass has yet to examine.
-    private var seeds: [UploadID] = []
-    /// Layouts that the next pass examines again.
+    private var estimates = GarbageEstimates()
+    /// What this pass has yet to examine, from last to first.
+    private var seeds: [Seed] = []
+    /// Flat layouts that the next pass examines again.
     private var unfinished: Set<UploadID> = []
+    /// Shards of stacks that the next pass examines again.
+    private var leftovers: Set<CID> = []
     /// Shards that this pass does not examine again.
-    private var examined: Set<CID> = []
-    /// Shards found at least half live, with their users then. Only losing a user changes that.
-    private var dense: [CID: [UploadID]] = [:]
+    var examined: Set<CID> = []
+    /// Shards of flat layouts found at least half live, with their users then. Only losing a user
+    /// changes that.
+    private(set) var dense: [CID: [UploadID]] = [:]
     private var round: Round?
-    package private(set) var totals = Totals()
+    package internal(set) var totals = Totals()
 
     /// - Parameter roundByteLimit: Live bytes to copy before a switch. Each round rewrites the
     ///   indexes of its layouts, so rounds should be large.
@@ -42,8 +51,8 @@ package struct CompactionMachine: Sendable {
         self.roundByteLimit = roundByteLimit
     }
 
-    /// Layouts that wait to be examined.
-    package var backlog: Int { seeds.count + unfinished.count }
+    /// Layouts and groups of stacks that wait to be examined.
+    package var backlog: Int { seeds.count + unfinished.count + min(leftovers.count, 1) }
 
     /// One peer compacts in the background. An overlap is safe, because a stale switch is refused.
     package static func isResponsible(_ peer: PeerID, in state: PinsetState) -> Bool {
@@ -59,13 +68,13 @@ package struct CompactionMachine: Sendable {
         return [action]
     }
 
-    // MARK: Finding candidates
+    // MARK: A pass
 
     private mutating func start(_ request: Request, in state: PinsetState) {
         self.request = request
         totals = Totals()
         round = nil
-        if let changed = request.changedShards {
+        if let changed = request.changes?.shards {
             for cid in changed {
                 let users = state.shard(cid)?.uses.map(\.upload) ?? []
                 if dense[cid]?.allSatisfy(users.contains) == false { dense[cid] = nil }
@@ -75,66 +84,34 @@ package struct CompactionMachine: Sendable {
             dense = [:]
             unfinished = Set(state.layoutsWithDeadBlocks.map(\.layout))
         }
-        seeds = unfinished.sorted()
-        unfinished = []
+        let families =
+            request.isBackground
+            ? estimates.note(request.changes, in: state) : GarbageEstimates.allFamilies(in: state)
+        seeds =
+            (leftovers.isEmpty ? [] : [.leftovers(leftovers.sorted())]) + families.map(Seed.family)
+        seeds += unfinished.sorted().map(Seed.flat)
+        (leftovers, unfinished) = ([], [])
     }
 
     private mutating func beginRound(in state: PinsetState) -> [Action] {
         while let seed = seeds.popLast() {
-            guard Self.layout(seed, in: state) != nil else { continue }
             let shards = candidates(of: seed, in: state)
             guard !shards.isEmpty else { continue }
-            let layouts = Self.users(of: shards).compactMap { Self.layout($0, in: state) }
+            let layouts = Self.users(of: shards).compactMap {
+                Layout(flat: $0, in: state) ?? Layout(layer: $0, in: state)
+            }
             let begun = Round(seed: seed, shards: shards, layouts: layouts)
             round = begun
-            return [.measure(begun.cids, layouts: layouts)]
+            let continuesWalk = if case .rest = seed { true } else { false }
+            return [.measure(begun.cids, layouts: layouts, continuesWalk: continuesWalk)]
         }
         examined = []
         return []
     }
 
-    /// The shards of a layout that no layout uses in full.
-    private mutating func candidates(of seed: UploadID, in state: PinsetState) -> [ShardRecord] {
-        let shards = state.shards(ofUpload: seed).filter {
-            dense[$0.description.cid] == nil && !examined.contains($0.description.cid)
-        }
-        let users = Self.users(of: shards)
-        let full = Set(
-            users.filter { state.savedPin(using: $0) != nil && Self.layout($0, in: state) == nil })
-        // A user without a pin is an open upload, or a removed base that one still holds. The
-        // replacement of a layout that awaits repair could not be switched in.
-        let busy = Set(
-            users.filter {
-                state.savedPin(using: $0) == nil || state.isBase($0)
-                    || state.shardCountBelowRedundancy(of: $0) > 0
-            })
-        let offline = Set(state.members.filter { $0.status != .up }.map(\.peer))
-        var candidates: [ShardRecord] = []
-        for shard in shards {
-            examined.insert(shard.description.cid)
-            if shard.uses.contains(where: { full.contains($0.upload) }) { continue }
-            let isBusy = shard.uses.contains { busy.contains($0.upload) }
-            if isBusy || state.strength(of: shard, offline: offline) == 0 {
-                totals.postponedShardCount += 1
-                unfinished.insert(seed)
-            } else {
-                candidates.append(shard)
-            }
-        }
-        return candidates
-    }
-
-    private static func users(of shards: [ShardRecord]) -> [UploadID] {
-        Set(shards.flatMap { $0.uses.map(\.upload) }).sorted()
-    }
-
-    /// `nil` unless the upload is a layout of a pinned or restorable root and has dead blocks.
-    private static func layout(_ upload: UploadID, in state: PinsetState) -> Layout? {
-        guard let pin = state.savedPin(using: upload)?.record,
-            let layout = ([pin.layout] + pin.retained).first(where: { $0.upload == upload }),
-            let live = layout.liveByteCount, live < layout.payloadByteCount
-        else { return nil }
-        return Layout(root: pin.root, upload: upload, liveByteCount: live, options: pin.options)
+    /// Leaves shards to the next pass.
+    mutating func postpone(_ shards: [CID], of seed: Seed) {
+        if case .flat(let id) = seed { unfinished.insert(id) } else { leftovers.formUnion(shards) }
     }
 
     // MARK: One round
@@ -148,64 +125,104 @@ package struct CompactionMachine: Sendable {
         case .rewritten(let shards):
             round.written = shards
             examined.formUnion(shards)
-            return .relocate(round.layouts[0])
+            // Versions that were added or merged during the copying use the shards too.
+            let users = Self.users(of: round.cids.compactMap(state.shard))
+            let flat = round.layouts.filter(\.stacks.isEmpty)
+            round.layouts = flat + users.compactMap { Layout(layer: $0, in: state) }
+            guard let first = round.layouts.first else { return fail(round) }
+            return .relocate(first)
         case .relocated(let used):
             let layout = round.layouts[round.switches.count]
-            var options = options(policy: layout.options.policy)
-            options.base = layout.upload
+            var options = UploadOptions(policy: layout.policy, coordinator: coordinator)
+            if layout.stacks.isEmpty {
+                options.base = layout.upload
+            } else {
+                options.sources = [layout.upload]
+            }
             var unlisted = used
             let shards = (state.shardCIDs(ofUpload: layout.upload) + round.written).filter {
                 unlisted.remove($0) != nil
             }
-            guard unlisted.isEmpty else { return advance(&round, after: .failed, in: state) }
+            guard unlisted.isEmpty else { return fail(round) }
             return .stage(layout, options, shards: shards)
         case .staged(let replacement):
             round.switches.append(replacement)
             if let next = round.layouts.dropFirst(round.switches.count).first {
                 return .relocate(next)
             }
-            // A block that was removed and added again can make a new shard equal to an old one.
-            let written = Set(round.written)
-            let retiring = round.cids.filter { !written.contains($0) }
-            return .settle(.switchLayouts(round.switches, retiring: retiring))
+            let stacks = Set(round.layouts.flatMap(\.stacks))
+            let flat = round.layouts.filter(\.stacks.isEmpty).map(\.root)
+            round.roots = Set(flat + stacks.compactMap { state.holder($0)?.root }).sorted()
+            return .settle(command(completing: round, in: state))
         case .done where !round.isSwitched:
             round.isSwitched = true
             count(round)
-            seeds += round.switches.map(\.upload)
-            for (old, new) in zip(round.layouts, round.switches)
-            where unfinished.contains(old.upload) {
-                unfinished.insert(new.upload)
+            for (old, new) in zip(round.layouts, round.switches) where old.stacks.isEmpty {
+                seeds.append(.flat(new.upload))
+                if unfinished.contains(old.upload) { unfinished.insert(new.upload) }
             }
-            return .recordRoots(Set(round.layouts.map(\.root)).sorted())
+            if !round.remaining.isEmpty { seeds.append(.rest(round.remaining)) }
+            return .recordRoots(round.roots)
         case .done: return .endRound(isSwitched: true)
-        case .failed:
-            unfinished.insert(round.seed)
-            return .endRound(isSwitched: round.isSwitched)
+        case .failed: return fail(round)
         }
     }
 
-    /// Narrows a round to sparse shards of equal redundancy. Other sparse shards follow later.
+    private mutating func fail(_ round: Round) -> Action {
+        postpone(round.cids + round.remaining, of: round.seed)
+        return .endRound(isSwitched: round.isSwitched)
+    }
+
+    private func command(completing round: Round, in state: PinsetState) -> Command {
+        // A block that was removed and added again can make a new shard equal to an old one.
+        let written = Set(round.written)
+        let retiring = round.cids.filter { !written.contains($0) }
+        var (flat, layers) = ([LayoutSwitch](), [LayerSwitch]())
+        for (old, new) in zip(round.layouts, round.switches) {
+            guard !old.stacks.isEmpty else {
+                flat.append(new)
+                continue
+            }
+            layers.append(
+                LayerSwitch(
+                    upload: new.upload, root: old.root, shardCount: new.shardCount,
+                    holders: old.stacks.filter { state.savedPin(using: $0) != nil }))
+        }
+        guard !layers.isEmpty else { return .switchLayouts(flat, retiring: retiring) }
+        return .catalog(.switchLayers(layers, layouts: flat, retiring: retiring))
+    }
+
+    /// Narrows a round to sparse and small shards of equal redundancy. Others follow later.
     private mutating func select(
         _ round: inout Round, by usages: [Usage], in state: PinsetState
     ) -> Action {
         // Old and new shards coexist until the switch, and uploads need free space meanwhile.
         let free = state.members.reduce(0) { $0 + min($1.freeByteCount, 1 << 50) }
         let limit = min(roundByteLimit, free / 8)
-        var selected: [ShardRecord] = []
+        let small = shardsToJoin(in: round)
+        let layers = Set(round.layouts.filter { !$0.stacks.isEmpty }.map(\.upload))
+        var (selected, replaced) = ([ShardRecord](), Set<UploadID>())
         for (shard, usage) in zip(round.shards, usages) {
             let (cid, size) = (shard.description.cid, shard.description.payloadByteCount)
-            guard usage.liveByteCount * (request.purgesAll ? 1 : 2) < size else {
-                dense[cid] = shard.uses.map(\.upload)
+            let users = shard.uses.map(\.upload)
+            guard usage.liveByteCount * (request.purgesAll ? 1 : 2) < size || small.contains(cid)
+            else {
+                if layers.isDisjoint(with: users) { dense[cid] = users }
                 continue
             }
+            let added = users.filter { layers.contains($0) && !replaced.contains($0) }
             let fits =
                 shard.redundancy == selected.first?.redundancy
                 && round.copiedByteCount + usage.liveByteCount <= limit
+                && (added.isEmpty || replaced.count + added.count <= Self.roundLayerLimit)
             if selected.isEmpty || fits || request.isDryRun {
                 selected.append(shard)
+                replaced.formUnion(added)
                 round.copiedByteCount += usage.liveByteCount
             } else {
                 examined.remove(cid)
+                if case .flat = round.seed { continue }
+                round.remaining.append(cid)
             }
         }
         let users = Set(Self.users(of: selected))
@@ -219,27 +236,38 @@ package struct CompactionMachine: Sendable {
         return .rewrite(round.cids, options(for: round, redundancy, largestBlockByteCount: largest))
     }
 
+    /// Small shards that share all their users with enough others. Joining them replaces only these
+    /// few layers, and makes no version depend on the blocks of another.
+    private func shardsToJoin(in round: Round) -> Set<CID> {
+        var limits: [UploadID: Int] = [:]
+        for layer in round.layouts where !layer.stacks.isEmpty {
+            let largest = ShardPacker.defaultLimitByteCount
+            limits[layer.upload] = min(layer.shardLimitByteCount ?? largest, largest) / 8
+        }
+        var groups: [[UploadID]: [CID]] = [:]
+        for shard in round.shards {
+            let users = shard.uses.map(\.upload).sorted()
+            guard users.allSatisfy({ shard.description.payloadByteCount < limits[$0] ?? 0 })
+            else { continue }
+            groups[users, default: []].append(shard.description.cid)
+        }
+        return Set(groups.values.filter { $0.count >= (request.purgesAll ? 2 : 8) }.joined())
+    }
+
     private func options(
         for round: Round, _ redundancy: Redundancy, largestBlockByteCount: Int
     ) -> UploadOptions {
-        let strictest = round.layouts.first { $0.options.policy.redundancy == redundancy }
-        let pin = (strictest ?? round.layouts[0]).options
-        var options = options(policy: pin.policy)
+        let strictest =
+            round.layouts.first { $0.policy.redundancy == redundancy } ?? round.layouts[0]
+        var options = UploadOptions(policy: strictest.policy, coordinator: coordinator)
         // A reused block may come from a version with larger shards.
-        options.shardLimitByteCount = pin.shardLimitByteCount.map {
+        options.shardLimitByteCount = strictest.shardLimitByteCount.map {
             max($0, largestBlockByteCount + 1)
         }
         let framing = round.shards.reduce(0) {
             $0 + $1.description.fileByteCount - $1.description.payloadByteCount
         }
         options.expectedByteCount = round.copiedByteCount + framing
-        return options
-    }
-
-    private func options(policy: AllocationPolicy) -> UploadOptions {
-        var options = UploadOptions(
-            name: "", policy: policy, shardLimitByteCount: nil, coordinator: coordinator)
-        options.purpose = .compaction
         return options
     }
 

@@ -12,6 +12,7 @@ import ShardStorage
 final class CompactionRound {
     private static let batchByteCount = 2 << 20
 
+    let reachable: ReachableBlocks
     private let peer: CommitEnvironment
     private let reader: BlockReader
     private let budget: RepairBudget
@@ -23,9 +24,12 @@ final class CompactionRound {
     private var written: [CID] = []
     private var relocated: IndexReader?
 
+    /// - Parameter reachable: The walks of an earlier round, which this one need not repeat.
     init(
-        shards: [CID], in environment: CommitEnvironment, reader: BlockReader, budget: RepairBudget
+        shards: [CID], reachable: ReachableBlocks?, in environment: CommitEnvironment,
+        reader: BlockReader, budget: RepairBudget
     ) {
+        self.reachable = reachable ?? ReachableBlocks(scratch: environment.storage.scratch)
         self.reader = reader
         self.budget = budget
         peer = environment
@@ -34,7 +38,7 @@ final class CompactionRound {
 
     func perform(_ action: CompactionMachine.Action) async throws -> CompactionMachine.Event {
         switch action {
-        case .measure(_, let layouts): return .measured(try await measure(layouts))
+        case .measure(_, let layouts, _): return .measured(try await measure(layouts))
         case .rewrite(let shards, let options):
             return .rewritten(try await rewrite(shards, options))
         case .relocate(let layout): return .relocated(try await relocate(layout))
@@ -50,9 +54,12 @@ final class CompactionRound {
     private func measure(_ layouts: [CompactionMachine.Layout]) async throws -> [CompactionMachine
         .Usage]
     {
+        // Blocks that a later walk finds would be live without having been copied.
+        try await reachable.add(layouts.flatMap(\.stacks), from: peer.driver, reader: reader)
         for layout in layouts {
-            let index = try await loadIndex(of: layout)
-            try await peer.storage.workers.run { [blocks] in try blocks.markLive(index, of: layout)
+            let (live, index) = (try await walk(layout), try await loadIndex(of: layout))
+            try await peer.storage.workers.run { [blocks] in
+                try blocks.markLive(index, of: layout, within: live)
             }
         }
         return blocks.usages
@@ -61,7 +68,7 @@ final class CompactionRound {
     private func rewrite(_ shards: [CID], _ options: UploadOptions) async throws -> [CID] {
         let writer = try await open(options)
         carrier = writer
-        for shard in shards {
+        for shard in shards where blocks.hasLiveBlocks(shard) {
             var batch: [LocatedBlock] = []
             var byteCount = 0
             try await reader.shards.scan(shard) { scanned in
@@ -95,11 +102,12 @@ final class CompactionRound {
     }
 
     private func relocate(_ layout: CompactionMachine.Layout) async throws -> Set<CID> {
-        let old = try await loadIndex(of: layout)
+        let (live, old) = (try await walk(layout), try await loadIndex(of: layout))
         let recorder = IndexRecorder(storage: peer.storage)
         try await peer.storage.workers.run { [blocks, rewritten, written] in
             try blocks.relocate(
-                old, of: layout.root, rewritten: rewritten, written: written, into: recorder)
+                old, of: layout.root, within: live, rewritten: rewritten, written: written,
+                into: recorder)
         }
         let index = try await recorder.finish(root: layout.root, newShards: [])
         relocated = index
@@ -113,7 +121,9 @@ final class CompactionRound {
         let writer = try await open(options)
         replacements.append(writer)
         try await writer.reuse(shards)
-        try await IndexPublisher(peer).publish(index, for: writer.plan.upload)
+        if !shards.isEmpty {
+            try await IndexPublisher(peer).publish(index, for: writer.plan.upload)
+        }
         return LayoutSwitch(
             upload: writer.plan.upload, clusterDAG: try ListNode.root(of: shards),
             shardCount: shards.count, liveByteCount: layout.liveByteCount)
@@ -136,6 +146,13 @@ final class CompactionRound {
         let writer = ShardedWriter(plan, in: peer, log: peer.log)
         try await writer.open()
         return writer
+    }
+
+    /// - Returns: `nil` for a flat layout.
+    private func walk(_ layout: CompactionMachine.Layout) async throws -> ReachableBlocks? {
+        guard !layout.stacks.isEmpty else { return nil }
+        try await reachable.add(layout.stacks, from: peer.driver, reader: reader)
+        return reachable
     }
 
     private func loadIndex(of layout: CompactionMachine.Layout) async throws -> IndexReader {

@@ -75,9 +75,9 @@ package final class Compactor: BackgroundWorker {
                 let isResponsible = try await peer.driver.read { [id = peer.id] in
                     CompactionMachine.isResponsible(id, in: $0)
                 }
-                let changed = hasMissedChanges ? nil : hints.changes.shards
+                let changed = hasMissedChanges ? nil : hints.changes
                 hasMissedChanges = !isResponsible
-                guard isResponsible, try await pass(.init(changedShards: changed), machine) != nil
+                guard isResponsible, try await pass(.init(following: changed), machine) != nil
                 else { break }
                 try await Task.sleep(for: interval * Self.intervalsAfterFailure)
             }
@@ -90,9 +90,11 @@ package final class Compactor: BackgroundWorker {
         var failure: (any Error)?
         for _ in 0..<(request.isDryRun ? 1 : Self.attemptLimit) {
             let earlier = job?.totals ?? CompactionMachine.Totals()
-            failure = try await pass(request, machine) { totals in
-                self.latestJob.withLock { $0?.totals = totals.following(earlier) }
-            }
+            let unmerged = request.purgesAll && !request.isDryRun ? try await consolidate() : nil
+            failure =
+                try await pass(request, machine) { totals in
+                    self.latestJob.withLock { $0?.totals = totals.following(earlier) }
+                } ?? unmerged
             if failure == nil { break }
         }
         let message = failure.map { "\($0)" }
@@ -100,6 +102,30 @@ package final class Compactor: BackgroundWorker {
             job?.isRunning = false
             job?.failure = message
         }
+    }
+
+    /// Merges the layers that no version uses separately, which unlists their duplicate blocks.
+    ///
+    /// - Returns: The error of the last failed merge. Other merges are not affected by it.
+    private func consolidate() async throws -> (any Error)? {
+        try await passLock.lock()
+        defer { passLock.unlock() }
+        let rewriter = LayerRewriter(peer: peer, reader: reader)
+        let merges = try await peer.driver.read { [id = peer.id] in
+            MergeMachine.consolidation(by: id, in: $0)
+        }
+        var failure: (any Error)?
+        for merge in merges {
+            monitor.setProgress("merging \(merge.options.sources.count) layers")
+            do {
+                let isSwitched = try await rewriter.replaceUnlessOutdated(with: [merge])
+                if !isSwitched { failure = CompactionError.outdated }
+            } catch {
+                try Task.checkCancellation()
+                failure = error
+            }
+        }
+        return failure
     }
 
     /// - Returns: The error of the last failed round. Other rounds are not affected by it.
@@ -119,10 +145,12 @@ package final class Compactor: BackgroundWorker {
             monitor.setBacklog(machine.read(\.backlog))
             progress(machine.read(\.totals))
             guard let action = actions.first else { break }
-            if case .measure(let shards, _) = action {
+            if case .measure(let shards, _, let continuesWalk) = action {
                 try Task.checkCancellation()
                 monitor.setProgress("examining \(shards.count) shards")
-                round = CompactionRound(shards: shards, in: peer, reader: reader, budget: budget)
+                let walked = continuesWalk ? round?.reachable : nil
+                round = CompactionRound(
+                    shards: shards, reachable: walked, in: peer, reader: reader, budget: budget)
             }
             guard let round else { preconditionFailure("a round starts with `measure`") }
             do {

@@ -21,7 +21,7 @@ final class SimulatedCompactor: Adapter {
     private var machine: CompactionMachine
     private var round = Round()
     /// `nil` before the first pass.
-    private var changedShards: Set<CID>?
+    private var changes: ChangeSet?
 
     init(_ daemon: SimulatedDaemon) {
         self.daemon = daemon
@@ -29,7 +29,7 @@ final class SimulatedCompactor: Adapter {
             coordinator: daemon.peer.id, roundByteLimit: 5 * Block.fullByteCount)
     }
 
-    func notify(_ changes: ChangeSet) { changedShards?.formUnion(changes.shards) }
+    func notify(_ new: ChangeSet) { changes?.add(.changed(new)) }
 
     func start() { tasks.every(5000, "compaction") { try await self.runPass() } }
 
@@ -38,9 +38,8 @@ final class SimulatedCompactor: Adapter {
             return
         }
         var event = CompactionMachine.Event.start(
-            .init(
-                purgesAll: isPurgeRequested, changedShards: isPurgeRequested ? nil : changedShards))
-        changedShards = []
+            isPurgeRequested ? .init(purgesAll: true) : .init(following: changes))
+        if !isPurgeRequested { changes = ChangeSet() }
         isPurgeRequested = false
         while let planned = machine.step(event, in: peer.state).first {
             trace("compaction", event, [planned])
@@ -56,7 +55,8 @@ final class SimulatedCompactor: Adapter {
     private func perform(_ action: CompactionMachine.Action) async throws -> CompactionMachine.Event
     {
         switch action {
-        case .measure(let shards, let layouts): return .measured(try await measure(shards, layouts))
+        case .measure(let shards, let layouts, _):
+            return .measured(try await measure(shards, layouts))
         case .rewrite(let shards, let options):
             return .rewritten(try await rewrite(shards, options))
         case .relocate(let layout): return .relocated(try await relocate(layout))

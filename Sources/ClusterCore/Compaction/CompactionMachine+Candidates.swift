@@ -1,0 +1,108 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// Finds the shards that a round examines, and the layouts and layers that use them.
+extension CompactionMachine {
+    /// Where a pass looks for shards.
+    enum Seed: Sendable {
+        /// The shards of a flat layout that no layer of a version uses.
+        case flat(UploadID)
+        /// The other shards of all stacks that start with a layer.
+        case family(UploadID)
+        /// Shards of stacks that did not fit the previous round.
+        case rest([CID])
+        /// Shards of stacks that an earlier pass could not compact.
+        case leftovers([CID])
+    }
+
+    /// What a user of a shard means for compaction.
+    private struct User {
+        /// A flat layout without dead blocks.
+        var isFull = false
+        /// Its replacement could not be switched in.
+        var isBusy = true
+        /// Only a walk finds its live blocks.
+        var needsWalk = false
+
+        init(_ id: UploadID, in state: PinsetState) {
+            let isFlat = state.savedPin(using: id) != nil
+            isFull = isFlat && Layout(flat: id, in: state) == nil
+            let holders = isFlat ? [] : state.holders(ofLayer: id)
+            let versionCount = holders.count { state.savedPin(using: $0) != nil }
+            needsWalk = versionCount > 0
+            // Any other user is a draft, an open upload, or a removed base that one still holds.
+            guard isFlat || needsWalk && versionCount == holders.count else { return }
+            isBusy = state.isBase(id) || state.shardCountBelowRedundancy(of: id) > 0
+        }
+    }
+
+    /// The shards of a seed that may have dead blocks, and that can be rewritten now.
+    mutating func candidates(of seed: Seed, in state: PinsetState) -> [ShardRecord] {
+        let shards = Self.shards(of: seed, in: state).filter { !examined.contains($0) }
+            .compactMap(state.shard).filter { shard in
+                let users = shard.uses.map(\.upload)
+                return dense[shard.description.cid] == nil || users.contains(where: state.isInStack)
+            }
+        let users = Dictionary(
+            uniqueKeysWithValues: Self.users(of: shards).map { ($0, User($0, in: state)) })
+        let offline = Set(state.members.filter { $0.status != .up }.map(\.peer))
+        var candidates: [ShardRecord] = []
+        for shard in shards {
+            let (cid, own) = (shard.description.cid, shard.uses.compactMap { users[$0.upload] })
+            let needsWalk = own.contains(where: \.needsWalk)
+            if case .flat = seed, needsWalk { continue }
+            examined.insert(cid)
+            if own.contains(where: \.isFull) { continue }
+            if own.contains(where: \.isBusy) || state.strength(of: shard, offline: offline) == 0 {
+                totals.postponedShardCount += 1
+                postpone([cid], of: seed)
+            } else {
+                candidates.append(shard)
+            }
+        }
+        return candidates
+    }
+
+    private static func shards(of seed: Seed, in state: PinsetState) -> [CID] {
+        switch seed {
+        case .flat(let id):
+            return Layout(flat: id, in: state) == nil ? [] : state.shardCIDs(ofUpload: id)
+        case .family(let first):
+            let layers = state.holders(ofLayer: first).flatMap { state.layers(of: $0) }
+            var (seenLayers, seenShards) = (Set<UploadID>(), Set<CID>())
+            return layers.filter { seenLayers.insert($0).inserted }
+                .flatMap { state.shardCIDs(ofUpload: $0) }.filter { seenShards.insert($0).inserted }
+        case .rest(let shards), .leftovers(let shards): return shards
+        }
+    }
+
+    static func users(of shards: [ShardRecord]) -> [UploadID] {
+        Set(shards.flatMap { $0.uses.map(\.upload) }).sorted()
+    }
+}
+
+extension CompactionMachine.Layout {
+    /// `nil` unless the upload is a flat layout of a pinned or restorable root and has dead blocks.
+    init?(flat upload: UploadID, in state: PinsetState) {
+        guard let holder = state.holder(upload), holder.isFlat,
+            let layout = state.savedLayout(upload), let live = layout.liveByteCount,
+            live < layout.payloadByteCount
+        else { return nil }
+        self.init(
+            root: holder.root, upload: upload, liveByteCount: live, stacks: [],
+            policy: holder.policy, shardLimitByteCount: holder.shardLimitByteCount)
+    }
+
+    /// `nil` unless the upload is a layer that only the stacks of versions list.
+    init?(layer upload: UploadID, in state: PinsetState) {
+        let stacks = state.holders(ofLayer: upload)
+        guard let layer = state.layer(upload), let root = layer.root, !stacks.contains(upload),
+            stacks.allSatisfy({ state.savedPin(using: $0) != nil }),
+            let first = stacks.first.flatMap(state.holder)
+        else { return nil }
+        self.init(
+            root: root, upload: upload, liveByteCount: 0, stacks: stacks, policy: layer.policy,
+            shardLimitByteCount: first.shardLimitByteCount)
+    }
+}

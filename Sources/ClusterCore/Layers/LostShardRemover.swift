@@ -1,0 +1,87 @@
+import Logging
+import Multiformats
+import PeerRuntime
+import Pinset
+import ShardPlanner
+import ShardReading
+
+/// Performs the steps of a `LostShardMachine`. It copies no block, so the repair rate does not
+/// apply.
+package final class LostShardRemover: BackgroundWorker {
+    package let monitor = WorkerMonitor(name: "layer-repair")
+    private let peer: CommitEnvironment
+    private let reader: BlockReader
+    private let machine: MachineCell<LostShardMachine>
+    private let interval: Duration
+
+    /// - Parameter interval: The time between passes.
+    package init(_ environment: CommitEnvironment, reader: BlockReader, interval: Duration) {
+        self.reader = reader
+        self.interval = interval
+        peer = environment
+        machine = MachineCell(LostShardMachine(coordinator: environment.id))
+    }
+
+    package func run() async throws {
+        // Kept between passes, so that a version that is added meanwhile costs only its changes.
+        var walk: CompletenessWalk?
+        while true {
+            try await Task.sleep(for: interval)
+            guard peer.driver.isLogReachable else { continue }
+            try await machine.step(on: peer.driver) { machine, _ in machine.beginPass() }
+            while let step = try await machine.step(on: peer.driver, { $0.next(in: $1) }) {
+                switch step {
+                case .examine(let candidates, let unreadable):
+                    let current =
+                        walk.flatMap { $0.unreadable == unreadable ? $0 : nil }
+                        ?? CompletenessWalk(unreadable: unreadable, reader: reader)
+                    walk = try await examine(candidates, with: current) ? current : nil
+                case .replace(let rewrites, let stacks): try await replace(rewrites, in: stacks)
+                }
+            }
+            monitor.setBacklog(machine.read(\.backlog))
+            if !machine.read(\.hasUnreadableShards) { walk = nil }
+        }
+    }
+
+    /// - Returns: Whether every walk reached a verdict.
+    private func examine(_ candidates: [LostShardMachine.Candidate], with walk: CompletenessWalk)
+        async throws -> Bool
+    {
+        var hasFailed = false
+        for candidate in candidates {
+            let stack = candidate.stack
+            let isExamined = try await monitor.attempt("cannot examine a version", log: peer.log) {
+                monitor.setProgress("examining \(stack.root)")
+                let isComplete = try await walk.isComplete(
+                    stack.root, layers: candidate.readableLayers)
+                try await machine.step(on: peer.driver) { machine, _ in
+                    machine.record(stack, isComplete: isComplete)
+                }
+            }
+            if !isExamined { try await postpone([stack]) }
+            hasFailed = hasFailed || !isExamined
+        }
+        return !hasFailed
+    }
+
+    private func replace(_ rewrites: [LayerRewrite], in stacks: [LayerHolder]) async throws {
+        var isSwitched = false
+        try await monitor.attempt("cannot remove unreadable shards", log: peer.log) {
+            monitor.setProgress("replacing \(rewrites.count) layers")
+            let rewriter = LayerRewriter(peer: peer, reader: reader)
+            isSwitched = try await rewriter.replaceUnlessOutdated(with: rewrites) {
+                try await machine.step(on: peer.driver) { $0.maySwitch(stacks, in: $1) }
+            }
+        }
+        guard isSwitched else { return try await postpone(stacks) }
+        monitor.recordSuccess(count: stacks.count)
+        peer.log.notice(
+            "removed unreadable shards from versions that do not need them",
+            metadata: ["versions": "\(stacks.count)"])
+    }
+
+    private func postpone(_ stacks: [LayerHolder]) async throws {
+        try await machine.step(on: peer.driver) { machine, _ in machine.postpone(stacks) }
+    }
+}

@@ -1,0 +1,141 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// Decides which layers to merge, so that a dataset's newest stack has O(log n) of them (RFC 0025).
+///
+/// Several merges may be in progress. The driver reports the end of each with `finish`.
+package struct MergeMachine: Sendable {
+    package struct Merge: Equatable, Sendable {
+        let stack: UploadID
+        package let rewrite: LayerRewrite
+    }
+
+    /// Layers of one tier that make a merge, and the ratio between the sizes of two tiers.
+    private static let fanIn = 4
+    private static let layerLimit = 16
+
+    private let coordinator: PeerID
+    private let promptBlockLimit: Int
+    private var hasSeenAllStacks = false
+    private var changed: Set<UploadID> = []
+    /// Stacks whose next merge is large or has failed.
+    private var deferred: Set<UploadID> = []
+    /// Deferred stacks that the current periodic pass has yet to examine.
+    private var due: Set<UploadID> = []
+    /// The layers of the merges in progress.
+    private var merging: Set<UploadID> = []
+
+    /// - Parameter promptBlockLimit: Larger merges wait for a periodic pass, so that they do not
+    ///   delay the small ones that every few versions need.
+    package init(coordinator: PeerID, promptBlockLimit: Int = 1 << 16) {
+        self.coordinator = coordinator
+        self.promptBlockLimit = promptBlockLimit
+    }
+
+    /// Stacks that wait to be examined.
+    package var backlog: Int { changed.union(deferred).union(due).count }
+
+    /// - Parameter changes: `nil` if some were missed.
+    package mutating func note(_ changes: ChangeSet?, in state: PinsetState) {
+        guard state.hasClaims, CompactionMachine.isResponsible(coordinator, in: state) else {
+            (hasSeenAllStacks, changed, deferred, due) = (false, [], [], [])
+            return
+        }
+        let layouts = (hasSeenAllStacks ? changes?.layouts : nil) ?? Set(state.allStacks)
+        changed.formUnion(layouts.filter { Self.newestStack($0, in: state) != nil })
+        hasSeenAllStacks = true
+    }
+
+    package mutating func beginPeriodicPass() {
+        due.formUnion(deferred)
+        deferred = []
+    }
+
+    /// The next merge of the periodic pass, or else the next small one that a change calls for.
+    package mutating func next(isPeriodic: Bool, in state: PinsetState) -> Merge? {
+        while let id = isPeriodic ? due.min() : changed.min() {
+            if isPeriodic { due.remove(id) } else { changed.remove(id) }
+            guard let stack = Self.newestStack(id, in: state) else { continue }
+            let runs = stack.layers.split { merging.contains($0) || !Self.canMerge($0, in: state) }
+            if runs.joined().count < stack.layers.count { deferred.insert(id) }
+            for run in runs.reversed() {
+                let sizes = run.map { state.layer($0)?.blockCount ?? 0 }
+                guard let group = Self.group(ofSizes: sizes) else { continue }
+                guard isPeriodic || sizes[group].reduce(0, +) <= promptBlockLimit else {
+                    deferred.insert(id)
+                    continue
+                }
+                let layers = Array(Array(run)[group])
+                guard
+                    let rewrite = LayerRewrite(
+                        merging: layers, of: stack, by: coordinator, in: state)
+                else { continue }
+                merging.formUnion(layers)
+                return Merge(stack: id, rewrite: rewrite)
+            }
+        }
+        return nil
+    }
+
+    package mutating func finish(_ merge: Merge, isSwitched: Bool) {
+        merging.subtract(merge.rewrite.options.sources)
+        if isSwitched { changed.insert(merge.stack) } else { deferred.insert(merge.stack) }
+    }
+
+    /// The newest group of layers to merge, given the sizes of all from oldest to newest.
+    ///
+    /// A group ends with the last layer of the highest tier, and the next group is found in the
+    /// rest. Tiers thus descend from group to group, and each group stays below `fanIn` layers.
+    static func group(ofSizes sizes: [Int]) -> Range<Int>? {
+        let tiers = sizes.map { size in
+            sequence(first: size) { $0 < fanIn ? nil : $0 / fanIn }.count { _ in true }
+        }
+        var (start, found) = (0, Range<Int>?.none)
+        while let highest = tiers[start...].max(), let last = tiers.lastIndex(of: highest) {
+            if last + 1 - start >= fanIn { found = start..<min(last + 1, start + layerLimit) }
+            start = last + 1
+        }
+        return found
+    }
+
+    /// Merges of all adjacent layers that the same stacks list. They replace these layers
+    /// everywhere, whereas any other merge stores an index besides those of the older versions.
+    package static func consolidation(by peer: PeerID, in state: PinsetState) -> [LayerRewrite] {
+        var groups: [[UploadID]: Set<UploadID>] = [:]
+        for layer in state.allLayers where canMerge(layer, in: state) {
+            groups[state.holders(ofLayer: layer), default: []].insert(layer)
+        }
+        let merges = groups.filter { $0.value.count > 1 }.flatMap { holders, layers in
+            let stacks = holders.compactMap(state.versionStack)
+            guard let stack = stacks.first, stacks.count == holders.count else {
+                return [LayerRewrite]()
+            }
+            return stack.layers.split { !layers.contains($0) }.filter { $0.count > 1 }.compactMap {
+                LayerRewrite(merging: Array($0), of: stack, by: peer, in: state)
+            }
+        }
+        return merges.sorted { $0.options.sources[0] < $1.options.sources[0] }
+    }
+
+    /// A stack that later versions will extend: that of a dataset's newest version or a plain pin.
+    private static func newestStack(_ id: UploadID, in state: PinsetState) -> LayerHolder? {
+        guard let stack = state.versionStack(id) else { return nil }
+        let isNewest = state.claims(on: stack.root).contains { claim in
+            guard claim.isLive, state.record(of: claim)?.upload == id else { return false }
+            guard let dataset = claim.version?.dataset else { return true }
+            return state.version(.latest, of: dataset)?.id == claim.id
+        }
+        return isNewest ? stack : nil
+    }
+
+    /// Whether the layer's index can be read, or derived from its shards.
+    private static func canMerge(_ layer: UploadID, in state: PinsetState) -> Bool {
+        if state.unreadableShards(ofLayer: layer).isEmpty { return true }
+        guard let index = state.index(ofLayout: layer) else { return false }
+        let offline = state.downPeers
+        return state.shards(ofUpload: index.upload).allSatisfy {
+            state.strength(of: $0, offline: offline) > 0
+        }
+    }
+}
