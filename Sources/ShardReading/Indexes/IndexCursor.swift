@@ -87,7 +87,7 @@ final class IndexCursor {
 
 extension DAGWalk.Step {
     /// `nil` at the end of the walk.
-    var block: (cid: CID, isSection: Bool, mustSupply: Bool)? {
+    package var block: (cid: CID, isSection: Bool, mustSupply: Bool)? {
         switch self {
         case .section(let cid, let mustSupply): (cid, true, mustSupply)
         case .needBlock(let cid): (cid, false, true)
