@@ -1,30 +1,3 @@
-/// A cache that evicts its less recently used half when it is full.
-struct RecentValues<Key: Hashable, Value> {
-    private let capacity: Int
-    private var newer: [Key: (value: Value, cost: Int)] = [:]
-    private var older: [Key: (value: Value, cost: Int)] = [:]
-    private var newerCost = 0
+import Spill
 
-    /// - Parameter capacity: The total cost of the values.
-    init(capacity: Int) {
-        self.capacity = capacity
-    }
-
-    func contains(_ key: Key) -> Bool { newer[key] != nil || older[key] != nil }
-
-    mutating func value(for key: Key) -> Value? {
-        if let found = newer[key] { return found.value }
-        guard let found = older.removeValue(forKey: key) else { return nil }
-        insert(found.value, for: key, cost: found.cost)
-        return found.value
-    }
-
-    mutating func removeAll() { (older, newer, newerCost) = ([:], [:], 0) }
-
-    mutating func insert(_ value: Value, for key: Key, cost: Int = 1) {
-        if newerCost + cost > capacity / 2 { (older, newer, newerCost) = (newer, [:], 0) }
-        newerCost += cost - (newer.updateValue((value, cost), forKey: key)?.cost ?? 0)
-    }
-}
-
-extension RecentValues: Sendable where Key: Sendable, Value: Sendable {}
+typealias RecentValues = Spill.RecentValues
