@@ -12,20 +12,27 @@ struct DirectoryBuilder {
         if try entries.totals.becomesHAMT(options, metadata: metadata, path: emitter.owner) {
             return try buildHAMT(entries, metadata: metadata, emitter: &emitter)
         }
-        return try buildBlock(entries, metadata: metadata, emitter: &emitter)
+        try Self.checkBlockSize(entries.totals, metadata: metadata, path: emitter.owner)
+        return try Self.buildBlock(records(of: entries), metadata: metadata, emitter: &emitter)
     }
 
-    private func buildBlock(
-        _ entries: DirectoryEntries, metadata: EntryMetadata, emitter: inout BlockEmitter
-    ) throws(ImportError) -> Subtree {
+    /// - Throws: `directoryTooLarge` when one block cannot hold the directory.
+    static func checkBlockSize(
+        _ totals: DirectoryTotals, metadata: EntryMetadata, path: [UInt8]
+    ) throws(ImportError) {
         let blockByteCount = UnixFSEncoding.directoryBlockByteCount(
-            linkByteCount: entries.totals.linkByteCount, metadata: metadata)
+            linkByteCount: totals.linkByteCount, metadata: metadata)
         guard blockByteCount <= ImportError.maximumBlockByteCount else {
-            throw .directoryTooLarge(path: emitter.owner, blockByteCount: blockByteCount)
+            throw .directoryTooLarge(path: path, blockByteCount: blockByteCount)
         }
-        let records = try records(of: entries)
+    }
+
+    /// Emits a directory as one block, from its entry records in any order.
+    static func buildBlock(
+        _ records: [UInt8], metadata: EntryMetadata, emitter: inout BlockEmitter
+    ) throws(ImportError) -> Subtree {
         var links: [UInt8] = []
-        links.reserveCapacity(entries.totals.linkByteCount)
+        links.reserveCapacity(records.count)
         var childrenByteCount: UInt64 = 0
         records.withUnsafeBytes { bytes in
             for record in sortedByName(bytes) {
@@ -52,7 +59,7 @@ struct DirectoryBuilder {
         } else {
             try entries.records.withUnsafeBufferPointer { (buffer) throws(ImportError) in
                 let bytes = UnsafeRawBufferPointer(buffer)
-                for offset in offsetsByHash(bytes) {
+                for offset in Self.offsetsByHash(bytes) {
                     try builder.append(
                         EntryRecord(in: bytes, at: offset), emitter: &emitter)
                 }
@@ -73,7 +80,9 @@ struct DirectoryBuilder {
         return records
     }
 
-    private func liveRecords(_ bytes: UnsafeRawBufferPointer) -> [(offset: Int, hash: UInt64)] {
+    private static func liveRecords(_ bytes: UnsafeRawBufferPointer) -> [(
+        offset: Int, hash: UInt64
+    )] {
         var found: [(offset: Int, hash: UInt64)] = []
         var offset = 0
         while offset < bytes.count {
@@ -84,18 +93,20 @@ struct DirectoryBuilder {
         return found
     }
 
-    private func offsetsByHash(_ bytes: UnsafeRawBufferPointer) -> [Int] {
+    private static func offsetsByHash(_ bytes: UnsafeRawBufferPointer) -> [Int] {
         liveRecords(bytes).sorted { $0.hash < $1.hash }.map(\.offset)
     }
 
     /// In the order of names as bytes, shorter ones first.
-    private func sortedByName(_ bytes: UnsafeRawBufferPointer) -> [EntryRecord] {
+    private static func sortedByName(_ bytes: UnsafeRawBufferPointer) -> [EntryRecord] {
         liveRecords(bytes).map { EntryRecord(in: bytes, at: $0.offset) }.sorted {
             precedes($0.name, $1.name)
         }
     }
 
-    private func precedes(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {
+    private static func precedes(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer)
+        -> Bool
+    {
         for index in 0..<min(left.count, right.count) where left[index] != right[index] {
             return left[index] < right[index]
         }

@@ -1,12 +1,21 @@
 import Multiformats
 
 /// The sizes of a directory that decide whether it becomes a HAMT, kept up to date entry by entry.
-struct DirectoryTotals: Equatable {
-    var entryCount = 0
+package struct DirectoryTotals: Equatable {
+    package var entryCount = 0
     /// Lengths of all names and binary CIDs.
-    var nameAndCIDByteCount = 0
+    package var nameAndCIDByteCount = 0
     /// Lengths of all links in the form they have in a block.
-    var linkByteCount = 0
+    package var linkByteCount = 0
+
+    package init() {}
+
+    package mutating func add(_ entry: DirectoryEntry) {
+        add(
+            LinkMeasure(
+                nameByteCount: entry.name.count, cidByteCount: entry.cid.byteCount,
+                tsize: entry.tsize))
+    }
 
     mutating func add(_ link: LinkMeasure) {
         entryCount += 1
@@ -30,7 +39,7 @@ struct DirectoryTotals: Equatable {
     ///
     /// - Parameter path: Of the directory, for the error.
     /// - Throws: `tooManyEntries` when it would have to, but the options switch HAMTs off.
-    func becomesHAMT(
+    package func becomesHAMT(
         _ options: ImportOptions, metadata: EntryMetadata, path: [UInt8]
     ) throws(ImportError) -> Bool {
         let limit = options.maxDirectoryLinks

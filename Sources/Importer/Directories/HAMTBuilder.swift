@@ -15,6 +15,7 @@ struct HAMTBuilder {
     private var shards: [OpenShard] = []
     /// The last entry, not yet in a shard.
     private var waiting: [UInt8] = []
+    private var waitingMinimumLevel = 0
 
     private struct OpenShard {
         var links: [UInt8] = []
@@ -38,9 +39,12 @@ struct HAMTBuilder {
 
     /// Adds the next entry; its hash is not below the last one's.
     ///
+    /// A record without a name links to a finished shard, and has the hash prefix of its entries.
+    ///
+    /// - Parameter minimumLevel: For a finished shard, the level of its parent.
     /// - Throws: `shardTooDeep` when no level tells it from the last entry.
     mutating func append(
-        _ record: EntryRecord, emitter: inout BlockEmitter
+        _ record: EntryRecord, minimumLevel: Int = 0, emitter: inout BlockEmitter
     ) throws(ImportError) {
         if waiting.isEmpty {
             shards.append(OpenShard(fanout: fanout))
@@ -54,6 +58,7 @@ struct HAMTBuilder {
         }
         waiting.removeAll(keepingCapacity: true)
         waiting.append(contentsOf: record.bytes)
+        waitingMinimumLevel = minimumLevel
     }
 
     /// Closes all shards.
@@ -81,6 +86,7 @@ struct HAMTBuilder {
     }
 
     private mutating func placeWaiting(atLevel level: Int) {
+        let level = max(level, waitingMinimumLevel)
         while shards.count <= level { shards.append(OpenShard(fanout: fanout)) }
         waiting.withUnsafeBytes { bytes in
             let record = EntryRecord(in: bytes, at: 0)

@@ -27,5 +27,5 @@ package struct EntryMetadata: Sendable, Equatable {
 
     package static let none = EntryMetadata()
 
-    var isEmpty: Bool { mode == nil && mtime == nil }
+    package var isEmpty: Bool { mode == nil && mtime == nil }
 }

@@ -86,7 +86,7 @@ package enum ImportError: Error, Sendable, CustomStringConvertible {
 }
 
 /// A path or name for people: malformed UTF-8 replaced, long ones cut.
-private func readable(_ path: [UInt8]) -> String {
+package func readable(_ path: [UInt8]) -> String {
     let shown = 200
     if path.isEmpty { return "the root" }
     if path.count <= shown { return "“\(String(decoding: path, as: UTF8.self))”" }

@@ -1,6 +1,6 @@
 extension ImportOptions {
     /// What of an entry's metadata goes into its block, by the rules of Kubo's `add`.
-    func storedMetadata(of kind: EntryKind, source: EntryMetadata) -> EntryMetadata {
+    package func storedMetadata(of kind: EntryKind, source: EntryMetadata) -> EntryMetadata {
         EntryMetadata(
             mode: storedMode(of: kind, source: source.mode), mtime: storedMtime(source.mtime))
     }

@@ -8,9 +8,17 @@ package struct DirectoryEntry: Equatable, Sendable {
     /// Cumulative size of the entry as its directory says; nothing proves it.
     package let tsize: UInt64
 
+    package init(name: [UInt8], cid: CID, tsize: UInt64) {
+        self.name = name
+        self.cid = cid
+        self.tsize = tsize
+    }
+
     /// Whether the name can be one component of a path: not empty, `.` or `..`, and without `/` or
     /// a zero byte. Anything that writes entries to a file system must refuse the others.
-    package var isPathComponent: Bool {
+    package var isPathComponent: Bool { Self.isPathComponent(name) }
+
+    package static func isPathComponent(_ name: [UInt8]) -> Bool {
         !name.isEmpty && name != [0x2e] && name != [0x2e, 0x2e]
             && !name.contains(0x2f) && !name.contains(0)
     }
@@ -141,7 +149,7 @@ package struct DirectoryWalk: Sendable {
 
 extension HAMTNode {
     /// Decodes a block for a walk, which wants errors to name the block.
-    static func read(
+    package static func read(
         _ node: UnixFSNode, _ cid: CID, _ block: UnsafeRawBufferPointer, at position: Position
     ) throws(DAGReadError) -> HAMTNode {
         do {

@@ -225,7 +225,7 @@ package struct FileWalk: Sendable {
 
 extension UnixFSNode {
     /// Decodes a block for a walk, which wants errors to name the block.
-    static func read(
+    package static func read(
         _ cid: CID, _ block: UnsafeRawBufferPointer
     ) throws(DAGReadError) -> UnixFSNode {
         guard block.count <= ReadingLimits.maximumBlockByteCount else {

@@ -5,24 +5,38 @@ import Multiformats
 ///
 /// Because every name is where its hash leads, a name occurs once in the whole directory and the
 /// walk of a directory is no longer than the data that was stored for it.
-struct HAMTNode {
+package struct HAMTNode {
     /// Where a block stands in its directory.
-    struct Position: Sendable {
+    package struct Position: Hashable, Sendable {
         /// 0 for the root.
-        var level = 0
+        package var level = 0
         /// Hash bits that all names below share: the slots on the way, `level` times the bits of
         /// the fanout.
-        var hashPrefix: UInt64 = 0
+        package var hashPrefix: UInt64 = 0
         /// Fanout of the root, which all blocks below it must share; 0 at the root.
-        var fanout = 0
+        package var fanout = 0
+
+        package init(level: Int = 0, hashPrefix: UInt64 = 0, fanout: Int = 0) {
+            (self.level, self.hashPrefix, self.fanout) = (level, hashPrefix, fanout)
+        }
+
+        /// Whether names with this hash belong in the block or below it.
+        package func covers(_ hash: UInt64) -> Bool {
+            hash >> (64 - level * HAMTNode.bitsPerLevel(fanout)) == hashPrefix
+        }
+
+        /// The least hash that the block covers.
+        package var firstHash: UInt64 {
+            hashPrefix << (64 - level * HAMTNode.bitsPerLevel(fanout))
+        }
     }
 
-    enum Slot: Sendable {
+    package enum Slot: Sendable {
         case entry(DirectoryEntry)
         case child(CID, Position)
     }
 
-    let slots: [Slot]
+    package let slots: [Slot]
 
     init(
         _ node: UnixFSNode, block: UnsafeRawBufferPointer, at position: Position
@@ -67,7 +81,7 @@ struct HAMTNode {
     }
 
     /// First 64 bits of MurmurHash3 x64-128 of a name; its top bits are the slots on the way.
-    static func hash(_ name: [UInt8]) -> UInt64 {
+    package static func hash(_ name: [UInt8]) -> UInt64 {
         name.withUnsafeBytes { MurmurHash3.x64Hash64($0) }
     }
 
@@ -76,8 +90,7 @@ struct HAMTNode {
         slots.first { slot in
             switch slot {
             case .entry(let entry): entry.name == name
-            case .child(_, let child):
-                hash >> (64 - child.level * Self.bitsPerLevel(child.fanout)) == child.hashPrefix
+            case .child(_, let child): child.covers(hash)
             }
         }
     }
