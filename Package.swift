@@ -71,6 +71,9 @@ let package = Package(
                 .product(name: "NIOPosix", package: "swift-nio"),
             ]),
         .target(name: "DatasetIndex", dependencies: ["Multiformats", "Spill"]),
+        .target(
+            name: "DatasetEditing",
+            dependencies: ["AsyncSupport", "Chunker", "Importer", "Multiformats", "Spill"]),
         .target(name: "ErasureCoding", dependencies: ["Multiformats", "PosixIO", "ShardPlanner"]),
         .target(
             name: "ShardStorage",
@@ -246,7 +249,8 @@ let package = Package(
         .target(
             name: "FuzzTargets",
             dependencies: [
-                "DatasetIndex", "ErasureCoding", "FileImport", "ImportPipeline", "Importer",
+                "DatasetEditing", "DatasetIndex", "ErasureCoding", "FileImport", "ImportPipeline",
+                "Importer",
                 "IngestAPI", "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "S3Protocol",
                 "SeededRandom", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
                 "UploadService",
@@ -274,6 +278,9 @@ let package = Package(
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
             ], exclude: ["Vectors"]),
         .testTarget(name: "ClusterSimulationTests", dependencies: ["ClusterSimulation"]),
+        .testTarget(
+            name: "DatasetEditingTests",
+            dependencies: ["DatasetEditing", "Importer", "Multiformats", "SeededRandom", "Spill"]),
         .testTarget(
             name: "DatasetIndexTests", dependencies: ["DatasetIndex", "Multiformats", "Spill"]),
         .testTarget(

@@ -38,6 +38,16 @@ struct ImportTests {
         }
     }
 
+    /// It awaits its caller's blocks, so the rule against `await` cannot apply to it.
+    @Test func datasetEditingImportsNoInputOrOutput() throws {
+        let allowed = [
+            "AsyncSupport", "Chunker", "Importer", "Multiformats", "Spill", "Synchronization",
+        ]
+        for (file, module) in try imports(of: "DatasetEditing") {
+            #expect(allowed.contains(module), "\(file) imports \(module)")
+        }
+    }
+
     @Test func shellsDoNotReachAcross() throws {
         let adapters = [
             "AsyncHTTPClient", "EtcdClient", "GRDB", "Hummingbird", "IngestAPI", "NIOSSL",

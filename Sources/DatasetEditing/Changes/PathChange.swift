@@ -1,0 +1,81 @@
+import Importer
+
+/// One change of a tree. Missing parent directories are implied.
+package struct PathChange: Equatable, Sendable {
+    package enum Action: Equatable, Sendable {
+        /// Sets a file or symlink, or merges a directory. The directory is merged after the changes
+        /// below its path, and its mode and time replace the existing ones if it has any.
+        case put(TreeEntry)
+        /// Creates or keeps a directory, even an empty one. `nil` keeps its mode and time.
+        case directory(EntryMetadata?)
+        /// Removes the path with everything below it.
+        case remove
+        /// Makes a directory implied: it exists only while it has entries.
+        case removeIfEmpty
+        /// Like `removeIfEmpty`, but has no effect after another change of the same path, or on a
+        /// directory that is empty in the underlying tree.
+        case prune
+    }
+
+    package var path: EditPath
+    package var action: Action
+    /// Whether the path is removed first, which permits a change of its kind.
+    package var replaces = false
+    /// Milliseconds since 1970.
+    package var time: Int64
+    /// Stored in runs; they never affect the tree.
+    package var attributes: [String: String]
+
+    package static let attributeByteLimit = 32 << 10
+
+    package init(
+        _ path: EditPath, _ action: Action, time: Int64 = 0, attributes: [String: String] = [:]
+    ) {
+        self.path = path
+        self.action = action
+        self.time = time
+        self.attributes = attributes
+    }
+
+    /// This change, preceded by those that remove the directories which it leaves empty.
+    package func pruningAncestors() -> [PathChange] {
+        path.ancestors.dropFirst().map { PathChange($0, .prune, time: time) } + [self]
+    }
+
+    /// The file or symlink that it sets.
+    var file: TreeEntry? {
+        if case .put(let entry) = action, !entry.isDirectory { entry } else { nil }
+    }
+
+    /// Whether it hides everything older at and below its path.
+    var clears: Bool { replaces || action == .remove || file != nil }
+
+    /// The single change that has the effect of `older` followed by this one.
+    func following(_ older: PathChange?) -> PathChange {
+        guard let older else { return self }
+        var combined = self
+        combined.replaces = replaces || older.clears
+        guard !clears else { return combined }
+        switch (action, older.action) {
+        case (.prune, _), (.removeIfEmpty, .put): return older
+        case (.directory(nil), .directory): combined.action = older.action
+        default: break
+        }
+        return combined
+    }
+
+    /// - Throws: If a run cannot hold this change.
+    func checkStorable() throws(EditError) {
+        if case .put(let entry) = action, entry.isDirectory { throw .directoryInRun(path) }
+        let byteCount = attributes.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
+        guard byteCount <= Self.attributeByteLimit else {
+            throw .attributesTooLarge(path, byteCount: byteCount)
+        }
+    }
+}
+
+/// Changes in strictly ascending order of their paths. They apply in that order, so the removal of
+/// a directory does not affect the changes below it in the same source.
+package protocol ChangeSource: Sendable {
+    mutating func next() async throws -> PathChange?
+}

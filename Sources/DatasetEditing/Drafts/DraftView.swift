@@ -1,0 +1,98 @@
+import Importer
+import Multiformats
+
+/// A tree with runs of changes over it, read without building any directory node.
+///
+/// It shows what `TreeEditor` produces from `changes()` with `.overwrite`.
+package struct DraftView: Sendable {
+    /// The underlying version; `nil` if the dataset has none.
+    package let root: CID?
+    /// Oldest first.
+    package let runs: [CID]
+    package let reader: TreeReader
+    /// Changes that are newer than the runs and not stored yet.
+    package private(set) var staged = ChangeBatch()
+
+    package init(root: CID?, runs: [CID], reader: TreeReader) {
+        self.root = root
+        self.runs = runs
+        self.reader = reader
+    }
+
+    /// The combined changes of all runs, and the staged ones.
+    package func changes() -> ChangeMerge {
+        ChangeMerge(runs.map(reader.cursor) + [staged.source])
+    }
+
+    package func entry(at path: EditPath) async throws -> ViewEntry? {
+        try await rootNode().descendant(path.components).resolve()
+    }
+
+    /// Checks changes and adds them to `staged`, either all or none.
+    package mutating func stage(_ changes: [PathChange], ignoringMissing: Bool = false) async throws
+    {
+        let batch = ChangeBatch(changes)
+        try await check(batch.source, ignoringMissing: ignoringMissing)
+        for change in batch.changes { staged.append(change) }
+    }
+
+    /// Checks that a run can hold the changes, and that they apply to this view without a conflict.
+    ///
+    /// - Parameter ignoringMissing: Permits the removal of a path that does not exist.
+    /// - Throws: `EditError` for the first change that fails.
+    package func check(_ changes: any ChangeSource, ignoringMissing: Bool = false) async throws {
+        var changes = changes
+        var open = [try await rootNode()]
+        while let change = try await changes.next() {
+            try change.checkStorable()
+            while !open[open.count - 1].path.contains(change.path) { open.removeLast() }
+            while let parent = open.last, let name = parent.path.childName(toward: change.path) {
+                if change.createdKind != nil { try await requireNoFile(at: parent) }
+                open.append(try await parent.child(name))
+            }
+            try await check(change, at: open[open.count - 1], ignoringMissing: ignoringMissing)
+            open[open.count - 1].apply(change)
+        }
+    }
+
+    func rootNode() async throws -> ViewNode {
+        var nodes: [RunNode] = []
+        for run in runs { nodes.append(try await reader.runNode(run)) }
+        var link: DirectoryEntry?
+        if let root { link = try await reader.entry(root).link(named: []) }
+        return try await ViewNode(
+            .root, link: link, runs: nodes + [RunNode(staged)], reader: reader)
+    }
+
+    private func check(_ change: PathChange, at node: ViewNode, ignoringMissing: Bool) async throws
+    {
+        if change.action == .remove, !ignoringMissing, try await node.resolve() == nil {
+            throw EditError.missingPath(change.path)
+        }
+        guard let kind = change.createdKind else { return }
+        if kind == .directory {
+            if !change.replaces { try await requireNoFile(at: node) }
+        } else if !change.replaces || change.path.isRoot,
+            try await node.resolve()?.kind == .directory
+        {
+            throw EditError.typeConflict(change.path, existing: .directory, needed: kind)
+        }
+    }
+
+    private func requireNoFile(at node: ViewNode) async throws {
+        guard let file = node.file else { return }
+        if case .directory = node.change?.action { return }
+        guard try await !node.hasEntries() else { return }
+        throw EditError.typeConflict(node.path, existing: file.kind, needed: .directory)
+    }
+}
+
+extension PathChange {
+    fileprivate var createdKind: EntryKind? {
+        switch action {
+        case .put(let entry): entry.kind
+        case .directory: .directory
+        case .remove, .removeIfEmpty, .prune: nil
+        }
+    }
+}

@@ -1,0 +1,118 @@
+import Importer
+import Multiformats
+
+/// An existing path of a `DraftView`.
+package struct ViewEntry: Equatable, Sendable {
+    package let path: EditPath
+    package let kind: EntryKind
+    /// `nil` for a directory that the draft touches: it has no CID before the commit.
+    package let entry: TreeEntry?
+    /// The draft's change that set this entry, with its time and attributes.
+    package let change: PathChange?
+
+    /// Whether it is a directory that the draft creates or keeps explicitly.
+    package var isExplicit: Bool { kind == .directory && change != nil }
+
+    /// The path as an S3 key. That of a directory ends in "/".
+    package var key: [UInt8] {
+        kind == .directory && !path.isRoot ? path.joined + [.slash] : path.joined
+    }
+}
+
+/// Everything that decides what is at a path, whether or not it exists.
+struct ViewNode: Sendable {
+    let path: EditPath
+    let reader: TreeReader
+    /// The entry of the underlying tree, unless a change hides it.
+    private(set) var stored: TreeEntry?
+    /// The visible changes of this path, combined.
+    private(set) var change: PathChange?
+    /// The roots of the runs with visible changes below this path, oldest first.
+    private(set) var runs: [RunNode] = []
+
+    /// The file or symlink here. Entries below the path override it.
+    var file: TreeEntry? { change?.file ?? (stored?.isDirectory == false ? stored : nil) }
+
+    /// - Parameters:
+    ///   - link: From the underlying directory.
+    ///   - runs: Those that are visible in the parent, oldest first.
+    init(_ path: EditPath, link: DirectoryEntry?, runs: [RunNode], reader: TreeReader) async throws
+    {
+        self.path = path
+        self.reader = reader
+        for run in runs {
+            var rest = try await reader.changes(from: path.key, in: run)
+            if let own = rest.first, own.path == path {
+                apply(own)
+                rest.removeFirst()
+                if rest.isEmpty { rest = try await reader.changes(from: path.key + [0], in: run) }
+            }
+            if let next = rest.first, path.contains(next.path) { self.runs.append(run) }
+        }
+        if let link, change?.clears != true { stored = try await reader.entry(link) }
+    }
+
+    mutating func apply(_ newer: PathChange) {
+        change = newer.following(change)
+        if newer.clears { (stored, runs) = (nil, []) }
+    }
+
+    func child(_ name: [UInt8]) async throws -> ViewNode {
+        let link = try await reader.link(named: name, in: stored)
+        return try await ViewNode(path.child(name), link: link, runs: runs, reader: reader)
+    }
+
+    func descendant(_ names: [[UInt8]]) async throws -> ViewNode {
+        var node = self
+        for name in names { node = try await node.child(name) }
+        return node
+    }
+
+    /// What a commit would put at this path.
+    func resolve() async throws -> ViewEntry? {
+        guard try await isDirectory() else {
+            return file.map {
+                ViewEntry(
+                    path: path, kind: $0.kind, entry: $0, change: change?.file == nil ? nil : change
+                )
+            }
+        }
+        let isUntouched = change == nil && runs.isEmpty && stored?.isDirectory == true
+        return ViewEntry(
+            path: path, kind: .directory, entry: isUntouched ? stored : nil,
+            change: isExplicit ? change : nil)
+    }
+
+    func hasEntries() async throws -> Bool {
+        // The underlying entries come first: a draft can hold a long sequence of removals.
+        var links = EntryCursor(try await reader.directory(of: stored), reader: reader)
+        while let link = try await links.next() {
+            guard !runs.isEmpty, link.isPathComponent else { return true }
+            let node = try await ViewNode(
+                path.child(link.name), link: link, runs: runs, reader: reader)
+            if try await node.resolve() != nil { return true }
+        }
+        var changed = self
+        changed.stored = nil
+        var children = ChildCursor(changed)
+        return try await children.next() != nil
+    }
+
+    private var isExplicit: Bool {
+        if case .directory = change?.action { true } else { false }
+    }
+
+    private func isDirectory() async throws -> Bool {
+        if path.isRoot || isExplicit { return true }
+        guard stored?.isDirectory == true else {
+            return runs.isEmpty ? false : try await hasEntries()
+        }
+        switch change?.action {
+        case .prune:
+            if try await reader.directory(of: stored)?.isEmpty == true { return true }
+            return try await hasEntries()
+        case .removeIfEmpty: return try await hasEntries()
+        default: return true
+        }
+    }
+}

@@ -1,0 +1,20 @@
+import Importer
+import Multiformats
+
+/// Provides the blocks of trees and runs. It is never asked for an identity CID.
+package protocol BlockSource: Sendable {
+    /// The verified bytes of a block.
+    func block(_ cid: CID) async throws -> [UInt8]
+
+    /// The kind and size of what a directory links to. The default reads its block.
+    func entry(_ link: DirectoryEntry) async throws -> TreeEntry
+}
+
+extension BlockSource {
+    package func entry(_ link: DirectoryEntry) async throws -> TreeEntry {
+        TreeEntry(cid: link.cid, block: try await block(link.cid))
+    }
+}
+
+/// Receives new blocks, children before their parents. Equal blocks may be repeated.
+package typealias BlockSink = (CID, [UInt8]) async throws -> Void

@@ -1,0 +1,143 @@
+import Importer
+import Multiformats
+
+/// One block of a run: a dag-cbor B-tree of changes, sorted by path (RFC 0025).
+package struct RunNode: Sendable {
+    struct Child: Sendable {
+        /// The greatest path below it.
+        let last: EditPath
+        let cid: CID
+
+        var encoded: CBOR { .array([.bytes(last.joined), .cid(cid)]) }
+    }
+
+    static let leafKey = "changes"
+    static let branchKey = "children"
+
+    /// Empty in a branch.
+    package private(set) var changes: [PathChange] = []
+    /// Empty in a leaf.
+    private(set) var children: [Child] = []
+
+    var first: EditPath? { changes.first?.path ?? children.first?.last }
+    var last: EditPath? { changes.last?.path ?? children.last?.last }
+
+    init(_ batch: ChangeBatch) { changes = batch.changes }
+
+    /// - Throws: `corruptRun`.
+    package init(_ cid: CID, block: [UInt8]) throws(EditError) {
+        do {
+            let node = try CBOR(decoding: block)
+            try check(node.mapValue?.count == 1)
+            if let items = node[Self.leafKey]?.arrayValue {
+                changes = try items.map(PathChange.init(decoding:))
+            } else {
+                children = try require(node[Self.branchKey]?.arrayValue).map {
+                    let fields = try require($0.arrayValue, count: 2)
+                    return try Child(
+                        last: EditPath(decoding: fields[0]), cid: require(fields[1].cidValue))
+                }
+                try check(!children.isEmpty)
+            }
+            let paths = changes.map(\.path) + children.map(\.last)
+            try check(zip(paths, paths.dropFirst()).allSatisfy { $0 < $1 })
+        } catch {
+            throw .corruptRun(cid)
+        }
+    }
+}
+
+extension PathChange {
+    /// `[path, replaces, time, attributes, action]`; the action is a number and its arguments.
+    func encoded(linksFiles: Bool) -> CBOR {
+        let fields: [CBOR] =
+            switch action {
+            case .put(let entry):
+                [
+                    .unsigned(entry.kind == .symlink ? 1 : 0),
+                    linksFiles ? .cid(entry.cid) : .bytes(entry.cid.bytes),
+                    .unsigned(entry.cumulativeByteCount), .unsigned(entry.fileByteCount),
+                ]
+            case .directory(nil): [.unsigned(2)]
+            case .directory(let metadata?):
+                [
+                    .unsigned(2), metadata.mode.map { .unsigned(UInt64($0)) } ?? .null,
+                    metadata.mtime.map { .integer($0.seconds) } ?? .null,
+                    .unsigned(UInt64(metadata.mtime?.nanoseconds ?? 0)),
+                ]
+            case .remove: [.unsigned(3)]
+            case .removeIfEmpty: [.unsigned(4)]
+            case .prune: [.unsigned(5)]
+            }
+        return .array([
+            .bytes(path.joined), .bool(replaces), .integer(time),
+            .map(attributes.map { CBOR.Entry($0.key, .string($0.value)) }), .array(fields),
+        ])
+    }
+
+    fileprivate init(decoding item: CBOR) throws {
+        let fields = try require(item.arrayValue, count: 5)
+        try self.init(
+            EditPath(decoding: fields[0]), Action(decoding: require(fields[4].arrayValue)),
+            time: require(fields[2].integerValue))
+        replaces = try require(fields[1].boolValue)
+        for entry in try require(fields[3].mapValue) {
+            let name = String(decoding: entry.key, as: UTF8.self)
+            attributes[name] = try require(entry.value.stringValue) as String
+        }
+        try checkStorable()
+    }
+}
+
+extension PathChange.Action {
+    fileprivate init(decoding fields: [CBOR]) throws {
+        switch (try require(fields.first?.unsignedValue), fields.count) {
+        case (0...1, 4):
+            self = try .put(
+                TreeEntry(
+                    kind: fields[0] == .unsigned(1) ? .symlink : .file,
+                    cid: fields[1].cidValue ?? CID(bytes: require(fields[1].bytesValue)),
+                    cumulativeByteCount: require(fields[2].unsignedValue),
+                    fileByteCount: require(fields[3].unsignedValue)))
+        case (2, 1): self = .directory(nil)
+        case (2, 4):
+            var metadata = EntryMetadata()
+            if !fields[1].isNull { metadata.mode = try word(fields[1]) }
+            if !fields[2].isNull {
+                metadata.mtime = try UnixFSTime(
+                    seconds: require(fields[2].integerValue), nanoseconds: word(fields[3]))
+            }
+            self = .directory(metadata)
+        case (3, 1): self = .remove
+        case (4, 1): self = .removeIfEmpty
+        case (5, 1): self = .prune
+        default: throw Malformed()
+        }
+    }
+}
+
+extension EditPath {
+    fileprivate init(decoding item: CBOR) throws {
+        try self.init(parsing: require(item.bytesValue) as [UInt8])
+    }
+}
+
+private struct Malformed: Error {}
+
+private func check(_ condition: Bool) throws {
+    guard condition else { throw Malformed() }
+}
+
+private func require<Value>(_ value: Value?) throws -> Value {
+    guard let value else { throw Malformed() }
+    return value
+}
+
+private func require(_ fields: [CBOR]?, count: Int) throws -> [CBOR] {
+    guard let fields, fields.count == count else { throw Malformed() }
+    return fields
+}
+
+private func word(_ item: CBOR) throws -> UInt32 {
+    try require(item.unsignedValue.flatMap(UInt32.init(exactly:)))
+}

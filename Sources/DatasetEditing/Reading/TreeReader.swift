@@ -1,0 +1,130 @@
+import Importer
+import Multiformats
+import Spill
+
+/// Reads directories and runs from a source of blocks.
+package struct TreeReader: Sendable {
+    private let source: any BlockSource
+    let cache: TreeCache
+
+    /// The approximate memory of a decoded link or change, in addition to its encoding.
+    private static let itemByteCount = 192
+
+    package init(_ source: any BlockSource, cache: TreeCache) {
+        self.source = source
+        self.cache = cache
+    }
+
+    package func entry(_ cid: CID) async throws -> TreeEntry {
+        if let entry = cachedDirectory(cid) { return entry }
+        return TreeEntry(cid: cid, block: try await block(cid))
+    }
+
+    /// The entry at a path, or `nil` if there is none. Symlinks are not followed.
+    package func entry(at path: EditPath, in root: CID) async throws -> TreeEntry? {
+        var current: TreeEntry? = try await entry(root)
+        for name in path.components { current = try await entry(named: name, in: current) }
+        return current
+    }
+
+    /// What a link points to, with the cumulative size that the link declares.
+    func entry(_ link: DirectoryEntry) async throws -> TreeEntry {
+        var entry = TreeEntry(kind: .file, cid: link.cid, cumulativeByteCount: link.tsize)
+        if let block = link.cid.identityData {
+            entry = TreeEntry(cid: link.cid, block: block)
+        } else if link.cid.codec == .raw, link.tsize > 0 {
+            entry.fileByteCount = link.tsize
+        } else if let directory = cachedDirectory(link.cid) {
+            entry = directory
+        } else {
+            entry = try await source.entry(link)
+        }
+        entry.cumulativeByteCount = link.tsize
+        return entry
+    }
+
+    /// The entry of a directory; `nil` also if `parent` is not a directory.
+    func entry(named name: [UInt8], in parent: TreeEntry?) async throws -> TreeEntry? {
+        guard let link = try await link(named: name, in: parent) else { return nil }
+        return try await entry(link)
+    }
+
+    func link(named name: [UInt8], in parent: TreeEntry?) async throws -> DirectoryEntry? {
+        guard var node = try await directory(of: parent) else { return nil }
+        let hash = HAMTNode.hash(name)
+        while let index = node.shardIndex(covering: hash) {
+            node = try await directory(node.shards[index])
+        }
+        return node.index(of: name).map { node.entries[$0] }
+    }
+
+    /// The root block of a directory; `nil` for anything else.
+    func directory(of entry: TreeEntry?) async throws -> DirectoryNode? {
+        guard let entry, entry.isDirectory else { return nil }
+        return try await directory(entry.cid, at: .init())
+    }
+
+    func directory(_ shard: DirectoryNode.Shard) async throws -> DirectoryNode {
+        try await directory(shard.cid, at: shard.position)
+    }
+
+    func runNode(_ cid: CID) async throws -> RunNode {
+        if let node = cache.runNodes.withLock({ $0.value(for: cid) }) { return node }
+        let block = try await block(cid)
+        let node = try RunNode(cid, block: block)
+        let cost = 2 * block.count + Self.itemByteCount * (1 + node.changes.count)
+        cache.runNodes.withLock { $0.insert(node, for: cid, cost: cost) }
+        return node
+    }
+
+    func block(_ cid: CID) async throws -> [UInt8] {
+        if let block = cid.identityData { return block }
+        return try await source.block(cid)
+    }
+
+    private func cachedDirectory(_ cid: CID) -> TreeEntry? {
+        let key = TreeCache.DirectoryKey(cid: cid, position: .init())
+        return cache.directories.withLock { $0.value(for: key) }.map {
+            TreeEntry(kind: .directory, cid: cid, cumulativeByteCount: $0.cumulativeByteCount)
+        }
+    }
+
+    private func directory(_ cid: CID, at position: HAMTNode.Position) async throws
+        -> DirectoryNode
+    {
+        let key = TreeCache.DirectoryKey(cid: cid, position: position)
+        if let node = cache.directories.withLock({ $0.value(for: key) }) { return node }
+        let block = try await block(cid)
+        let node = try block.withUnsafeBytes { try DirectoryNode(cid, block: $0, at: position) }
+        let cost = block.count + Self.itemByteCount * (1 + node.entries.count + node.shards.count)
+        cache.directories.withLock { $0.insert(node, for: key, cost: cost) }
+        return node
+    }
+}
+
+/// Reads all entries of a directory, in no particular order.
+struct EntryCursor: Sendable {
+    private let reader: TreeReader
+    private var entries: ArraySlice<DirectoryEntry>
+    private var shards: [DirectoryNode.Shard]
+
+    init(_ node: DirectoryNode?, reader: TreeReader) {
+        self.init(shards: node?.shards ?? [], reader: reader)
+        entries = (node?.entries ?? [])[...]
+    }
+
+    init(shards: [DirectoryNode.Shard], reader: TreeReader) {
+        self.reader = reader
+        self.shards = shards
+        entries = []
+    }
+
+    mutating func next() async throws -> DirectoryEntry? {
+        while entries.isEmpty, let shard = shards.popLast() {
+            let node = try await reader.directory(shard)
+            entries = node.entries[...]
+            shards += node.shards.reversed()
+        }
+        return entries.popFirst()
+    }
+}
