@@ -10,8 +10,8 @@ struct MirrorCommand: AsyncParsableCommand {
         discussion: """
             Versions keep their order, tags, messages, times, metadata and expiry, and their numbers \
             unless the destination has used them. A version transfers only the blocks that the \
-            destination's newest one lacks. Nothing is removed there. Rerun an interrupted command \
-            to resume it. If some pins fail, the exit code is 3.
+            destination's newest one lacks. Drafts are not copied, and nothing is removed. Rerun an \
+            interrupted command to resume it. If some pins fail, the exit code is 3.
 
             Examples:
               ingest-cli mirror --from https://a:9094 --to https://b:9094 photos

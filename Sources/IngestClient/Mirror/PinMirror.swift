@@ -46,6 +46,7 @@ package struct PinMirror {
         let origin = MirrorSource(
             client: source, hasCatalog: try await retrying { try await source.hasCatalog() },
             owner: owner)
+        if origin.hasCatalog { try await mentionDrafts(among: references) }
         let selections = try await retrying { try await origin.select(references) }
         for (name, selection) in selections.sorted(by: { $0.key < $1.key }) {
             let pins = try await retrying { try await origin.pins(named: name, selection) }
@@ -64,6 +65,17 @@ package struct PinMirror {
             } else {
                 try await copyVersions(pins, at: positions, of: name, to: &destination, report)
             }
+        }
+    }
+
+    private func mentionDrafts(among references: [String]) async throws {
+        for draft in try await retrying({ try await source.drafts(of: nil, owner: owner) })
+        where references.isEmpty || references.contains(draft.dataset)
+            || references.contains(draft.dataset + "@latest")
+        {
+            context.notify(
+                "\(draft.dataset) has uncommitted changes in draft \(draft.name), which are not "
+                    + "mirrored; run `ingest-cli commit` at the source to include them")
         }
     }
 
