@@ -290,11 +290,14 @@ class Daemon:
             (cluster_dag,), sections = archives.read_carv1(data)
             record, _ = archives.read_cbor(sections[-1][2])
             root = archives.text_of_cid(record['root'])
-            if root in recorded:
-                return 'roots/ has two records of %s' % root
-            if record['clusterDAG'] != cluster_dag or archives.text_of_cid(cluster_dag) != roots.get(root, {}).get('reference'):
-                return 'the record of %s names another cluster DAG than the state' % root
-            recorded[root] = record
+            if 'layer' not in record:
+                if root in recorded:
+                    return 'roots/ has two records of %s' % root
+                # The record of a stack lists no shards.
+                reference = roots.get(root, {}).get('reference')
+                if record['clusterDAG'] != cluster_dag or record['shards'] and archives.text_of_cid(cluster_dag) != reference:
+                    return 'the record of %s names another cluster DAG than the state' % root
+                recorded[root] = record
             for shard, generation, *_ in record['shards']:
                 cid = archives.text_of_cid(shard)
                 if files.get(cid, (None,))[0] != generation:

@@ -121,7 +121,8 @@ struct CatalogRoutes: Sendable {
             let owner = selected.flatMap { state.ownerIDs(matching: $0).first } ?? own
             return state.datasets(ofOwner: owner, after: cursor, limit: parameters.limit + 1) {
                 let (live, removed) = state.versionCount(of: $0.id)
-                return (parameters.isRemoved ? removed > 0 || live == 0 : live > 0)
+                let isInUse = live > 0 || state.drafts(of: $0.id).contains { !$0.isInternal }
+                return (parameters.isRemoved ? removed > 0 || !isInUse : isInUse)
                     && token?.maySee(name: $0.name, owner: $0.owner) != false
             }
         }
@@ -237,6 +238,7 @@ struct CatalogRoutes: Sendable {
         try await editor.perform(command, changing: claims, by: call.caller) {
             $0.charges(ofUpdating: claims.filter(\.isLive), with: change)
         }
+        try await editor.recorder.recordDrafts(of: dataset.id)
         return try await entry(of: dataset)
     }
 
