@@ -95,8 +95,8 @@ struct PeersCommand: AsyncParsableCommand {
             commandName: "safe-to-stop",
             abstract: "Check whether a peer can be stopped safely.",
             discussion: """
-                Exits with 3 if stopping it would lose quorum, interrupt an upload or make a root \
-                unreadable.
+                Exits with 3 if stopping it would lose quorum, interrupt an upload or make a root or \
+                a draft unreadable.
 
                 Examples:
                   ingest-cli peers safe-to-stop peer1 && systemctl stop ingestd
@@ -121,6 +121,9 @@ struct PeersCommand: AsyncParsableCommand {
                 for root in found.unreadableRoots.prefix(100) {
                     let named = NamedRoot(cid: root, name: found.rootNames?[root] ?? "")
                     try Console.shared.printLine("  \(named)")
+                }
+                for draft in (found.unreadableDrafts ?? []).prefix(100) {
+                    try Console.shared.printLine("draft that would be unreadable: \(draft)")
                 }
             }
             guard found.isSafe else {

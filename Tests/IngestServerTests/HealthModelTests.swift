@@ -48,6 +48,19 @@ struct HealthModelTests {
         #expect(limited.health == "healthy" && limited.notes.count == 2)
     }
 
+    @Test func aDraftWithLostShardsMakesTheClusterUnavailable() throws {
+        var census = ShardCensus()
+        census.lost = 2
+        let report = assess {
+            $0.roots.shards = census
+            $0.drafts = DraftSurvey(healthyCount: 1, unhealthy: [("s3 of photos", census)])
+        }
+        let issue = try #require(report.issues.first)
+        #expect(report.health == "unavailable" && issue.drafts == ["s3 of photos"])
+        #expect(issue.message.hasSuffix(" in 1 draft: s3 of photos"))
+        #expect(report.drafts == ["healthy": 1, "degraded": 0, "unavailable": 1])
+    }
+
     @Test func aHealthyClusterHasNothingToReport() {
         let report = assess { _ in }
         #expect(report.health == "healthy")

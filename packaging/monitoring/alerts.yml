@@ -16,6 +16,13 @@ groups:
         annotations:
           summary: "{{ $value }} roots have unreadable shards"
           description: Run `ingest-cli health` to list the roots and the peers that they need.
+      - alert: IngestdDraftUnavailable
+        expr: max(ingestd_drafts_by_health{state="unavailable"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} drafts have unreadable shards"
+          description: Run `ingest-cli health` to list the drafts and the peers that they need.
       - alert: IngestdNoQuorum
         expr: ingestd_health_issues{code="no_quorum"} > 0
         for: 2m

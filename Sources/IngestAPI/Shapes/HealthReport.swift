@@ -12,6 +12,8 @@ package struct HealthReport: Equatable, Sendable, Codable {
     package var notes: [String]
     /// Number of roots by health.
     package var roots: [String: Int]
+    /// Number of drafts by health; absent in responses of older daemons.
+    package var drafts: [String: Int]?
     package var shards: ShardCounts
     /// Whether each voter's etcd member works, by peer ID; `nil` if unknown or not peer-managed.
     package var voters: [String: Bool]?
@@ -23,7 +25,7 @@ package struct HealthReport: Equatable, Sendable, Codable {
     package var toleratedFailures: ToleratedFailures?
 
     private enum CodingKeys: String, CodingKey {
-        case health, quorum, issues, notes, roots, shards, voters
+        case health, quorum, issues, notes, roots, drafts, shards, voters
         case clusterVersion = "cluster_version"
         case distinctShards = "distinct_shards"
         case codedShards = "erasure_coded_shards"
@@ -56,6 +58,8 @@ package struct HealthReport: Equatable, Sendable, Codable {
         package var peers: [String]
         /// Up to 100 affected roots.
         package var roots: [NamedRoot]
+        /// Up to 100 affected drafts, as `DRAFT of DATASET`; absent if there is none.
+        package var drafts: [String]?
 
         package init(
             code: String, severity: String, message: String, remedy: String, peers: [String] = [],

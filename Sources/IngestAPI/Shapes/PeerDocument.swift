@@ -157,10 +157,13 @@ package struct SafeToStop: Equatable, Sendable, Codable {
     package var votersDown: [String]?
     /// The names of `unreadableRoots` by CID; absent in responses of older daemons.
     package var rootNames: [String: String]?
+    /// As `DRAFT of DATASET`; absent in responses of older daemons.
+    package var unreadableDrafts: [String]?
 
     package enum CodingKeys: String, CodingKey {
         case isSafe = "safe"
         case unreadableRoots = "unreadable_roots"
+        case unreadableDrafts = "unreadable_drafts"
         case openUploads = "open_uploads"
         case keepsQuorum = "keeps_quorum"
         case rootNames = "root_names"

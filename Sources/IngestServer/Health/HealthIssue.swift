@@ -42,15 +42,23 @@ struct HealthIssue {
     var remedy: String
     var peers: [PeerID] = []
     var roots: [NamedRoot] = []
+    /// Labels of drafts.
+    var drafts: [String] = []
 
-    /// The issue as reported, with the first roots appended to its message.
+    /// The issue as reported, with the first roots and drafts appended to its message.
     var document: HealthReport.Issue {
         let sorted = roots.sorted()
-        let affected =
-            " in \(roots.count.counting("root")): \(NamedRoot.list(sorted, limit: 5))"
-        return HealthReport.Issue(
+        var affected: [String] = []
+        if !roots.isEmpty {
+            affected.append("\(roots.count.counting("root")): \(NamedRoot.list(sorted, limit: 5))")
+        }
+        if !drafts.isEmpty { affected.append(DraftSurvey.text(drafts, limit: 5)) }
+        var issue = HealthReport.Issue(
             code: code.rawValue, severity: code.severity.rawValue,
-            message: roots.isEmpty ? message : message + affected, remedy: remedy,
+            message: message + affected.map { " in \($0)" }.joined(separator: ", and"),
+            remedy: remedy,
             peers: peers.map(\.description), roots: Array(sorted.prefix(100)))
+        if !drafts.isEmpty { issue.drafts = Array(drafts.prefix(100)) }
+        return issue
     }
 }

@@ -28,6 +28,7 @@ struct HealthModel {
                 Dictionary(uniqueKeysWithValues: voters.map { ($0.key.description, $0.value) })
             })
         report.toleratedFailures = observed.roots.toleratedFailures.map { ToleratedFailures($0) }
+        report.drafts = observed.drafts.counts
         report.distinctShards = observed.distinctShardCount
         report.codedShards = observed.codedShardCount
         return report
@@ -74,10 +75,22 @@ struct HealthModel {
         _ code: HealthIssue.Code, _ count: (ShardCensus) -> Int, _ condition: String, remedy: String
     ) -> HealthIssue? {
         let roots = observed.roots.unhealthy.filter { count($0.shards) > 0 }
-        guard !roots.isEmpty else { return nil }
+        let drafts = observed.drafts.unhealthy.filter { count($0.shards) > 0 }.map(\.label)
+        guard !roots.isEmpty || !drafts.isEmpty else { return nil }
         return HealthIssue(
             code: code, message: "\(count(observed.roots.shards).counting("shard")) \(condition)",
-            remedy: remedy, roots: roots.map { NamedRoot(cid: $0.cid.description, name: $0.name) })
+            remedy: drafts.isEmpty ? remedy : remedy + Self.draftRemedy(for: code),
+            roots: roots.map { NamedRoot(cid: $0.cid.description, name: $0.name) }, drafts: drafts)
+    }
+
+    /// What the remedy for roots lacks for a draft.
+    private static func draftRemedy(for code: HealthIssue.Code) -> String {
+        switch code {
+        case .shardsLost:
+            "; discard a draft with `ingest-cli draft discard`, and write its changes again"
+        case .shardsOffline: "; for a draft, start the peers that are down or unreachable"
+        default: "; change a draft's policy with `ingest-cli dataset set`"
+        }
     }
 
     private var codecIssues: [HealthIssue] {
@@ -145,9 +158,11 @@ struct HealthModel {
                 code: .drainStalled,
                 message: "the drain of \(label(stall.peer)) is stalled: no eligible peer for "
                     + stall.shardCount.counting("shard"),
-                remedy: remedy + ", or cancel the drain with `ingest-cli peers undrain`",
+                remedy: remedy + ", or cancel the drain with `ingest-cli peers undrain`"
+                    + (stall.drafts.isEmpty ? "" : Self.draftRemedy(for: .drainStalled)),
                 peers: [stall.peer],
-                roots: stall.roots.map { NamedRoot(cid: $0.key.description, name: $0.value) })
+                roots: stall.roots.map { NamedRoot(cid: $0.key.description, name: $0.value) },
+                drafts: stall.drafts)
         }
     }
 

@@ -67,8 +67,10 @@ struct HealthMonitor: Sendable {
         observed.hasQuorum = hasQuorum
         observed.voters = try await listed
         observed.etcdStorage = try await storage ?? EtcdStorageStatus()
-        observed.roots = try await driver.read { [offline = observed.offline] in
-            $0.surveyNamingVersions(offline: offline)
+        (observed.roots, observed.drafts) = try await driver.read {
+            [offline = observed.offline] state in
+            let survey = state.surveyNamingVersions(offline: offline)
+            return (survey, DraftSurvey(survey, in: state))
         }
         if observed.codedShardCount > 0 || defaultErasure != nil {
             do {

@@ -26,6 +26,7 @@ struct HealthObservations: Sendable {
     var voters = Voters.unmanaged
     var etcdStorage = EtcdStorageStatus()
     var roots = RootSurvey()
+    var drafts = DraftSurvey()
     /// The observer's own disk. Those of the other peers are in `probes`.
     var disk = DiskStatus()
     var distinctShardCount = 0

@@ -74,6 +74,7 @@ extension DaemonMetrics {
         for state in Health.allCases.map(\.rawValue) {
             self.set(.health, report.health == state ? 1 : 0, labels: [("state", state)])
             self.set(.rootsByHealth, report.roots[state] ?? 0, labels: [("state", state)])
+            self.set(.draftsByHealth, report.drafts?[state] ?? 0, labels: [("state", state)])
         }
         for code in HealthIssue.Code.allCases.map(\.rawValue) {
             let count = report.issues.count { $0.code == code }

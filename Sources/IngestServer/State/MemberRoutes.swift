@@ -81,16 +81,17 @@ struct MemberRoutes: Sendable {
                 .conflict, "peer \(member) cannot remove itself; send the request to another peer")
         }
         let acceptsLoss = query.contains { $0.name == "accept-loss" && $0.value == "true" }
-        let (isUp, files, isSpare, lost) = try await driver.read { state in
+        let (isUp, files, isSpare, lost, drafts) = try await driver.read { state in
             (
                 state.peer(member)?.status == .up, state.fileCounts(on: member),
                 state.isSpare(member),
-                state.names(ofRoots: state.roots(lostWithout: member))
+                state.names(ofRoots: state.roots(lostWithout: member)),
+                state.drafts(lostWithout: member).map(state.label(of:))
             )
         }
         // A shard that is wanted everywhere lacks nothing where nobody else may have it.
-        guard isSpare && lost.isEmpty || acceptsLoss else {
-            throw Problem(.conflict, Self.lossText(of: member, isUp: isUp, files, lost))
+        guard isSpare && lost.isEmpty && drafts.isEmpty || acceptsLoss else {
+            throw Problem(.conflict, Self.lossText(of: member, isUp: isUp, files, lost, drafts))
         }
         // Nobody else can end them, and what they reserved would keep the peer.
         let (orphans, isPromised) = try await driver.read { state in
@@ -118,15 +119,21 @@ struct MemberRoutes: Sendable {
     }
 
     private static func lossText(
-        of member: PeerID, isUp: Bool, _ files: FileCounts, _ lost: [CID: String]
+        of member: PeerID, isUp: Bool, _ files: FileCounts, _ lost: [CID: String],
+        _ drafts: [String]
     ) -> String {
         let named = lost.map { NamedRoot(cid: $0.key.description, name: $0.value) }.sorted()
         let fragments = files.fragments > 0 ? " and \(files.fragments.counting("fragment"))" : ""
         let held = files.replicas.counting("replica") + fragments
+        var data: [String] = []
+        if !lost.isEmpty {
+            data.append("\(lost.count.counting("root")): \(NamedRoot.list(named, limit: 100))")
+        }
+        if !drafts.isEmpty { data.append(DraftSurvey.text(drafts, limit: 100)) }
         let loss =
-            lost.isEmpty
+            data.isEmpty
             ? "leave shards under-replicated"
-            : "lose data of \(lost.count.counting("root")): \(NamedRoot.list(named, limit: 100))"
+            : "lose data of " + data.joined(separator: ", and of ")
         return """
             peer \(member) holds \(held), and removing it would \(loss); \
             \(isUp ? "drain it" : "start it again or drain it,") and run `ingest-cli status --wait 1h`, or \
@@ -138,9 +145,10 @@ struct MemberRoutes: Sendable {
         let member = try await member(text)
         async let listed = monitor.voters(refresh: true)
         let offline = try await monitor.reachability(refresh: true).offline
-        let (unreadable, uploads) = try await driver.read { state in
+        let (unreadable, drafts, uploads) = try await driver.read { state in
             (
                 state.names(ofRoots: state.roots(unreadableWithout: member, offline: offline)),
+                state.drafts(unreadableWithout: member, offline: offline).map(state.label(of:)),
                 // Background jobs start again by themselves.
                 state.allOpenUploads.map(\.options).count {
                     $0.coordinator == member && $0.purpose != .index && $0.purpose != .compaction
@@ -152,10 +160,11 @@ struct MemberRoutes: Sendable {
         let others = voters.filter { $0.value && $0.key != member }.count
         let keepsQuorum = observed == .unmanaged || others > voters.count / 2
         var result = SafeToStop(
-            isSafe: unreadable.isEmpty && uploads == 0 && keepsQuorum,
+            isSafe: unreadable.isEmpty && drafts.isEmpty && uploads == 0 && keepsQuorum,
             unreadableRoots: unreadable.keys.sorted().map(\.description), openUploads: uploads,
             keepsQuorum: keepsQuorum,
             votersDown: voters.filter { !$0.value }.map(\.key.description).sorted())
+        result.unreadableDrafts = drafts
         result.rootNames = Dictionary(
             uniqueKeysWithValues: unreadable.map { ($0.key.description, $0.value) })
         return result

@@ -1261,7 +1261,7 @@ paths:
       responses:
         "200":
           description: Whether stopping the peer is safe, and what would be affected.
-          content: {application/json: {schema: {type: object, required: [safe, unreadable_roots, root_names, open_uploads, keeps_quorum, voters_down]}}}
+          content: {application/json: {schema: {type: object, required: [safe, unreadable_roots, root_names, unreadable_drafts, open_uploads, keeps_quorum, voters_down]}}}
         4XX: *failure
         5XX: *unable
 
@@ -1482,10 +1482,11 @@ components:
         cluster_version: {type: integer}
         issues:
           type: array
-          description: Worst first. Each issue has a stable code and lists up to 100 roots by cid and name.
+          description: Worst first. Each issue has a stable code and lists up to 100 roots by cid and name, and up to 100 drafts if any are affected.
           items: {type: object, required: [code, severity, message, remedy, peers, roots]}
         notes: {type: array, items: {type: string}, description: Deployment risks that do not affect health.}
         roots: {type: object, required: [healthy, degraded, unavailable]}
+        drafts: {type: object, required: [healthy, degraded, unavailable]}
         shards: {type: object, required: [total, unavailable, under_replicated, over_replicated], description: Also has misplaced if any shard is.}
         distinct_shards: {type: integer, description: Counts a shared shard once and includes uploads and restorable roots.}
         erasure_coded_shards: {type: integer}
