@@ -8,12 +8,16 @@ struct Block: Hashable {
     /// Large, so that the production reservation sizes matter.
     static let fullByteCount = 16 << 20
     static let smallByteCount = 1000
+    /// A full block counts as so many in a shard, so that datasets are large enough to be stacks.
+    static let fullBlockCount = 512
 
     let value: UInt64
     var byteCount = Block.fullByteCount
+
+    var blockCount: Int { byteCount == Self.fullByteCount ? Self.fullBlockCount : 1 }
 }
 
-/// One version of a dataset. Consecutive versions share about a third of their blocks.
+/// One version of a dataset.
 struct Dataset {
     static let shardLimitByteCount = 4 * Block.fullByteCount + 1
 
@@ -21,14 +25,27 @@ struct Dataset {
     let blocks: [Block]
     let root: CID
 
+    /// Consecutive versions share about a third of their blocks, so most are flat.
     init(family: Int, version: Int) {
-        name = "dataset-\(family)"
-        var blocks = (0..<[8, 3, 10][family]).map { position -> Block in
+        let blocks = (0..<[8, 3, 10][family]).map { position -> Block in
             let values = (0...version).map {
                 Content.hash([UInt64(family), UInt64(position), UInt64($0)])
             }
             return Block(value: values.last { !$0.isMultiple(of: 3) } ?? values[0])
         }
+        self.init(family: family, leaves: blocks)
+    }
+
+    /// The first version with one block replaced, so that any two edits share their layers.
+    init(family: Int, edit: Int) {
+        var blocks = Array(Dataset(family: family, version: 0).blocks.dropLast())
+        blocks[edit % blocks.count] = Block(value: Content.hash([UInt64(family), UInt64(edit)]))
+        self.init(family: family, leaves: blocks)
+    }
+
+    private init(family: Int, leaves: [Block]) {
+        name = "dataset-\(family)"
+        var blocks = leaves
         // The root node. After a full shard, it makes one that is too small for erasure coding.
         blocks.append(
             Block(value: Content.hash(blocks.map(\.value)), byteCount: Block.smallByteCount))
@@ -53,7 +70,8 @@ final class Content {
         let cid = Self.cid(.dagCBOR, blocks.map(\.value))
         shards[cid] = blocks
         return ShardDescription(
-            cid: cid, blockCount: blocks.count, payloadByteCount: blocks.byteCount,
+            cid: cid, blockCount: blocks.reduce(0) { $0 + $1.blockCount },
+            payloadByteCount: blocks.byteCount,
             fileByteCount: blocks.fileByteCount, depth: 1)
     }
 

@@ -12,6 +12,7 @@ struct Counts: CustomStringConvertible {
         case changedLabel, spreadFile, reallocatedFile, confirmedLayout
         case codedShard, encodedShard, decodedShard, retiredForm, read, degradedRead
         case attachedIndex, backfilledIndex, reusedShards, compaction
+        case stack, mergedLayers, compactedStacks, removedLostShard
         case unpin, expiry, restoredRoot, updatedPin
         case claimedRoot, updatedClaim, removedClaim, restoredClaim, addedTag, changedDataset
         case rootWithSeveralPolicies
@@ -43,6 +44,8 @@ struct Counts: CustomStringConvertible {
 extension Counts.Kind {
     init?(_ command: Command) {
         switch command {
+        case .commitUpload(_, let commit) where commit.composition?.sharesLayers == true:
+            self = .stack
         case .commitUpload: self = .commit
         case .extendReservation: self = .extendedReservation
         case .reallocateShard: self = .reallocatedShard
@@ -53,6 +56,10 @@ extension Counts.Kind {
         case .attachIndex: self = .attachedIndex
         case .reuseShards: self = .reusedShards
         case .switchLayouts: self = .compaction
+        case .catalog(.switchLayers(let switches, _, _)) where switches.first?.holders == nil:
+            self = .mergedLayers
+        case .catalog(.switchLayers(_, _, let retiring)) where !retiring.isEmpty:
+            self = .compactedStacks
         case .unpin, .removeRoot: self = .unpin
         case .expirePins: self = .expiry
         case .restoreRoot: self = .restoredRoot

@@ -16,6 +16,8 @@ extension Mistake {
         case .neverScrubs, .dropsUnverified: return scenario.disksRot
         case .omitsReusedShard, .neverCompacts, .compactionOmitsShard, .compactionKeepsIndex:
             return scenario.usesBases
+        case .compactionWalksOneStack, .mergeOmitsIndex, .removesNeededShard:
+            return scenario.usesLayers
         case .removesWithoutQuorum, .leavesAtOnce, .neverHandsOver, .votesAfterLoss,
             .believesOldLists, .keepsFormerMember:
             return scenario.hasOperator

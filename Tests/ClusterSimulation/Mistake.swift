@@ -38,6 +38,9 @@ enum Mistake: String, CaseIterable, Sendable {
     case neverCompacts
     case compactionOmitsShard
     case compactionKeepsIndex
+    case compactionWalksOneStack
+    case mergeOmitsIndex
+    case removesNeededShard
     case neverRepairs
     case neverRebuilds
     case repairIgnoresHosts
@@ -93,6 +96,9 @@ enum Mistake: String, CaseIterable, Sendable {
         case .neverCompacts: "compaction measures every block as live"
         case .compactionOmitsShard: "a compacted layout lacks one of its shards"
         case .compactionKeepsIndex: "a compacted layout keeps the old block locations"
+        case .compactionWalksOneStack: "compaction walks only one of the stacks that list a layer"
+        case .mergeOmitsIndex: "a merge omits the index of its newest layer"
+        case .removesNeededShard: "an unreadable shard is removed from a stack that needs it"
         case .neverRepairs: "repair sends no replicas"
         case .neverRebuilds: "repair rebuilds no fragments"
         case .repairIgnoresHosts: "repair places replicas without regard to their hosts"

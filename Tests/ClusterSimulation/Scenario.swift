@@ -17,6 +17,8 @@ struct Scenario {
     /// At 1, peers often run out of space.
     let capacityFactor: Int
     let usesBases: Bool
+    /// One dataset gets many small changes, so its versions are stacks.
+    let usesLayers: Bool
     /// Below `peerCount`, some hosts have two peers.
     let hostCount: Int
     /// 0 for no zone labels.
@@ -50,7 +52,10 @@ struct Scenario {
         let contents = (0...draw(3)).flatMap { family in
             (0..<(bases ? 3 : 1)).map { Dataset(family: family, version: $0) }
         }
-        datasets = sharingRoots ? Array(contents.prefix(3)) : contents
+        let layers = bases && draw(2) == 0
+        usesLayers = layers
+        let versions = layers ? (0..<12).map { Dataset(family: 0, edit: $0) } : contents
+        datasets = sharingRoots ? Array(versions.prefix(3)) : versions
         var choices: [Redundancy] = (1...3).map { .replicas(min: 1, max: $0) }
         choices.append(.replicas(min: 2, max: 2))
         if draw(2) == 0 {

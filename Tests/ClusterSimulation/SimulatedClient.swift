@@ -48,7 +48,10 @@ final class SimulatedClient {
             }
         case 6 where world.scenario.usesBases:
             world.anyPeer()?.daemon?.compactor.isPurgeRequested = true
-        default: try await add()
+        default:
+            // A merge needs a run of versions.
+            let count = world.scenario.usesLayers ? world.random(1...4) : 1
+            for _ in 0..<count where world.isFaulty { try await add() }
         }
     }
 
@@ -127,12 +130,28 @@ final class SimulatedClient {
             : world.truth.versions(named: name, owner: nil).map(\.root)
         let hasBase = world.scenario.usesBases && !versions.isEmpty && world.random(0...5) > 0
         let redundancy = world.pick(world.scenario.redundancies)
+        if world.scenario.usesLayers, world.random(0...5) > 0,
+            let request = makeRequestForNextVersion(dataset)
+        {
+            return request
+        }
         return SimulatedUploads.Request(
             dataset: dataset, name: name, owner: owner, redundancy: redundancy,
             allocations: allocations(for: redundancy),
             base: hasBase ? world.pick(versions) : nil,
             declaresLength: !hasBase && world.random(0...1) == 0,
             lifetime: world.random(0...5) == 0 ? world.random(10_000...40_000) : nil)
+    }
+
+    /// Adds to the history of the most recent claim, with its name, owner and policy.
+    private func makeRequestForNextVersion(_ dataset: Dataset) -> SimulatedUploads.Request? {
+        guard let newest = world.claims.filter(\.isLive).max(by: { $0.id < $1.id }),
+            let policy = world.truth.root(newest.root)?.options.policy
+        else { return nil }
+        return SimulatedUploads.Request(
+            dataset: dataset, name: newest.options.name, owner: newest.owner,
+            redundancy: policy.redundancy, allocations: policy.userAllocations, base: newest.root,
+            declaresLength: false, lifetime: nil)
     }
 
     private func upload(_ request: SimulatedUploads.Request, to peer: SimulatedPeer) async throws

@@ -30,15 +30,17 @@ extension World {
 
     private func findUnrestOfData() -> [String] {
         let lost = unrecoverableShards(among: givenUp.sorted())
-        let unrest = lost.filter { returned.contains($0) }.map {
+        var unrest = lost.filter { returned.contains($0) }.map {
             "shard \($0) is lost although its machine is back"
         }
+        unrest += findNeedlesslyUnavailableStacks(lost: Set(lost))
         // Redundancy, indexes and compaction need readable data and enough hosts.
         guard lost.isEmpty, truth.members.count >= 3 else { return unrest }
         guard truth.savedPins.flatMap({ policies(of: $0.record) }).allSatisfy(isSatisfiable) else {
             return []
         }
         return truth.allRoots.flatMap { findUnrest(of: $0) } + findSparseShards()
+            + findUnmergedLayers()
     }
 
     /// Removed peers and changed labels can leave a policy with too few peers or hosts.
@@ -78,12 +80,14 @@ extension World {
                 }
             }
         }
-        if let file = truth.indexFile(of: root.upload) {
-            if intactHolders(of: file).count < min(3, allowedMembers(by: policy).count) {
-                unrest.append("index \(file) lacks replicas")
+        for layer in truth.layers(of: root.upload) {
+            if let file = truth.indexFile(of: layer) {
+                if intactHolders(of: file).count < min(3, allowedMembers(by: policy).count) {
+                    unrest.append("index \(file) lacks replicas")
+                }
+            } else if truth.shardCIDs(ofUpload: layer).count > 1 {
+                unrest.append("root \(root.root) has no index")
             }
-        } else if root.shardCount > 1 {
-            unrest.append("root \(root.root) has no index")
         }
         return unrest
     }
@@ -102,6 +106,11 @@ extension World {
             for shard in truth.contentUploads(of: root).flatMap({ truth.shardCIDs(ofUpload: $0) }) {
                 wanted[shard, default: []].formUnion(blocks(ofRoot: root))
             }
+        }
+        // In a layer, every copy of a block that any stack reaches is live.
+        let reachable = truth.savedPins.flatMap { blocks(ofRoot: $0.record.root) }
+        for shard in truth.allLayers.flatMap({ truth.shardCIDs(ofUpload: $0) }) {
+            wanted[shard]?.formUnion(reachable)
         }
         let sparse = wanted.filter { shard, live in
             let stored = content.blocks(of: shard)

@@ -113,7 +113,8 @@ extension World {
     private func checkRoots() {
         for root in truth.savedPins.map(\.record.root) {
             let uploads = truth.contentUploads(of: root)
-            if layouts[root]?.uploads != uploads { layouts[root] = (uploads, truth.appliedIndex) }
+            let layers = uploads.flatMap { truth.layers(of: $0) }
+            if layouts[root]?.uploads != layers { layouts[root] = (layers, truth.appliedIndex) }
             if !unacknowledgedRoots.contains(root),
                 !peers.contains(where: { $0.disk.rootRecords.values.contains(root) })
             {
@@ -126,13 +127,10 @@ extension World {
     private func checkLayout(_ layout: UploadID, of root: CID) {
         let shards = truth.shards(ofUpload: layout).map(\.description.cid)
         let stored = shards.flatMap { content.blocks(of: $0) }
-        let index = truth.indexFile(of: layout).map { content.index(in: $0) ?? [:] }
-        for block in blocks(ofRoot: root) {
+        let locations = locations(in: layout)
+        for block in blocks(ofRoot: root) where locations[block] == nil {
             guard stored.contains(block) else { return report("root \(root) lacks a block") }
-            guard let index else { continue }
-            guard let shard = index[block], shards.contains(shard),
-                content.blocks(of: shard).contains(block)
-            else { return report("the index of root \(root) has a wrong location") }
+            return report("the index of root \(root) has a wrong location")
         }
     }
 

@@ -8,6 +8,8 @@ import ShardStorage
 final class SimulatedCompactor: Adapter {
     private struct Round {
         var live: [CID: Set<Block>] = [:]
+        /// The blocks of the stacks that were walked.
+        var reachable: Set<Block> = []
         var rewritten: [CID] = []
         var relocated = BlockIndex()
         /// Holds the new shards until the replacements reference them.
@@ -34,13 +36,8 @@ final class SimulatedCompactor: Adapter {
     func start() { tasks.every(5000, "compaction") { try await self.runPass() } }
 
     private func runPass() async throws {
-        guard isPurgeRequested || CompactionMachine.isResponsible(peer.id, in: peer.state) else {
-            return
-        }
-        var event = CompactionMachine.Event.start(
-            isPurgeRequested ? .init(purgesAll: true) : .init(following: changes))
-        if !isPurgeRequested { changes = ChangeSet() }
-        isPurgeRequested = false
+        guard let request = try await nextRequest() else { return }
+        var event = CompactionMachine.Event.start(request)
         while let planned = machine.step(event, in: peer.state).first {
             trace("compaction", event, [planned])
             let action = world.mistake?.alter(planned) ?? planned
@@ -50,6 +47,21 @@ final class SimulatedCompactor: Adapter {
             case .failure: event = .failed
             }
         }
+    }
+
+    private func nextRequest() async throws -> CompactionMachine.Request? {
+        if isPurgeRequested {
+            isPurgeRequested = false
+            try await daemon.layers.consolidate()
+            return .init(purgesAll: true)
+        }
+        guard CompactionMachine.isResponsible(peer.id, in: peer.state) else { return nil }
+        // Background passes rely on estimates, so only a requested one finds all garbage in stacks.
+        if !world.isFaulty, !peer.state.allStacks.isEmpty, world.random(0...3) == 0 {
+            return .init()
+        }
+        defer { changes = ChangeSet() }
+        return .init(following: changes)
     }
 
     private func perform(_ action: CompactionMachine.Action) async throws -> CompactionMachine.Event
@@ -81,15 +93,29 @@ final class SimulatedCompactor: Adapter {
     private func measure(_ shards: [CID], _ layouts: [CompactionMachine.Layout]) async throws
         -> [CompactionMachine.Usage]
     {
+        layouts.forEach(walk)
         for layout in layouts {
-            let index = try await daemon.reader.loadIndex(of: layout.root, layout: layout.upload)
-            for (block, shard) in index { round.live[shard, default: []].insert(block) }
+            for (block, shard) in try await liveEntries(of: layout) {
+                round.live[shard, default: []].insert(block)
+            }
         }
         return shards.map {
             CompactionMachine.Usage(
                 liveByteCount: round.live[$0]?.byteCount ?? 0,
                 largestBlockByteCount: Block.fullByteCount)
         }
+    }
+
+    private func walk(_ layout: CompactionMachine.Layout) {
+        let stacks = layout.stacks.prefix(world.mistake == .compactionWalksOneStack ? 1 : .max)
+        for stack in stacks.compactMap(peer.state.holder) {
+            round.reachable.formUnion(world.blocks(ofRoot: stack.root))
+        }
+    }
+
+    private func liveEntries(of layout: CompactionMachine.Layout) async throws -> BlockIndex {
+        let index = try await daemon.reader.loadIndex(of: layout.root, layout: layout.upload)
+        return layout.stacks.isEmpty ? index : index.filter { round.reachable.contains($0.key) }
     }
 
     private func rewrite(_ shards: [CID], _ options: UploadOptions) async throws -> [CID] {
@@ -109,7 +135,8 @@ final class SimulatedCompactor: Adapter {
     }
 
     private func relocate(_ layout: CompactionMachine.Layout) async throws -> Set<CID> {
-        let old = try await daemon.reader.loadIndex(of: layout.root, layout: layout.upload)
+        walk(layout)
+        let old = try await liveEntries(of: layout)
         var new = old
         for (block, shard) in old where round.rewritten.contains(shard) {
             guard let target = round.carrier?.index[block] else {
@@ -128,7 +155,7 @@ final class SimulatedCompactor: Adapter {
         round.replacements.append(writer)
         try await writer.request(.open)
         try await writer.request(.reuse(shards))
-        try await daemon.publish(round.relocated, for: writer.upload)
+        if !shards.isEmpty { try await daemon.publish(round.relocated, for: writer.upload) }
         return LayoutSwitch(
             upload: writer.upload, clusterDAG: try ListNode.root(of: shards),
             shardCount: shards.count,

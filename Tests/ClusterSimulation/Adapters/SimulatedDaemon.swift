@@ -19,6 +19,7 @@ final class SimulatedDaemon {
     private(set) lazy var uploads = SimulatedUploads(self)
     private(set) lazy var maintenance = SimulatedMaintenance(self)
     private(set) lazy var compactor = SimulatedCompactor(self)
+    private(set) lazy var layers = SimulatedLayers(self)
     private var unreachableUntil: [PeerID: Int] = [:]
 
     init(on peer: SimulatedPeer) {
@@ -41,6 +42,7 @@ final class SimulatedDaemon {
             uploads.start()
             maintenance.start()
             compactor.start()
+            layers.start()
             whenReady()
         }
     }
@@ -48,6 +50,7 @@ final class SimulatedDaemon {
     func notify(_ changes: ChangeSet) {
         reconciler.notify(.changed(changes))
         compactor.notify(changes)
+        layers.notify(changes)
     }
 
     func unregister(_ upload: UploadID) {

@@ -30,23 +30,32 @@ final class SimulatedReader: Adapter {
         world.count(.read)
     }
 
-    /// Reads the stored index of a layout, or else derives it from the shards.
+    func loadIndex(ofLayer layer: UploadID) async throws -> BlockIndex {
+        guard let root = peer.state.layer(layer)?.root else {
+            throw Failure.rejected("the layer is gone")
+        }
+        return try await loadIndex(of: root, layout: layer)
+    }
+
+    /// Reads the stored index of a flat layout or a layer, or else derives it from the shards.
     func loadIndex(of root: CID, layout: UploadID) async throws -> BlockIndex {
         if let file = peer.state.indexFile(of: layout), let index = world.content.index(in: file),
             try await fetch(file)
         {
             return index
         }
-        let live = world.blocks(ofRoot: root)
         var index = BlockIndex()
         for shard in peer.state.shardCIDs(ofUpload: layout) {
-            let found = try await blocks(of: shard)
-            for block in found where live.contains(block) && index[block] == nil {
+            for block in try await blocks(of: shard) where index[block] == nil {
                 index[block] = shard
             }
         }
-        guard index.count == live.count else { throw Failure.rejected("the layout is gone") }
-        return index
+        guard peer.state.layer(layout) != nil else { throw Failure.rejected("the layout is gone") }
+        let isFlat = peer.state.holder(layout) != nil
+        let holders =
+            isFlat ? [] : peer.state.holders(ofLayer: layout).compactMap(peer.state.holder)
+        let live = Set(([root] + holders.map(\.root)).flatMap(world.blocks(ofRoot:)))
+        return index.filter { live.contains($0.key) }
     }
 
     func blocks(of shard: CID) async throws -> [Block] {

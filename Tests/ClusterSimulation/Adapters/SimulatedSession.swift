@@ -44,18 +44,27 @@ final class SimulatedSession: Adapter {
     func commit() async throws -> CID {
         try await writer.seal()
         let reused = plan.reusable.filter { blocks.contains($0.key) }
-        try await writer.request(
-            .reuse(Set(reused.values).sorted()))
+        let isStack = sharesLayers(keptByteCount: reused.keys.byteCount)
+        if !isStack { try await writer.request(.reuse(Set(reused.values).sorted())) }
         // Building the index can fail, for example without scratch space.
-        if peer.state.clusterVersion >= 2, !world.mishap(50) {
-            let index = writer.index.merging(reused) { new, _ in new }
+        if peer.state.clusterVersion >= 2, !writer.machine.shards.isEmpty, !world.mishap(50) {
+            let index = writer.index.merging(isStack ? [:] : reused) { new, _ in new }
             try await attempt { try await daemon.publish(index, for: writer.upload) }
         }
         var content = CommitMachine.Content(
             root: Content.cid(.dagPB, blocks.map(\.value)), contentByteCount: blocks.byteCount,
             storedByteCount: writer.storedByteCount)
         content.reusedByteCount = reused.keys.byteCount
+        if isStack { content.composition = Composition(sharesLayers: true) }
         try await writer.request(.commit(content))
         return content.root
+    }
+
+    private func sharesLayers(keptByteCount: Int) -> Bool {
+        let options = plan.commit.options
+        guard let base = options.base else { return false }
+        return peer.state.sharesLayers(of: base, with: options, keptByteCount: keptByteCount)
+            && peer.state.unusableShards(ofLayout: base).isEmpty
+            && peer.state.holder(base)?.policy == options.policy
     }
 }

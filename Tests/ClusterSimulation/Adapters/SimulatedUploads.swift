@@ -151,10 +151,11 @@ final class SimulatedUploads: Adapter {
             let shards = peer.state.shardCIDs(ofUpload: layout)
             let usable = peer.state.reusableShardNumbers(ofLayout: layout).map { shards[$0] }
             options.base = layout
-            if case .success(let index) = try await attempt({
-                try await daemon.reader.loadIndex(of: root, layout: layout)
-            }) {
-                reusable = index.filter { usable.contains($0.value) }
+            for layer in peer.state.layers(of: layout) {
+                try await attempt {
+                    let index = try await daemon.reader.loadIndex(ofLayer: layer)
+                    reusable.merge(index.filter { usable.contains($0.value) }) { old, _ in old }
+                }
             }
             world.provokeRemoval(ofRoot: root)
         }

@@ -134,10 +134,9 @@ final class SimulatedWriter: Adapter {
 extension SimulatedDaemon {
     /// Stores an index through its own upload and attaches it to a layout.
     func publish(_ index: BlockIndex, for layout: UploadID) async throws {
-        guard
-            let data = peer.state.savedPin(using: layout)?.record.options
-                ?? peer.state.upload(layout)?.options
-        else { throw Failure.refused(.unknownUpload(layout)) }
+        guard let data = peer.state.layer(layout) else {
+            throw Failure.refused(.unknownUpload(layout))
+        }
         let page = peer.world.content.page(of: index)
         var options = UploadOptions(
             name: "", policy: data.policy.forIndex, shardLimitByteCount: nil, coordinator: peer.id,
