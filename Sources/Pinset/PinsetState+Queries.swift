@@ -149,7 +149,10 @@ extension PinsetState {
         let hasUploads = endedUploads.first.map { oldest in
             (uploads[oldest]?.endedAt).map { $0 < end } ?? true
         }
-        return hasUploads == true || hasDropsToForget ? end : nil
+        let isDue =
+            hasUploads == true || hasDropsToForget
+            || endedUploads.contains(where: isOutdatedInternal)
+        return isDue ? end : nil
     }
 
     /// The shards of a visible root in order; `nil` when it is not pinned.

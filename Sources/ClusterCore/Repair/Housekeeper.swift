@@ -105,9 +105,14 @@ package struct Housekeeper: BackgroundWorker {
     private func forgetUploads(at time: LogTime) async throws {
         let now = time.millisecondsSinceEpoch
         let past = LogTime(millisecondsSinceEpoch: now - min(now, Self.uploadMemory))
-        let end = try await driver.read {
-            $0.endOfUploadsToForget(endedBefore: past, keeping: Self.rememberedUploadCount)
+        while true {
+            let end = try await driver.read {
+                $0.endOfUploadsToForget(endedBefore: past, keeping: Self.rememberedUploadCount)
+            }
+            guard let end,
+                case .forgotten(let count) = try await driver.perform(
+                    .forgetEndedUploads(endedBefore: end)), count >= PinsetState.forgetLimit
+            else { return }
         }
-        if let end { try await driver.perform(.forgetEndedUploads(endedBefore: end)) }
     }
 }

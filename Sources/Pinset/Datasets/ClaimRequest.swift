@@ -26,6 +26,8 @@ package struct ClaimRequest: Equatable, Sendable {
     package var draft: String?
     /// The upload's sources are the first writes of `draft`, which its commit removes.
     package var commitsDraft = false
+    /// The upload joins requests to a draft, and no client knows its ID.
+    package var isBatch = false
 
     package init() {}
 

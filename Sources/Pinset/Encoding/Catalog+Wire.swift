@@ -125,6 +125,7 @@ extension ClaimRequest: WireValue {
         fields.put("inheritsAllocations", flag: inheritsAllocations)
         fields.put("draft", optional: draft)
         fields.put("commitsDraft", flag: commitsDraft)
+        fields.put("isBatch", flag: isBatch)
         return fields.wire
     }
 
@@ -141,6 +142,7 @@ extension ClaimRequest: WireValue {
         inheritsAllocations = try fields.takeOptional("inheritsAllocations") ?? false
         draft = try fields.takeOptional("draft")
         commitsDraft = try fields.takeOptional("commitsDraft") ?? false
+        isBatch = try fields.takeOptional("isBatch") ?? false
         try fields.finish()
     }
 }

@@ -3,8 +3,11 @@ import ShardPlanner
 
 /// Uploads from open to commit.
 extension PinsetState {
-    /// The most ended uploads one housekeeping command forgets.
+    /// The most ended uploads, and the most internal ones, that one housekeeping command forgets.
     package static let forgetLimit = 10_000
+    /// How long an ended internal upload is remembered, in milliseconds. A busy draft ends hundreds
+    /// each second, which would otherwise displace the records that clients query.
+    private static let internalUploadMemory: UInt64 = 30_000
 
     mutating func openUpload(_ id: UploadID, _ options: UploadOptions) throws(Refusal) -> Outcome {
         guard uploads[id] == nil, !isInUse(id) else { throw .uploadExists(id) }
@@ -125,8 +128,23 @@ extension PinsetState {
             dirty.uploads.append(id)
         }
         endedUploads.removeFirst(forgotten.count)
+        let outdated = Set(endedUploads.filter(isOutdatedInternal).prefix(Self.forgetLimit))
+        for id in outdated.sorted() {
+            uploads[id] = nil
+            dirty.uploads.append(id)
+        }
+        endedUploads.removeAll(where: outdated.contains)
         forgetDrops()
-        return .forgotten(count: forgotten.count)
+        return .forgotten(count: forgotten.count + outdated.count)
+    }
+
+    func isOutdatedInternal(_ id: UploadID) -> Bool {
+        guard hasClaims, let upload = uploads[id], upload.isInternal, let end = upload.endedAt
+        else {
+            return false
+        }
+        let age = logTime.millisecondsSinceEpoch - min(logTime, end).millisecondsSinceEpoch
+        return age >= Self.internalUploadMemory
     }
 
     /// The record of an upload that may go on.

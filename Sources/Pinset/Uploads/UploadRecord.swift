@@ -176,8 +176,11 @@ package struct UploadRecord: Equatable, Sendable {
         case copied
     }
 
-    /// Index and compaction uploads appear in no listing or metric.
-    package var isInternal: Bool { options.purpose == .index || options.purpose == .compaction }
+    /// Indexes, compactions and the batches of drafts appear in no listing or metric.
+    package var isInternal: Bool {
+        options.purpose == .index || options.purpose == .compaction
+            || options.request?.isBatch == true
+    }
 
     /// `nil` while it is open, and for an internal upload.
     package var ending: Ending? {
