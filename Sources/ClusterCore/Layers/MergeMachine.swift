@@ -11,9 +11,7 @@ package struct MergeMachine: Sendable {
         package let rewrite: LayerRewrite
     }
 
-    /// Layers of one tier that make a merge, and the ratio between the sizes of two tiers.
-    private static let fanIn = 4
-    private static let layerLimit = 16
+    private static let tiers = SizeTiers(fanIn: 4, itemLimit: 16)
 
     private let coordinator: PeerID
     private let promptBlockLimit: Int
@@ -84,20 +82,7 @@ package struct MergeMachine: Sendable {
     }
 
     /// The newest group of layers to merge, given the sizes of all from oldest to newest.
-    ///
-    /// A group ends with the last layer of the highest tier, and the next group is found in the
-    /// rest. Tiers thus descend from group to group, and each group stays below `fanIn` layers.
-    static func group(ofSizes sizes: [Int]) -> Range<Int>? {
-        let tiers = sizes.map { size in
-            sequence(first: size) { $0 < fanIn ? nil : $0 / fanIn }.count { _ in true }
-        }
-        var (start, found) = (0, Range<Int>?.none)
-        while let highest = tiers[start...].max(), let last = tiers.lastIndex(of: highest) {
-            if last + 1 - start >= fanIn { found = start..<min(last + 1, start + layerLimit) }
-            start = last + 1
-        }
-        return found
-    }
+    static func group(ofSizes sizes: [Int]) -> Range<Int>? { tiers.groups(ofSizes: sizes).last }
 
     /// Merges of all adjacent layers that the same stacks list. They replace these layers
     /// everywhere, whereas any other merge stores an index besides those of the older versions.

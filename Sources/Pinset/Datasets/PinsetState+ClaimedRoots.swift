@@ -203,7 +203,7 @@ extension AllocationPolicy {
     }
 
     /// - Parameter policies: At least one.
-    static func combining(_ policies: [AllocationPolicy]) -> AllocationPolicy {
+    package static func combining(_ policies: [AllocationPolicy]) -> AllocationPolicy {
         policies.dropFirst().reduce(policies[0]) { $0.combined(with: $1) }
     }
 

@@ -1,0 +1,113 @@
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// Adjacent writes of a draft that should become one (RFC 0025).
+package struct DraftMerge: Equatable, Sendable {
+    private static let tiers = SizeTiers(fanIn: 8, itemLimit: 64)
+    /// A merge lists every block of a file again, so this many bytes cost as much as one change.
+    private static let byteCountPerChange = 256 << 10
+    /// What a change usually takes in a run and in the framing of a shard.
+    package static let changeByteCount = 256
+    private static let smallShardByteCount = 4 << 20
+    /// Milliseconds without a write after which an internal draft is merged whole.
+    private static let idleTime: UInt64 = 30_000
+    private static let smallDraftChangeCount = 4096
+
+    package let draft: DraftID
+    /// Oldest first.
+    package let writes: [DraftWrite]
+    /// Nothing lies beneath the writes, so their removals have no further effect.
+    package let dropsRemovals: Bool
+    private let isWholeDraft: Bool
+
+    private init(_ writes: ArraySlice<DraftWrite>, of draft: Draft) {
+        self.draft = draft.id
+        self.writes = Array(writes)
+        dropsRemovals = draft.isInternal && writes.startIndex == 0
+        isWholeDraft = writes.count == draft.writes.count
+    }
+
+    /// The merges that are due and can run concurrently, the cheapest first.
+    ///
+    /// - Parameter excluded: Writes that the caller is merging, or has failed to merge.
+    package static func due(
+        in drafts: [Draft], of state: PinsetState, at now: LogTime,
+        excluding excluded: Set<UploadID> = []
+    ) -> [DraftMerge] {
+        let candidates = drafts.filter { $0.writes.count >= tiers.fanIn || isIdle($0, at: now) }
+        guard !candidates.isEmpty else { return [] }
+        let busy = excluded.union(writesInUse(in: state))
+        let unreadable = Set(state.layersWithUnreadableShards)
+        let merges = candidates.flatMap { draft -> [DraftMerge] in
+            let segments = draft.writes.split {
+                busy.contains($0.id) || !unreadable.isDisjoint(with: $0.layers)
+            }
+            let isWhole = segments.first?.count == draft.writes.count && isIdle(draft, at: now)
+            let groups = isWhole ? [draft.writes.prefix(tiers.itemLimit)] : segments.flatMap(groups)
+            return groups.map { DraftMerge($0, of: draft) }
+        }
+        return merges.sorted { $0.weight < $1.weight }
+    }
+
+    /// The upload that writes the merged run.
+    package func options(coordinator: PeerID) -> UploadOptions {
+        var options = UploadOptions(
+            name: "", policy: .combining(writes.map(\.policy)),
+            shardLimitByteCount: shardLimitByteCount, coordinator: coordinator,
+            expectedByteCount: writes.reduce(0) {
+                $0 + min($1.byteCount, copiedShardByteCount) + $1.changeCount * Self.changeByteCount
+            })
+        options.purpose = .compaction
+        options.sources = writes.map(\.id)
+        return options
+    }
+
+    /// Live blocks are copied out of shards up to this size. Larger shards are listed again.
+    package var copiedShardByteCount: Int {
+        min(Self.smallShardByteCount, (shardLimitByteCount ?? .max) / 2)
+    }
+
+    /// The command that removes the draft instead, if the merge has left no change in it.
+    package func discard(ifEmpty changeCount: Int) -> Command? {
+        guard changeCount == 0, isWholeDraft, dropsRemovals else { return nil }
+        return .catalog(.discardDraft(draft, ifSequence: writes.last?.sequence))
+    }
+
+    /// Whether a command of a merge was refused because the draft no longer has its writes.
+    package static func isLostRace(_ refusal: Refusal) -> Bool {
+        if case .baseUnavailable = refusal { return true }
+        return refusal == .catalog(.draftChanged)
+    }
+
+    private var shardLimitByteCount: Int? { writes.last?.shardLimitByteCount }
+    private var weight: Int { writes.reduce(0) { $0 + Self.weight(of: $1) } }
+
+    private static func weight(of write: DraftWrite) -> Int {
+        max(1, write.changeCount + write.byteCount / byteCountPerChange)
+    }
+
+    private static func groups(in writes: ArraySlice<DraftWrite>) -> [ArraySlice<DraftWrite>] {
+        tiers.groups(ofSizes: writes.map(weight)).map {
+            writes.dropFirst($0.lowerBound).prefix($0.count)
+        }
+    }
+
+    /// An internal draft is never committed, so only a merge frees what was removed from it.
+    private static func isIdle(_ draft: Draft, at now: LogTime) -> Bool {
+        guard draft.isInternal, draft.writes.count > 1,
+            now.millisecondsSinceEpoch >= draft.updatedAt.millisecondsSinceEpoch + idleTime
+        else { return false }
+        let total = draft.writes.reduce(0) { $0 + $1.changeCount }
+        return total <= max(smallDraftChangeCount, 3 * (total - draft.writes[0].changeCount))
+    }
+
+    /// The sources of commits, and of merges whose peer is up.
+    private static func writesInUse(in state: PinsetState) -> [UploadID] {
+        state.allOpenUploads.map(\.options).filter { options in
+            options.request?.commitsDraft == true
+                || options.purpose == .compaction
+                    && state.peer(options.coordinator)?.status == .up
+        }.flatMap(\.sources)
+    }
+}
