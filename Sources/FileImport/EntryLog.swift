@@ -17,7 +17,10 @@ package final class EntryLog: BlockSink {
         self.report = report
     }
 
-    package func put(_ cid: CID, _ block: BlockBytes) {}
+    package func put(_ cid: CID, _ block: BlockBytes) {
+        // A block with a separate frame is a file's leaf.
+        if cid.codec == .dagPB, block.prefix.isEmpty { cache?.nodeDone(cid) }
+    }
 
     package func entryDone(_ entry: ImportedEntry) throws {
         cache?.entryDone(entry)

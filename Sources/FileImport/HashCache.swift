@@ -12,6 +12,7 @@ import Synchronization
 package struct HashCache: Sendable {
     static let headerByteCount = 256
     static let frameHeadByteCount = 36
+    private static let frameByteLimit = 1 << 20
     private static let formatVersion = 1
     private static let lifetimeSeconds: Int64 = 180 * 86_400
     private static let hasPruned = Atomic(false)
@@ -37,6 +38,7 @@ package struct HashCache: Sendable {
     }
 
     var path: String { directory + "/files" }
+    var nodesPath: String { directory + "/nodes" }
 
     /// Keys sort bytewise in the order of the walk.
     func key(of path: ImportPath) -> [UInt8] {
@@ -55,6 +57,16 @@ package struct HashCache: Sendable {
     func frameHead(_ payload: [UInt8]) throws -> [UInt8] {
         let length = withUnsafeBytes(of: UInt32(payload.count).bigEndian) { Array($0) }
         return try length + Self.digest(identity + payload)
+    }
+
+    /// The verified payload of a frame.
+    func readFrame(of file: FileDescriptor, at offset: Int) throws -> [UInt8] {
+        let head = try file.readAll(count: Self.frameHeadByteCount, at: offset)
+        let byteCount = head.prefix(4).reduce(0) { $0 << 8 | Int($1) }
+        guard byteCount <= Self.frameByteLimit else { throw ByteCursorError() }
+        let payload = try file.readAll(count: byteCount, at: offset + head.count)
+        guard try frameHead(payload) == head else { throw ByteCursorError() }
+        return payload
     }
 
     /// Removes the caches that have not been written for half a year, once per process.

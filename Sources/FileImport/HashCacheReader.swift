@@ -13,8 +13,6 @@ package struct HashCacheReader {
         package func matches(_ current: FileStamp?) -> Bool { current?.bytes == stamp }
     }
 
-    private static let frameByteLimit = 1 << 20
-
     private let cache: HashCache
     private var file: FileDescriptor?
     private var offset = 0
@@ -45,6 +43,9 @@ package struct HashCacheReader {
         return nil
     }
 
+    /// The next record, for a caller that reads them all.
+    package mutating func next() -> Record? { peek().map { _ in records.removeFirst() } }
+
     private mutating func peek() -> Record? {
         guard records.isEmpty, file != nil else { return records.first }
         do {
@@ -58,12 +59,8 @@ package struct HashCacheReader {
 
     private mutating func readFrame() throws -> [UInt8] {
         guard let file else { return [] }
-        let head = try file.readAll(count: HashCache.frameHeadByteCount, at: offset)
-        let byteCount = head.prefix(4).reduce(0) { $0 << 8 | Int($1) }
-        guard byteCount <= Self.frameByteLimit else { throw ByteCursorError() }
-        let payload = try file.readAll(count: byteCount, at: offset + head.count)
-        guard try cache.frameHead(payload) == head else { throw ByteCursorError() }
-        offset += head.count + byteCount
+        let payload = try cache.readFrame(of: file, at: offset)
+        offset += HashCache.frameHeadByteCount + payload.count
         return payload
     }
 

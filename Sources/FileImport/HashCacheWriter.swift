@@ -7,14 +7,10 @@ import PosixIO
 ///
 /// Nothing is fsynced: the checksums reveal a torn file.
 package final class HashCacheWriter {
-    private static let frameByteCount = 64 << 10
-
     private let cache: HashCache
     private var lock: DirectoryLock?
-    private var file: FileDescriptor?
+    private var outputs: (files: FrameWriter, nodes: FrameWriter)?
     private var failure: (any Error)?
-    private var offset = HashCache.headerByteCount
-    private var payload: [UInt8] = []
     /// Files that the pipeline has received and not finished.
     private var pending: ArraySlice<(key: [UInt8], stamp: FileStamp?)> = []
 
@@ -23,9 +19,10 @@ package final class HashCacheWriter {
         do {
             try FileSystem.makeDirectory(cache.directory, permissions: 0o700, isDurable: false)
             lock = try DirectoryLock(cache.directory)
-            let path = cache.path + FileSystem.unfinishedSuffix
-            try FileSystem.removeFile(path)
-            file = try FileDescriptor(path, for: .create, permissions: 0o600)
+            outputs = (
+                try FrameWriter(cache, path: cache.path),
+                try FrameWriter(cache, path: cache.nodesPath)
+            )
         } catch DirectoryLockError.held {
             // A concurrent import of the same source writes the cache.
         } catch {
@@ -35,44 +32,79 @@ package final class HashCacheWriter {
 
     /// Announces a file before it enters the pipeline.
     package func expect(_ path: ImportPath, _ stamp: FileStamp?) {
-        if file != nil { pending.append((cache.key(of: path), stamp)) }
+        if outputs != nil { pending.append((cache.key(of: path), stamp)) }
     }
 
     func entryDone(_ entry: ImportedEntry) {
-        guard entry.kind == .file, let file, let (key, stamp) = pending.popFirst() else { return }
-        payload.appendRun(key)
-        payload.appendRun(stamp?.bytes ?? [])
-        payload.append(entry.cid)
-        payload.appendNumber(entry.cumulativeByteCount)
-        payload.appendNumber(entry.fileByteCount)
-        guard payload.count >= Self.frameByteCount else { return }
-        do {
-            try flush(to: file)
-        } catch {
-            (self.file, failure) = (nil, error)
-        }
+        guard entry.kind == .file, let files = outputs?.files, let (key, stamp) = pending.popFirst()
+        else { return }
+        files.payload.appendRun(key)
+        files.payload.appendRun(stamp?.bytes ?? [])
+        files.payload.append(entry.cid)
+        files.payload.appendNumber(entry.cumulativeByteCount)
+        files.payload.appendNumber(entry.fileByteCount)
+        flushIfFull(files)
+    }
+
+    func nodeDone(_ cid: CID) {
+        guard let nodes = outputs?.nodes else { return }
+        nodes.payload += cid.multihashKey32.bytes
+        flushIfFull(nodes)
     }
 
     /// Replaces the previous cache.
     package func commit(root: CID, warn: (String) -> Void) {
-        defer { (file, lock, failure) = (nil, nil, nil) }
+        defer { (outputs, lock, failure) = (nil, nil, nil) }
         do {
             if let failure { throw failure }
-            guard let file else { return }
-            if !payload.isEmpty { try flush(to: file) }
-            try flush(to: file)
-            try file.writeAll(cache.frameHead(root.bytes) + root.bytes, at: 0)
-            try FileSystem.rename(file.path, to: cache.path)
+            guard let outputs else { return }
+            try outputs.nodes.commit(root: root)
+            try outputs.files.commit(root: root)
             try cache.pruneOthers()
         } catch {
             warn("cannot update the hash cache, so the next version may read every file: \(error)")
         }
     }
 
-    private func flush(to file: FileDescriptor) throws {
+    private func flushIfFull(_ output: FrameWriter) {
+        guard output.payload.count >= FrameWriter.frameByteCount else { return }
+        do {
+            try output.flush()
+        } catch {
+            (outputs, failure) = (nil, error)
+        }
+    }
+}
+
+/// Writes one file of a `HashCache`.
+private final class FrameWriter {
+    static let frameByteCount = 64 << 10
+
+    private let cache: HashCache
+    private let path: String
+    private let file: FileDescriptor
+    private var offset = HashCache.headerByteCount
+    var payload: [UInt8] = []
+
+    init(_ cache: HashCache, path: String) throws {
+        self.cache = cache
+        self.path = path
+        try FileSystem.removeFile(path + FileSystem.unfinishedSuffix)
+        file = try FileDescriptor(
+            path + FileSystem.unfinishedSuffix, for: .create, permissions: 0o600)
+    }
+
+    func flush() throws {
         let frame = try cache.frameHead(payload) + payload
         try file.writeAll(frame, at: offset)
         offset += frame.count
         payload.removeAll(keepingCapacity: true)
+    }
+
+    func commit(root: CID) throws {
+        if !payload.isEmpty { try flush() }
+        try flush()
+        try file.writeAll(cache.frameHead(root.bytes) + root.bytes, at: 0)
+        try FileSystem.rename(file.path, to: path)
     }
 }

@@ -42,6 +42,9 @@ extension CARImport {
     /// Whether any link or root has no block, reachable or not.
     package var mayMissBlocks: Bool { awaitedCount > 0 }
 
+    /// Whether an added block has not been reached by the search so far.
+    package var hasUnreachedBlocks: Bool { search.reachedCount < blockCount }
+
     package func isRoot(_ cid: CID) -> Bool { rootIndices[keys.key(of: cid.asV1)] != nil }
 
     /// Extends the search to the links of a missing block.

@@ -122,13 +122,35 @@ final class ArchiveImport {
 
     /// Takes each block that the root reaches, and the CAR omits, from the base.
     private func completeFromBase() async throws {
-        while let missing = try completeness?.nextMissingBlock() {
-            let needsBytes = completeness?.isRoot(missing) == true
-            guard let bytes = try await sink.reuse(missing, needsBytes: needsBytes) else {
-                continue
+        if declaredRoots.subtracting([Self.placeholder]).count == 1,
+            let omitted = try await sink.makeOmittedBlocks()
+        {
+            while let missing = try completeness?.nextMissingBlock() {
+                // The response describes the root, which needs its bytes.
+                try await completeness?.isRoot(missing) == true
+                    ? take(missing) : omitted.add(missing)
             }
-            try bytes.withUnsafeBytes { try completeness?.descend(into: missing, $0) }
+            try await sink.prove(omitted)
+            try await omitted.forEach(proven: false, take)
+            try await takeMissingBlocks()
+            if completeness?.hasUnreachedBlocks == false, try await sink.shareLayers(with: omitted)
+            {
+                return
+            }
+            // A flat layout lists every block.
+            try await omitted.forEach(proven: true, take)
         }
+        try await takeMissingBlocks()
+    }
+
+    private func takeMissingBlocks() async throws {
+        while let missing = try completeness?.nextMissingBlock() { try await take(missing) }
+    }
+
+    private func take(_ missing: CID) async throws {
+        let needsBytes = completeness?.isRoot(missing) == true
+        guard let bytes = try await sink.reuse(missing, needsBytes: needsBytes) else { return }
+        try bytes.withUnsafeBytes { try completeness?.descend(into: missing, $0) }
     }
 
     /// Copies each block that a root reaches, and the CAR omits, from wherever the cluster has it.

@@ -13,8 +13,22 @@ struct BaseSelection: Codable, Equatable, Sendable {
     let layout: String
     /// Numbers of the layout's shards that were unavailable or corrupt.
     var excludedShards: [Int]
-    /// Whether everything below a reusable block is reusable too.
+    /// Whether every block that the root reaches is reusable, and the layout has no others from a
+    /// CAR.
     var isComplete: Bool
+    /// The base is a stack whose other blocks the caller may not see.
+    var isReachableOnly: Bool?
+}
+
+/// What a selection refers to in the state.
+struct BaseSource: Sendable {
+    let root: CID
+    let layout: UploadID
+    /// Empty if no shard is reusable.
+    var layers: [IndexedLayer]
+    var excluded: Set<CID> = []
+
+    var isFlat: Bool { layers.map(\.id) == [layout] }
 }
 
 /// How a request names its base.
@@ -36,55 +50,130 @@ package struct BaseCatalog: Sendable {
         return BaseDocument(root: selection.root, complete: selection.isComplete)
     }
 
-    /// Loads a base's index. If it is unreadable nothing is reused, so that adding again heals.
+    /// Opens a base for lookups. If its index is unreadable nothing is reused, so that adding again
+    /// heals.
     package func open(_ name: BaseName, token: TokenRecord?) async throws -> UploadBase {
+        try await withSelection(name, token: token) { try await load($0) }
+    }
+
+    /// Lists a base's blocks, which takes time in proportion to their number.
+    package func list(_ name: BaseName, token: TokenRecord?) async throws -> (
+        base: BaseDocument, keys: ReusableKeys
+    ) {
+        try await withSelection(name, token: token) { selection in
+            (
+                BaseDocument(root: selection.root, complete: selection.isComplete),
+                try await keys(of: selection)
+            )
+        }
+    }
+
+    /// - Parameter upload: An open upload with this base, whose layers outlive a merge.
+    func load(_ selection: BaseSelection, heldBy upload: UploadID? = nil) async throws -> UploadBase
+    {
+        let source = try await source(of: selection, heldBy: upload)
+        return UploadBase(
+            selection, source, index: try await index(of: source, selection), driver: peer.driver,
+            reader: reader)
+    }
+
+    /// The dead nodes of a stack are left out, because the blocks below them may be gone.
+    func keys(of selection: BaseSelection, heldBy upload: UploadID? = nil) async throws
+        -> ReusableKeys
+    {
+        let source = try await source(of: selection, heldBy: upload)
+        guard !source.layers.isEmpty else { return try ReusableKeys(nil, excluding: []) }
+        let index =
+            source.isFlat
+            ? try await reader.indexes.load(root: source.root, layout: source.layout)
+            : try await reader.indexes.load(reachableFrom: source.root, layers: source.layers)
+        return try await peer.storage.workers.run {
+            try ReusableKeys(index, excluding: source.excluded)
+        }
+    }
+
+    private func index(of source: BaseSource, _ selection: BaseSelection) async throws
+        -> IndexHandle?
+    {
+        guard !source.layers.isEmpty else { return nil }
+        if selection.isReachableOnly == true {
+            return reader.indexes.open(
+                try await reader.indexes.load(reachableFrom: source.root, layers: source.layers),
+                of: IndexedLayer(id: source.layout, root: source.root))
+        }
+        let index = try await peer.driver.read { [reader] in
+            reader.indexes.openForReuse(source.root, layers: source.layers, in: $0)
+        }
+        // With a lost shard, a corrupt page that appears during the upload could not be replaced.
+        try await source.excluded.isEmpty ? index.probe() : index.download()
+        return index
+    }
+
+    private func source(of selection: BaseSelection, heldBy upload: UploadID?) async throws
+        -> BaseSource
+    {
+        guard let layout = UploadID(selection.layout) else { throw BaseError.changed }
+        let root = try CID(selection.root)
+        return try await peer.driver.read { state in
+            let held = upload.flatMap { state.upload($0)?.baseLayers } ?? []
+            let ids = held.isEmpty ? state.layers(of: layout) : held
+            let layers =
+                ids == [layout] ? [IndexedLayer(id: layout, root: root)] : state.indexedLayers(ids)
+            var source = BaseSource(root: root, layout: layout, layers: layers)
+            guard !selection.excludedShards.isEmpty else { return source }
+            var seen: Set<CID> = []
+            let shards = ids.flatMap { state.shardCIDs(ofUpload: $0) }.filter {
+                seen.insert($0).inserted
+            }
+            source.excluded = Set(
+                selection.excludedShards.filter(shards.indices.contains).map { shards[$0] })
+            if source.excluded.count == shards.count { source.layers = [] }
+            return source
+        }
+    }
+
+    /// Starts over if the base's layers were replaced meanwhile.
+    private func withSelection<Value>(
+        _ name: BaseName, token: TokenRecord?, _ body: (BaseSelection) async throws -> Value
+    ) async throws -> Value {
         let found = try await select(name, token: token)
         do {
-            return try await load(found.selection)
+            return try await body(found.selection)
         } catch {
             try Task.checkCancellation()
-            let current = try await select(name, token: token)
-            if current.selection.layout != found.selection.layout {
-                return try await open(name, token: token)
+            if try await select(name, token: token).layout.hasOtherLayers(than: found.layout) {
+                return try await withSelection(name, token: token, body)
             }
             peer.log.warning(
                 "cannot read the index of a base; none of its blocks are reused",
                 metadata: ["root": "\(found.selection.root)", "error": "\(error)"])
             var empty = found.selection
-            empty.excludedShards = Array(0..<found.shardCount)
+            empty.excludedShards = Array(0..<found.layout.shardCount)
             empty.isComplete = false
-            return try await load(empty)
+            return try await body(empty)
         }
-    }
-
-    func load(_ selection: BaseSelection) async throws -> UploadBase {
-        guard let layout = UploadID(selection.layout) else { throw BaseError.changed }
-        let excluded = Set(selection.excludedShards)
-        let shards = try await peer.driver.read { $0.shardCIDs(ofUpload: layout) }
-        let reusable = shards.indices.filter { !excluded.contains($0) }.map { shards[$0] }
-        var index: IndexReader?
-        if !reusable.isEmpty {
-            index = try await reader.indexes.load(root: CID(selection.root), layout: layout)
-        }
-        return try UploadBase(
-            selection, layout: layout, reusable: reusable, index: index, reader: reader.shards)
     }
 
     private func select(
         _ name: BaseName, token: TokenRecord?
-    ) async throws -> (selection: BaseSelection, shardCount: Int) {
+    ) async throws -> (selection: BaseSelection, layout: ShardLayout) {
         try await peer.versions.require(version: 2, for: "uploading with a base")
         return try await peer.driver.read { state in
             let pin = try Self.resolve(name, token: token, in: state)
             // The blocks that the root does not link to may have come with another dataset's CAR.
             let isHidden = token?.isRestricted == true && !pin.layout.hasOnlyReachableBlocks
-            let reusable = isHidden ? [] : Set(state.reusableShardNumbers(ofLayout: pin.upload))
-            let excluded = (0..<pin.shardCount).filter { !reusable.contains($0) }
-            let selection = BaseSelection(
+            let excluded =
+                isHidden ? Array(0..<pin.shardCount) : state.unusableShardNumbers(of: pin)
+            var selection = BaseSelection(
                 root: pin.root.description, layout: pin.upload.description,
                 excludedShards: excluded,
                 isComplete: excluded.isEmpty && pin.layout.hasOnlyReachableBlocks)
-            return (selection, pin.shardCount)
+            if let token, !pin.layout.layers.isEmpty,
+                !state.maySeeIndexedBlocks(of: pin.layout, with: token)
+            {
+                selection.isReachableOnly = true
+            }
+            return (selection, pin.layout)
         }
     }
 
@@ -129,10 +218,24 @@ package struct BaseCatalog: Sendable {
     }
 }
 
+extension ShardLayout {
+    fileprivate func hasOtherLayers(than other: ShardLayout) -> Bool {
+        upload != other.upload || layers != other.layers
+    }
+}
+
 extension PinsetState {
+    fileprivate func unusableShardNumbers(of pin: RootRecord) -> [Int] {
+        let unusable = unusableShards(ofLayout: pin.upload)
+        guard !unusable.isEmpty else { return [] }
+        let shards = shardCIDs(ofUpload: pin.upload)
+        return shards.indices.filter { unusable.contains(shards[$0]) }
+    }
+
     /// The newest version that has a reusable shard, or else the newest one.
     fileprivate func newestReusableVersion(named name: String, owner: String?) -> RootRecord? {
-        let isReusable = { (pin: RootRecord) in !reusableShardNumbers(ofLayout: pin.upload).isEmpty
+        let isReusable = { (pin: RootRecord) in
+            unusableShards(ofLayout: pin.upload).count < pin.shardCount
         }
         // The usual case must not cost time for each version.
         if let id = dataset(named: name, owner: owner)?.id,

@@ -15,7 +15,6 @@ import ShardReading
 /// Their uploads have no journal. A restart aborts them, and the resumed upload opens new ones.
 struct SiblingPins {
     let plan: CommitMachine.Plan
-    let shards: [CID]
     let index: IndexReader
     let peer: CommitEnvironment
     let reader: BlockReader
@@ -27,8 +26,10 @@ struct SiblingPins {
         let selection = BaseSelection(
             root: root.description, layout: plan.upload.description, excludedShards: [],
             isComplete: true)
-        let base = try UploadBase(
-            selection, layout: plan.upload, reusable: shards, index: index, reader: reader.shards)
+        let layer = IndexedLayer(id: plan.upload, root: root)
+        let base = UploadBase(
+            selection, BaseSource(root: root, layout: plan.upload, layers: [layer]),
+            index: reader.indexes.open(index, of: layer), driver: peer.driver, reader: reader)
         let session = UploadSession(
             siblingPlan(), in: peer, reader: reader, base: base, isIndexed: true,
             totals: AddParameters().totals, log: log)

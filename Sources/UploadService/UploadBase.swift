@@ -1,123 +1,134 @@
+import ClusterCore
 import DatasetIndex
 import Importer
 import Multiformats
 import NIOCore
+import PeerRuntime
+import Pinset
 import ShardPlanner
 import ShardReading
 
 /// The reusable blocks of an earlier version, and the use that one upload makes of them.
 package final class UploadBase {
-    struct Block {
-        let cid: CID
-        let shard: CID
-        let entry: IndexEntry
-
-        /// The skeleton is conclusive only for a block that the base also stored as dag-pb.
-        var mayHaveLinks: Bool {
-            cid.codec == .dagPB && entry.codec == .dagPB
-                ? entry.hasNode : DAGLinks.canHold(cid.codec)
-        }
-    }
-
     let selection: BaseSelection
     let layout: UploadID
-    /// In the order of the layout.
-    private let reusable: [CID]
-    private let index: IndexReader?
-    /// The index's shard table, with `nil` for shards that are not reusable.
-    private let table: [CID?]
-    private var isUsed: [Bool]
-    private let reader: ShardReader
-    private let verifier = BlockVerifier()
+    private let root: CID
+    private let excluded: Set<CID>
+    private let driver: any ReplicatedState
+    private let reader: BlockReader
+    private var layers: [UploadID]
+    /// `nil` if nothing is reusable.
+    private var index: IndexHandle?
+    private var used: Set<CID> = []
     private(set) var reusedByteCount = 0
     /// Covers the sequence of reused blocks. A replay that reused others would misread its shards.
     private(set) var checksum: UInt64 = 0
 
     init(
-        _ selection: BaseSelection, layout: UploadID, reusable: [CID], index: IndexReader?,
-        reader: ShardReader
-    ) throws {
+        _ selection: BaseSelection, _ source: BaseSource, index: IndexHandle?,
+        driver: any ReplicatedState, reader: BlockReader
+    ) {
         self.selection = selection
-        self.layout = layout
-        self.reusable = reusable
+        (root, layout, excluded) = (source.root, source.layout, source.excluded)
+        layers = source.layers.map(\.id)
         self.index = index
+        self.driver = driver
         self.reader = reader
-        let allowed = Set(reusable)
-        let shards = try index?.shards() ?? []
-        table = shards.map { allowed.contains($0) ? $0 : nil }
-        isUsed = Array(repeating: false, count: shards.count)
     }
 
-    package var root: String { selection.root }
-    package var isComplete: Bool { selection.isComplete }
-    package var keys: ReusableKeys { ReusableKeys(index: index, table: table) }
-
-    /// The shards that hold a reused block, in the order of the base.
-    var usedShards: [CID] {
-        let used = Set(zip(table, isUsed).compactMap { shard, isUsed in isUsed ? shard : nil })
-        return reusable.filter { used.contains($0) }
+    /// Switches to the layers that an upload holds, which a merge may have changed before it opened.
+    func follow(_ upload: UploadID) async throws {
+        guard index != nil, selection.isReachableOnly != true else { return }
+        let changed = try await driver.read {
+            [layers, root, reader] state -> ([UploadID], IndexHandle)? in
+            guard let held = state.upload(upload)?.baseLayers, !held.isEmpty, held != layers
+            else { return nil }
+            return (
+                held,
+                reader.indexes.openForReuse(root, layers: state.indexedLayers(held), in: state)
+            )
+        }
+        if let changed { (layers, index) = changed }
     }
 
-    /// Whether `take` would succeed.
-    func contains(_ cid: CID) throws -> Bool {
-        try index?.entries(for: cid.multihashKey32).contains { table[$0.extent.shard] != nil }
-            ?? false
+    // MARK: Blocks
+
+    /// Whether `take` would succeed for each block.
+    package func contains(_ cids: [CID]) async throws -> [Bool] {
+        try await locate(cids).map { $0 != nil }
     }
 
     /// Reuses the block with this multihash, if a reusable shard holds it.
-    func take(_ cid: CID) throws -> Block? {
-        for entry in try index?.entries(for: cid.multihashKey32) ?? [] {
-            guard let shard = table[entry.extent.shard] else { continue }
-            isUsed[entry.extent.shard] = true
-            reusedByteCount += entry.extent.byteCount
-            checksum = checksum &* 31 &+ entry.key.word0
-            return Block(cid: cid, shard: shard, entry: entry)
-        }
-        return nil
+    func take(_ cid: CID) async throws -> IndexedBlock? {
+        guard let block = try await locate([cid])[0] else { return nil }
+        used.insert(block.location.shard)
+        reusedByteCount += block.location.byteCount
+        checksum = checksum &* 31 &+ block.entry.key.word0
+        return block
     }
 
     /// The verified bytes of a block, from the skeleton if possible.
-    func bytes(of block: Block) async throws -> [UInt8] {
-        if let node = try index?.node(of: block.entry),
-            try node.withUnsafeBytes({ try verifier.verify(block.cid, $0) })
-        {
-            return node
+    func bytes(of block: IndexedBlock) async throws -> [UInt8] {
+        if block.entry.hasNode, let index {
+            return Array(try await index.nodes([block])[0].readableBytesView)
         }
-        let extent = block.entry.extent
-        let location = LocatedBlock(
-            cid: block.cid, shard: block.shard, offset: extent.offset, byteCount: extent.byteCount)
-        return Array(try await reader.blocks([location])[0].readableBytesView)
-    }
-}
-
-/// The multihash keys of a base's reusable blocks in ascending order, 32 bytes each. Calls block.
-package struct ReusableKeys: Sendable {
-    private static let keyByteCount = 32
-    private static let batchEntryCount = 8192
-
-    let index: IndexReader?
-    let table: [CID?]
-
-    package var batchCount: Int {
-        ((index?.entryCount ?? 0) + Self.batchEntryCount - 1) / Self.batchEntryCount
+        return Array(try await reader.shards.blocks([block.location])[0].readableBytesView)
     }
 
-    package func byteCount() throws -> Int {
-        guard table.contains(nil) else { return (index?.entryCount ?? 0) * Self.keyByteCount }
-        return try (0..<batchCount).reduce(0) { try $0 + batch($1).readableBytes }
+    /// The shards that hold a reused block, in the order of the base's layers.
+    ///
+    /// - Parameter upload: Holds those layers.
+    func usedShards(by upload: UploadID) async throws -> [CID] {
+        guard !used.isEmpty else { return [] }
+        return try await driver.read { [used, layers] state in
+            var unlisted = used
+            let held = state.upload(upload)?.baseLayers ?? layers
+            let listed = held.flatMap { state.shardCIDs(ofUpload: $0) }.filter {
+                unlisted.remove($0) != nil
+            }
+            // The state refuses a shard that the upload does not hold.
+            return listed + unlisted.sorted()
+        }
     }
 
-    package func batch(_ number: Int) throws -> ByteBuffer {
-        guard let index else { return ByteBuffer() }
-        let start = number * Self.batchEntryCount
-        let entries = try index.entries(start..<min(start + Self.batchEntryCount, index.entryCount))
-        var buffer = ByteBufferAllocator().buffer(capacity: entries.count * Self.keyByteCount)
-        for entry in entries where table[entry.extent.shard] != nil {
-            buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: Self.keyByteCount) { space in
-                entry.key.write(to: space)
-                return Self.keyByteCount
+    private func locate(_ cids: [CID]) async throws -> [IndexedBlock?] {
+        try await index?.locate(cids, excluding: excluded) ?? cids.map { _ in nil }
+    }
+
+    // MARK: Layers
+
+    /// Whether a version that keeps so much of the base is a stack on its layers.
+    ///
+    /// An add stays flat where that heals the base or waits for its redundancy.
+    func sharesLayers(with options: UploadOptions, keptByteCount: Int) async throws -> Bool {
+        guard selection.isComplete, selection.isReachableOnly != true else { return false }
+        return try await driver.read { [layout] state in
+            state.sharesLayers(of: layout, with: options, keptByteCount: keptByteCount)
+                && state.layers(of: layout).count < PinsetState.stackLayerLimit
+                && state.holder(layout)?.policy == options.policy
+                && state.unusableShards(ofLayout: layout).isEmpty
+                && state.shardCountBelowRedundancy(of: layout) == 0
+        }
+    }
+
+    /// Marks the omitted blocks that the base's root reaches, whose subtrees are therefore complete.
+    ///
+    /// An index alone proves nothing: a layer can list a dead node whose children are gone.
+    func prove(_ omitted: OmittedBlocks) async throws {
+        guard let index else { return }
+        let byteCount = try await driver.read { [layout] in $0.liveByteCount(ofLayout: layout) }
+        try omitted.reach(DagPBLink(cid: root, name: [], tsize: UInt64(clamping: byteCount ?? 0)))
+        while case let cids = try omitted.nextToVisit(limit: 64), !cids.isEmpty {
+            let found = try await locate(cids).compactMap { $0 }.filter(\.entry.hasNode)
+            var rest = found[...]
+            while !rest.isEmpty {
+                let batch = rest.prefix(reaching: 2 << 20) { $0.location.byteCount }
+                rest = rest.dropFirst(batch.count)
+                for bytes in try await index.nodes(Array(batch)) {
+                    let node = try bytes.withUnsafeReadableBytes { try DagPBNode(decoding: $0) }
+                    for link in node.links { try omitted.reach(link) }
+                }
             }
         }
-        return buffer
     }
 }

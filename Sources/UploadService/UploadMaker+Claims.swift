@@ -114,9 +114,7 @@ extension PinCaller {
 extension PinsetState {
     /// Whether a claim on a root is as durable immediately as an upload with these options would be.
     func isDurable(_ root: RootRecord, for policy: AllocationPolicy) -> Bool {
-        guard reusableShardNumbers(ofLayout: root.upload).count == root.shardCount else {
-            return false
-        }
+        guard unusableShards(ofLayout: root.upload).isEmpty else { return false }
         let allowed = policy.userAllocations.isEmpty ? members.count : policy.userAllocations.count
         let required = policy.redundancy.isEverywhere ? allowed : policy.redundancy.requiredStrength
         let offline = downPeers

@@ -219,7 +219,7 @@ extension UploadMaker {
             throw UploadServiceError.notFound(id)
         }
         var base: UploadBase?
-        if let selection = opening.base { base = try await bases.load(selection) }
+        if let selection = opening.base { base = try await bases.load(selection, heldBy: id) }
         let token = try await owners.token(
             author: opening.author, owner: options.owner, name: options.name)
         let session = makeSession(

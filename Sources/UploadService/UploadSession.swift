@@ -25,15 +25,23 @@ final class UploadSession: BlockSink {
     private var storedBlocks: DatasetReader?
     private let base: UploadBase?
     private let index: IndexRecorder?
+    /// Lists only the new blocks, in case the version becomes a stack.
+    private let layerIndex: IndexRecorder?
+    /// Set once the version is known to be a stack: the bytes of the subtrees that it omits whole.
+    private var provenByteCount: Int?
     private let totals: AddParameters.Totals
     private let log: Logger
     private let seen: SpillTable
     private let keys: CIDKeys
     private var fileCount = 0
+    /// The shards of the base that a sealed flat layout lists.
+    private var borrowedShards: [CID] = []
     /// Whether the client may use any block in the cluster, not only those of its base.
     var mayReadStoredBlocks = false
     /// The additional roots of a CAR become plain pins.
     var mayCreatePlainPins = true
+    /// Otherwise the layout is flat whatever its base.
+    var mayShareLayers = true
     /// Receives each finished entry, with the peers of the newest shard.
     var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
 
@@ -49,6 +57,7 @@ final class UploadSession: BlockSink {
         peer = environment
         writer = ShardedWriter(plan, in: environment, log: log)
         index = isIndexed ? IndexRecorder(storage: environment.storage) : nil
+        layerIndex = isIndexed && base != nil ? IndexRecorder(storage: environment.storage) : nil
         // A client must not be able to predict the layout of the table.
         let seed = UInt64.random(in: 0...UInt64.max)
         keys = CIDKeys(seed: seed)
@@ -65,7 +74,15 @@ final class UploadSession: BlockSink {
         writer.plan.quotaByteCount == nil ? nil : writer.plan.options.owner
     }
 
-    func open() async throws { try await writer.open() }
+    func open() async throws {
+        try await writer.open()
+        do {
+            try await base?.follow(id)
+        } catch {
+            await writer.abort(reason: "\(error)")
+            throw error
+        }
+    }
 
     func checkQuota(adding pending: Charge) async throws {
         try await writer.checkQuota(adding: pending)
@@ -77,7 +94,7 @@ final class UploadSession: BlockSink {
         guard try isNew(cid) else { return }
         // A block with a separate frame is a file's leaf.
         let bytes = block.prefix.isEmpty ? block.payload : nil
-        if let reused = try takeFromBase(cid) { return record(cid, at: reused, bytes: bytes) }
+        if let reused = try await takeFromBase(cid) { return record(cid, at: reused, bytes: bytes) }
         let extent = try await writer.append(cid, block.prefix, block.payload, block.suffix)
         record(cid, at: (.new(extent.shard), extent), bytes: bytes)
     }
@@ -96,9 +113,11 @@ final class UploadSession: BlockSink {
     ///
     /// - Returns: The block's bytes if they are needed or may contain links.
     func reuse(_ cid: CID, needsBytes: Bool) async throws -> [UInt8]? {
-        guard let base, let block = try base.take(cid) else { throw BaseError.blockMissing(cid) }
-        let location: Location = (.existing(block.shard), block.entry.extent)
-        guard needsBytes || block.mayHaveLinks else {
+        guard let base, let block = try await base.take(cid) else {
+            throw BaseError.blockMissing(cid)
+        }
+        let location: Location = (.existing(block.location.shard), block.entry.extent)
+        guard needsBytes || !block.isLeaf else {
             record(cid, at: location, bytes: nil)
             return nil
         }
@@ -123,6 +142,27 @@ final class UploadSession: BlockSink {
         }
     }
 
+    /// `nil` if the version cannot be a stack, so that a proof would save nothing.
+    func makeOmittedBlocks() async throws -> OmittedBlocks? {
+        try await sharesLayers(keeping: .max) ? OmittedBlocks(scratch: peer.storage.scratch) : nil
+    }
+
+    func prove(_ omitted: OmittedBlocks) async throws { try await base?.prove(omitted) }
+
+    /// Makes the version a stack if the rule allows it. Otherwise the caller must `reuse` every
+    /// block of the proven subtrees.
+    func shareLayers(with omitted: OmittedBlocks) async throws -> Bool {
+        let kept = (base?.reusedByteCount ?? 0) + omitted.provenByteCount
+        guard try await sharesLayers(keeping: kept) else { return false }
+        provenByteCount = omitted.provenByteCount
+        return true
+    }
+
+    private func sharesLayers(keeping byteCount: Int) async throws -> Bool {
+        guard mayShareLayers, let base, isIndexed else { return false }
+        return try await base.sharesLayers(with: writer.plan.options, keptByteCount: byteCount)
+    }
+
     func entryDone(_ entry: ImportedEntry) async throws {
         if entry.kind == .file { fileCount += 1 }
         try report(entry, writer.allocations)
@@ -132,15 +172,15 @@ final class UploadSession: BlockSink {
         try seen.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
     }
 
-    private func takeFromBase(_ cid: CID) throws -> Location? {
-        guard let block = try base?.take(cid) else { return nil }
-        return (.existing(block.shard), block.entry.extent)
+    private func takeFromBase(_ cid: CID) async throws -> Location? {
+        guard let block = try await base?.take(cid) else { return nil }
+        return (.existing(block.location.shard), block.entry.extent)
     }
 
     /// - Returns: `nil` for a duplicate.
     private func replay(_ cid: CID, byteCount: Int) async throws -> Location? {
         guard try isNew(cid) else { return nil }
-        if let reused = try takeFromBase(cid) { return reused }
+        if let reused = try await takeFromBase(cid) { return reused }
         let extent = try await writer.replay(cid, byteCount: byteCount)
         return (.new(extent.shard), extent)
     }
@@ -148,6 +188,10 @@ final class UploadSession: BlockSink {
     private func record(_ cid: CID, at location: Location, bytes: UnsafeRawBufferPointer?) {
         let isNode = bytes.map { Skeleton.includes(cid, head: $0, byteCount: $0.count) } ?? false
         index?.add(
+            key: cid.multihashKey32, codec: cid.codec, in: location.shard, at: location.extent,
+            node: isNode ? bytes : nil)
+        guard case .new = location.shard else { return }
+        layerIndex?.add(
             key: cid.multihashKey32, codec: cid.codec, in: location.shard, at: location.extent,
             node: isNode ? bytes : nil)
     }
@@ -215,7 +259,15 @@ final class UploadSession: BlockSink {
         let entry = try await content.finish()
         try entry.cid.checkIsExpected(root)
         let newShards = try await writer.seal()
-        if let base { try await writer.reuse(base.usedShards) }
+        if provenByteCount == nil, content.archiveSummary?.hasUnreachableBlocks != true,
+            try await sharesLayers(keeping: base?.reusedByteCount ?? 0)
+        {
+            provenByteCount = 0
+        }
+        if provenByteCount == nil, let base {
+            borrowedShards = try await base.usedShards(by: id)
+            try await writer.reuse(borrowedShards)
+        }
         return (entry, newShards)
     }
 
@@ -225,7 +277,8 @@ final class UploadSession: BlockSink {
         var summary = CommitMachine.Content(
             root: root.cid, contentByteCount: Int(content.contentByteCount),
             storedByteCount: writer.storedByteCount)
-        summary.reusedByteCount = base?.reusedByteCount ?? 0
+        summary.reusedByteCount = (base?.reusedByteCount ?? 0) + (provenByteCount ?? 0)
+        if provenByteCount != nil { summary.composition = Composition(sharesLayers: true) }
         summary.hasUnreachableBlocks = content.archiveSummary?.hasUnreachableBlocks ?? false
         summary.fileCount = content.archiveSummary != nil ? totals.fileCount : fileCount
         if let declared = totals.contentByteCount {
@@ -248,7 +301,7 @@ final class UploadSession: BlockSink {
         }
         try await writer.checkQuota()
         let pins = SiblingPins(
-            plan: writer.plan, shards: newShards + (base?.usedShards ?? []),
+            plan: writer.plan,
             index: try await index.finish(root: first.root, newShards: newShards), peer: peer,
             reader: reader, log: log)
         let joint = JointCommit(in: peer)
@@ -274,8 +327,11 @@ final class UploadSession: BlockSink {
         let isLarge = PinsetState.needsIndex(
             shardCount: newShards.count, blockCount: writer.blockCount,
             policy: writer.plan.options.policy)
-        guard let index, isLarge || base?.usedShards.isEmpty == false else { return }
+        guard let index = provenByteCount == nil ? index : layerIndex else { return }
         do {
+            // An earlier session may have attached the index of the other kind of layout.
+            let isOutdated = try await peer.driver.read { [id] in $0.index(ofLayout: id) != nil }
+            guard isLarge || !borrowedShards.isEmpty || isOutdated else { return }
             let built = try await index.finish(root: root, newShards: newShards)
             try await IndexPublisher(peer).publish(built, for: id)
         } catch {

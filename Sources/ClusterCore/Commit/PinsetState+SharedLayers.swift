@@ -13,8 +13,15 @@ extension PinsetState {
         hasUnreachableBlocks: Bool = false
     ) -> Bool {
         guard !hasUnreachableBlocks, mayShareLayers(of: base, with: options),
-            let layout = savedPin(using: base)?.record.layouts.first(where: { $0.upload == base })
+            let byteCount = liveByteCount(ofLayout: base)
         else { return false }
-        return keptByteCount >= ((layout.liveByteCount ?? layout.payloadByteCount) + 1) / 2
+        return keptByteCount >= (byteCount + 1) / 2
+    }
+
+    /// The bytes that the root of a pinned or restorable layout needs; an estimate for a stack.
+    package func liveByteCount(ofLayout id: UploadID) -> Int? {
+        savedPin(using: id)?.record.layouts.first { $0.upload == id }.map {
+            $0.liveByteCount ?? $0.payloadByteCount
+        }
     }
 }

@@ -17,7 +17,7 @@ extension SourceUpload {
         var isRetry = false
         while true {
             do {
-                return try await upload.attempt()
+                return try await upload.attempt(listsBase: isRetry)
             } catch let error as ClientError where upload.canReplan(after: error) {
                 context.notify("starting over because the base changed: \(error.cause)")
                 if isRetry { upload.context.base = .disabled }
@@ -36,7 +36,7 @@ extension SourceUpload {
         else {
             return nil
         }
-        return try await makePlan(base, newBlocks: newBlocks)
+        return try await makePlan(base, cache: makeCache(), newBlocks: newBlocks)
     }
 
     /// Other sources are sent whole, and the service discards what the base has.
@@ -53,19 +53,27 @@ extension SourceUpload {
     }
 
     /// Changes `context.onEntry` once the entries have been reported.
-    private mutating func attempt() async throws -> Outcome {
+    ///
+    /// - Parameter listsBase: Downloads the list of the base's blocks. Unlike a lookup, it never
+    ///   includes a dead node whose children are gone.
+    private mutating func attempt(listsBase: Bool) async throws -> Outcome {
         if let saved = try lockedState?.load(), isPlannable {
             if let outcome = try await resume(saved) { return outcome }
         }
-        guard let root = try await context.resolveBase(name: parameters.pin.name) else {
+        guard let found = try await context.describeBase(name: parameters.pin.name) else {
             return try await send()
         }
         guard isPlannable else {
-            parameters.base = root.description
+            parameters.base = found.root.description
             return try await send()
         }
-        guard let base = try await context.baseBlocks(root) else { return try await send() }
-        let plan = try await makePlan(base)
+        let cache = try makeCache()
+        let base =
+            listsBase
+            ? try await context.baseBlocks(found.root)
+            : try await context.baseBlocks(found, cache: cache, isSubtree: parameters.target != nil)
+        guard let base else { return try await send() }
+        let plan = try await makePlan(base, cache: cache)
         context.onEntry = { _ in }
         return try await partial(plan).send()
     }
@@ -85,7 +93,7 @@ extension SourceUpload {
                 try lockedState.clear()
                 return nil
             }
-            upload = partial(try await makePlan(base))
+            upload = partial(try await makePlan(base, cache: makeCache()))
             context.onEntry = { _ in }
         }
         if let outcome = try await upload.sendRemainder() { return outcome }
@@ -118,9 +126,9 @@ extension SourceUpload {
 
     /// - Parameter newBlocks: Set for a preview.
     private func makePlan(
-        _ base: BaseBlocks, newBlocks: (any BlockSink)? = nil
+        _ base: BaseBlocks, cache: HashCache?, newBlocks: (any BlockSink)? = nil
     ) async throws -> VersionPlan {
-        let (cache, meter) = (try makeCache(), ProgressMeter())
+        let meter = ProgressMeter()
         let writer = newBlocks == nil ? cache.map(HashCacheWriter.init) : nil
         let planner = try VersionPlanner(
             parameters.importOptions(), base: base, log: EntryLog(cache: writer, context.onEntry),
@@ -135,6 +143,8 @@ extension SourceUpload {
                 Int(clamping: $0)
             }
         }
+        base.lookupBudget = max(base.lookupBudget, (planner.baseFileCount ?? 0) / 16)
+        planner.lookUp = { [context] in try await context.lookUp($0, in: base) }
         planner.newBlocks = newBlocks
         do {
             let plan = try await context.progress.showing(meter, totalByteCount: nil) {

@@ -1,4 +1,6 @@
 import AsyncHTTPClient
+import FileImport
+import IngestAPI
 import Multiformats
 import NIOHTTP1
 import PosixIO
@@ -11,7 +13,11 @@ final class BaseBlocks {
 
     let root: CID
     /// Whether everything below a listed block is listed too.
-    let isComplete: Bool
+    private(set) var isComplete: Bool
+    /// Otherwise it has only what the hash cache and `lookUp` have added so far.
+    var isExhaustive = true
+    /// The number of keys beyond which the list costs the service less than further lookups.
+    var lookupBudget = 4 * BaseDocument.lookupLimit
     private let table: SpillTable
     private var partialKey: [UInt8] = []
 
@@ -24,17 +30,41 @@ final class BaseBlocks {
     static func download(
         _ root: CID, _ client: ServiceClient, scratch: any ScratchSpace
     ) async throws -> BaseBlocks {
-        let response = try await client.execute(client.request(.GET, "/bases/\(root)/blocks"))
-        let blocks = BaseBlocks(
-            root: root, isComplete: response.headers.first(name: "Base-Complete") == "?1",
-            scratch: scratch)
-        var stream = ContentStream(response.body, client)
-        while let piece = try await stream.next() { try blocks.add(piece.withBytes { Array($0) }) }
-        guard blocks.partialKey.isEmpty else {
-            throw ClientError.notUnderstood(address: client.address, what: "a truncated block list")
-        }
+        let blocks = BaseBlocks(root: root, isComplete: false, scratch: scratch)
+        try await blocks.download(client)
         return blocks
     }
+
+    /// Adds at least those of the blocks that the base has.
+    func lookUp(_ cids: [CID], _ client: ServiceClient) async throws {
+        guard cids.count <= lookupBudget else { return try await download(client) }
+        var request = client.request(.POST, "/bases/\(root)/lookup")
+        request.body = .bytes(cids.flatMap(\.multihashKey32.bytes))
+        do {
+            let flags = try await client.call(request).bytes
+            guard flags.count == cids.count else {
+                throw ClientError.notUnderstood(address: client.address, what: "a block lookup")
+            }
+            for (cid, flag) in zip(cids, flags) where flag == 1 { try insert(cid) }
+            lookupBudget -= cids.count
+        } catch let error as ClientError where error.errorCode == .pathUnknown {
+            // Release 0.2.0 only lists all blocks.
+            try await download(client)
+        }
+    }
+
+    private func download(_ client: ServiceClient) async throws {
+        let response = try await client.execute(client.request(.GET, "/bases/\(root)/blocks"))
+        var stream = ContentStream(response.body, client)
+        partialKey = []
+        while let piece = try await stream.next() { try add(piece.withBytes { Array($0) }) }
+        guard partialKey.isEmpty else {
+            throw ClientError.notUnderstood(address: client.address, what: "a truncated block list")
+        }
+        (isComplete, isExhaustive) = (response.headers.first(name: "Base-Complete") == "?1", true)
+    }
+
+    func insert(_ cid: CID) throws { try table.insert(SpillKey(cid.multihashKey32), 0) }
 
     func contains(_ cid: CID) throws -> Bool {
         try table.lookup(SpillKey(cid.multihashKey32)) != nil

@@ -8,7 +8,8 @@ import Spill
 /// Imports a source locally and collects the blocks that its base lacks.
 ///
 /// The plan depends only on the source and the base's blocks, never on the cache: a file is skipped
-/// only if none of its blocks would be sent.
+/// only if none of its blocks would be sent. If the base's blocks are not all known, those that the
+/// cache does not account for are looked up in batches.
 final class VersionPlanner: BlockSink {
     private struct PendingFile {
         let file: ArchiveRecipe.File
@@ -16,6 +17,18 @@ final class VersionPlanner: BlockSink {
         let isCacheOfBase: Bool
         let cached: CID?
     }
+
+    /// A block that is sent unless a lookup finds it in the base.
+    private struct Candidate {
+        let cid: CID
+        let byteCount: Int
+        let section: ArchiveRecipe.Section
+        /// The file that has its content, numbered in the order of the walk.
+        let source: (number: Int, file: ArchiveRecipe.File)?
+    }
+
+    /// Bounds the memory of the candidates.
+    private static let candidateByteLimit = 4 << 20
 
     private let options: ImportOptions
     private let base: BaseBlocks
@@ -27,7 +40,10 @@ final class VersionPlanner: BlockSink {
     /// Files that the pipeline has received and not finished. Leaves belong to the first.
     private var pending: ArraySlice<PendingFile> = []
     private var fileOffset = 0
-    private var isFileInRecipe = false
+    private var fileNumber = 0
+    private var fileInRecipe: Int?
+    private var candidates: [Candidate] = []
+    private var candidateByteCount = 0
     private var counts = VersionSummary.FileCounts()
     private var storedByteCount: UInt64 = 0
     private var contentByteCount: UInt64 = 0
@@ -38,7 +54,9 @@ final class VersionPlanner: BlockSink {
     var listing: BaseListing?
     /// The number of regular files in the base, if the service has counted them.
     var baseFileCount: Int?
-    /// Also receives each block of the partial CAR.
+    /// Adds to `base` those of the blocks that it has. Required unless `base` is exhaustive.
+    var lookUp: (([CID]) async throws -> Void)?
+    /// Also receives each block of the partial CAR. Requires an exhaustive `base`.
     var newBlocks: (any BlockSink)?
 
     init(_ options: ImportOptions, base: BaseBlocks, log: EntryLog, workshop: ImportWorkshop) throws
@@ -59,6 +77,7 @@ final class VersionPlanner: BlockSink {
             input: input, pipeline: try workshop.makePipeline(options, sink: self), meter: meter)
         job.knownRoot = knownRoot
         let (root, omissions) = try await job.run()
+        try await settleCandidates()
         try log.closeBefore(root)
         counts.removed = baseFileCount.map { max(0, $0 - counts.changed - counts.unchanged) }
         let summary = VersionSummary(
@@ -84,10 +103,14 @@ final class VersionPlanner: BlockSink {
         let stamp = FileStamp(entry.status)
         let record = cache?.record(for: entry.path)
         log.cache?.expect(entry.path, stamp)
+        let isCacheOfBase = cache?.root?.asV1 == base.root.asV1
         pending.append(
             PendingFile(
-                file: ArchiveRecipe.File(entry.path, entry.status),
-                isCacheOfBase: cache?.root?.asV1 == base.root.asV1, cached: record?.file.cid))
+                file: ArchiveRecipe.File(entry.path, entry.status), isCacheOfBase: isCacheOfBase,
+                cached: record?.file.cid))
+        if isCacheOfBase, !base.isExhaustive, let cid = record?.file.cid, !cid.isIdentity {
+            try base.insert(cid)
+        }
         guard let record, record.matches(stamp), base.isComplete || record.file.cid.codec == .raw,
             try base.contains(record.file.cid)
         else { return nil }
@@ -97,7 +120,7 @@ final class VersionPlanner: BlockSink {
     func entryDone(_ entry: ImportedEntry) async throws {
         try log.entryDone(entry)
         guard entry.kind == .file, let done = pending.popFirst() else { return }
-        (fileOffset, isFileInRecipe) = (0, false)
+        (fileOffset, fileNumber) = (0, fileNumber + 1)
         contentByteCount += entry.fileByteCount
         var previous = done.cached
         if !done.isCacheOfBase { previous = try await cidInBase(of: done, now: entry.cid) }
@@ -124,15 +147,12 @@ final class VersionPlanner: BlockSink {
     // MARK: Blocks
 
     func put(_ cid: CID, _ block: BlockBytes) async throws {
+        log.put(cid, block)
         let content = contentRange(cid, block)
         defer { fileOffset += content.count }
         guard try !base.contains(cid),
             try planned.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
         else { return }
-        if !content.isEmpty, !isFileInRecipe, let current = pending.first {
-            try recipe.append(.file(current.file))
-            isFileInRecipe = true
-        }
         var section = ArchiveRecipe.Section(
             head: [], content: fileOffset..<fileOffset + content.count)
         CARWriter.appendSectionHead(cid, blockByteCount: block.byteCount, to: &section.head)
@@ -141,10 +161,32 @@ final class VersionPlanner: BlockSink {
         section.tail.append(
             contentsOf: UnsafeRawBufferPointer(rebasing: block.payload[content.upperBound...]))
         section.tail.append(contentsOf: block.suffix)
-        try recipe.append(.section(section))
-        storedByteCount += UInt64(block.byteCount)
-        fingerprint = fingerprint &* 0x100_0000_01B3 &+ cid.multihashKey32.word0
+        let source = content.isEmpty ? nil : pending.first.map { (fileNumber, $0.file) }
+        candidates.append(
+            Candidate(cid: cid, byteCount: block.byteCount, section: section, source: source))
+        candidateByteCount += section.head.count + section.tail.count
+        if base.isExhaustive || candidates.count == BaseDocument.lookupLimit
+            || candidateByteCount >= Self.candidateByteLimit
+        {
+            try await settleCandidates()
+        }
         try await newBlocks?.put(cid, block)
+    }
+
+    private func settleCandidates() async throws {
+        let isUncertain = !base.isExhaustive
+        if !base.isExhaustive, !candidates.isEmpty { try await lookUp?(candidates.map(\.cid)) }
+        for candidate in candidates where try !isUncertain || !base.contains(candidate.cid) {
+            if let source = candidate.source, source.number != fileInRecipe {
+                try recipe.append(.file(source.file))
+                fileInRecipe = source.number
+            }
+            try recipe.append(.section(candidate.section))
+            storedByteCount += UInt64(candidate.byteCount)
+            fingerprint = fingerprint &* 0x100_0000_01B3 &+ candidate.cid.multihashKey32.word0
+        }
+        candidates.removeAll(keepingCapacity: true)
+        candidateByteCount = 0
     }
 
     /// The part of the block's payload that can be read again from the current file.

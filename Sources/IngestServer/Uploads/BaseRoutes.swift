@@ -1,6 +1,7 @@
 import HTTPTypes
 import Hummingbird
 import IngestAPI
+import Multiformats
 import NIOCore
 import Pinset
 import PosixIO
@@ -32,15 +33,21 @@ struct BaseRoutes: Sendable {
             ) {
                 try await blocks($0)
             },
+            Route(
+                .post, "/bases/{base}/lookup", scopes: [.read, .ingest], freshness: .current,
+                traits: .filtersByToken
+            ) {
+                try await lookUp($0)
+            },
         ]
     }
 
     private func blocks(_ call: APICall) async throws -> Response {
-        let base = try await maker.bases.open(Self.name(call), token: call.token)
-        let (keys, workers) = (base.keys, maker.peer.storage.workers)
+        let (base, keys) = try await maker.bases.list(Self.name(call), token: call.token)
+        let workers = maker.peer.storage.workers
         let headers: HTTPFields = [
             .contentType: "application/octet-stream", .cacheControl: "no-store",
-            .baseRoot: base.root, .baseComplete: base.isComplete ? "?1" : "?0",
+            .baseRoot: base.root, .baseComplete: base.complete ? "?1" : "?0",
         ]
         let byteCount = try await workers.run { try keys.byteCount() }
         let body = ResponseBody(contentLength: byteCount) { writer in
@@ -51,6 +58,29 @@ struct BaseRoutes: Sendable {
         }
         return Response(status: .ok, headers: headers, body: body)
             .paced(on: call.context.channel.eventLoop)
+    }
+
+    private func lookUp(_ call: APICall) async throws -> Response {
+        let (name, body) = (try Self.name(call), try await call.body())
+        guard body.count % 32 == 0, body.count / 32 <= BaseDocument.lookupLimit else {
+            throw Problem(
+                .badParameter,
+                "the body has \(body.count) bytes; send at most \(BaseDocument.lookupLimit) block "
+                    + "keys of 32 bytes each")
+        }
+        // An index is keyed by multihash alone, and the key of such a CID is its digest.
+        let cids = body.withUnsafeBytes { bytes in
+            stride(from: 0, to: bytes.count, by: 32).map { start in
+                CID(
+                    version: .v1, codec: .raw, hashFunction: .sha2_256,
+                    digest: UnsafeRawBufferPointer(rebasing: bytes[start..<start + 32]))
+            }
+        }
+        let found = try await maker.bases.open(name, token: call.token).contains(cids)
+        return Response(
+            status: .ok,
+            headers: [.contentType: "application/octet-stream", .cacheControl: "no-store"],
+            body: ResponseBody(byteBuffer: ByteBuffer(bytes: found.map { $0 ? 1 : 0 })))
     }
 
     private static func name(_ call: APICall) throws -> BaseName {

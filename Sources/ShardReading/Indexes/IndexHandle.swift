@@ -95,6 +95,17 @@ package final class IndexHandle: Sendable {
         return nodes
     }
 
+    /// Opens the index of every layer now, so that an unreadable one fails before the first lookup.
+    package func probe() async throws {
+        for (position, layer) in layers.enumerated() where layer.filter == nil {
+            if position > 0, layer.isSmall {
+                try await loadFilters(from: position)
+            } else {
+                _ = try await layer.locate([root], avoiding: [], excluding: [])
+            }
+        }
+    }
+
     /// Copies every index to a scratch file now, instead of after many lookups.
     package func download() async throws {
         for layer in layers { try await layer.download() }

@@ -126,9 +126,9 @@ struct FetchRun: Sendable {
 
     private func resumeArchive(at offset: Int) async throws -> FetchedArchive {
         let storage = maker.peer.storage
-        var base: UploadBase?
+        var base: ReusableKeys?
         if let selection = try await maker.opening(of: job.id).base, selection.isComplete {
-            base = try await maker.bases.load(selection)
+            base = try await maker.bases.keys(of: selection, heldBy: job.id)
         }
         let walk = FetchWalk(root: job.root, scratch: storage.scratch, base: base)
         let local = job.canRead ? maker.bases.reader : nil

@@ -14,12 +14,12 @@ final class FetchWalk {
 
     private let keys: CIDKeys
     private let visited: SpillTable
-    private let base: UploadBase?
+    private let base: ReusableKeys?
     /// The next block is last.
     private var pending: [CID]
 
     /// - Parameter base: Supplies each of its blocks and everything below it.
-    init(root: CID, scratch: any ScratchSpace, base: UploadBase?) {
+    init(root: CID, scratch: any ScratchSpace, base: ReusableKeys?) {
         let seed = UInt64.random(in: 0...UInt64.max)
         keys = CIDKeys(seed: seed)
         visited = SpillTable(scratch: scratch, seed: seed)
@@ -35,7 +35,7 @@ final class FetchWalk {
             }
             if let data = cid.identityData {
                 try descend(into: cid, data)
-            } else if try base?.take(cid) == nil {
+            } else if try base?.contains(cid) != true {
                 return cid
             }
         }

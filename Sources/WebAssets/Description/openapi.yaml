@@ -962,6 +962,22 @@ paths:
           content: {application/octet-stream: {}}
         4XX: *failure
         5XX: *unable
+  /bases/{base}/lookup:
+    parameters: *base
+    post:
+      tags: [uploads]
+      operationId: baseLookup
+      summary: Find out which of up to 4,096 blocks a partial CAR with this base may omit.
+      security: [{token: [read]}, {token: [ingest]}]
+      requestBody:
+        description: Concatenated 32-byte block keys.
+        content: {application/octet-stream: {}}
+      responses:
+        "200":
+          description: One byte per key, 1 if the base has that block and 0 otherwise. It says nothing about the blocks below it.
+          content: {application/octet-stream: {}}
+        4XX: *failure
+        5XX: *unable
 
   /overview:
     get:
