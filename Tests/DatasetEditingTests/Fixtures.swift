@@ -169,3 +169,7 @@ func refusal(_ body: () async throws -> Void) async throws -> String? {
     do { try await body() } catch let error as EditError { return error.description }
     return nil
 }
+
+func change(_ target: String, _ action: PathChange.Action) -> PathChange {
+    PathChange(path(target), action)
+}

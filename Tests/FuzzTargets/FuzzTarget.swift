@@ -31,6 +31,7 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
     case peerRequest = "peer-request"
     case pinningRequest = "pinning-request"
     case rootReceipt = "root-receipt"
+    case runNode = "run-node"
     case s3Chunks = "s3-chunks"
     case s3Document = "s3-document"
     case s3Request = "s3-request"
@@ -67,6 +68,7 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
         case .peerRequest: Self.peerRequest(bytes)
         case .pinningRequest: Self.pinningRequest(bytes)
         case .rootReceipt: Self.rootReceipt(bytes)
+        case .runNode: Self.runNode(bytes)
         case .s3Chunks: S3Fuzzing.chunkedBody(bytes)
         case .s3Document: S3Fuzzing.document(bytes)
         case .s3Request: S3Fuzzing.request(bytes)
