@@ -2,13 +2,17 @@ import Multiformats
 
 /// The sizes of a directory that decide whether it becomes a HAMT, kept up to date entry by entry.
 package struct DirectoryTotals: Equatable {
-    package var entryCount = 0
+    package var entryCount: Int
     /// Lengths of all names and binary CIDs.
-    package var nameAndCIDByteCount = 0
+    package var nameAndCIDByteCount: Int
     /// Lengths of all links in the form they have in a block.
-    package var linkByteCount = 0
+    package var linkByteCount: Int
 
-    package init() {}
+    package init(entryCount: Int = 0, nameAndCIDByteCount: Int = 0, linkByteCount: Int = 0) {
+        self.entryCount = entryCount
+        self.nameAndCIDByteCount = nameAndCIDByteCount
+        self.linkByteCount = linkByteCount
+    }
 
     package mutating func add(_ entry: DirectoryEntry) {
         add(
