@@ -18,6 +18,8 @@ final class MirrorBody: SourceBody, @unchecked Sendable {
     private let root: CID
     private let source: ServiceClient
     private let base: BaseBlocks?
+    /// Blocks that need no request.
+    private let nodes: [CID: [UInt8]]
     private let log: SectionLog
     private var walk: DAGWalk
     /// The step whose block has not been loaded yet.
@@ -31,12 +33,14 @@ final class MirrorBody: SourceBody, @unchecked Sendable {
     private var start: UInt64 = 0
 
     init(
-        _ root: CID, from source: ServiceClient, base: BaseBlocks?, log: SectionLog,
+        _ root: CID, from source: ServiceClient, base: BaseBlocks?, nodes: [CID: [UInt8]] = [:],
+        log: SectionLog,
         scratch: any ScratchSpace
     ) {
         self.root = root
         self.source = source
         self.base = base
+        self.nodes = nodes
         self.log = log
         blocks = BlockPrefetch(source, in: root)
         walk = DAGWalk(
@@ -135,8 +139,9 @@ final class MirrorBody: SourceBody, @unchecked Sendable {
     private func load(_ cid: CID) async throws -> [UInt8] {
         if let section = try await archive?.next(), section.cid == cid { return section.block }
         archive = nil
+        if let block = nodes[cid] { return block }
         let soon = position < start ? [] : walk.lookahead(4 * BlockPrefetch.windowCount)
-        let missing = try soon.filter { try base?.contains($0) != true }
+        let missing = try soon.filter { try nodes[$0] == nil && base?.contains($0) != true }
         return try await blocks.block(cid, soon: missing)
     }
 

@@ -14,6 +14,8 @@ struct RootCopy {
         let id: String
         let base: BaseBlocks?
         let offset: UInt64
+        /// Blocks that have been read from the source already.
+        let nodes: [CID: [UInt8]]
     }
 
     /// An upload for another version of the same root must not be resumed.
@@ -28,7 +30,8 @@ struct RootCopy {
         var restartCount = 0
         while true {
             do {
-                try await transfer(open(state), state, meter)
+                // A lookup can find a dead node whose children are gone, which the list omits.
+                try await transfer(open(state, listsBase: restartCount > 0), state, meter)
                 try state.remove()
                 return meter.transferredByteCount
             } catch let error as ClientError where error.endsUpload {
@@ -73,8 +76,9 @@ struct RootCopy {
         }
     }
 
-    private func open(_ state: SavedUploads) async throws -> OpenUpload {
-        var (saved, base) = try await prepare(state)
+    private func open(_ state: SavedUploads, listsBase: Bool) async throws -> OpenUpload {
+        var comparison = listsBase ? nil : BaseComparison(from: source, to: context)
+        var (saved, base) = try await prepare(state, comparing: &comparison)
         var retries = context.retries
         if saved.upload.isEmpty {
             var parameters = parameters
@@ -92,11 +96,14 @@ struct RootCopy {
                 ErrorDocument(.uploadGone, "an earlier copy is no longer current"))
         }
         if offset > 0 { context.notify("resuming upload \(saved.upload) from byte \(offset)") }
-        return OpenUpload(id: saved.upload, base: base, offset: offset)
+        return OpenUpload(
+            id: saved.upload, base: base, offset: offset, nodes: comparison?.nodes ?? [:])
     }
 
     /// The idempotency key is saved before the upload is opened, so a kill leaves no orphan.
-    private func prepare(_ state: SavedUploads) async throws -> (SavedUpload, BaseBlocks?) {
+    private func prepare(_ state: SavedUploads, comparing comparison: inout BaseComparison?)
+        async throws -> (SavedUpload, BaseBlocks?)
+    {
         if let saved = try state.load() {
             let base = saved.base.flatMap {
                 state.loadBlocks(of: $0, scratch: context.workshop.scratch)
@@ -108,8 +115,12 @@ struct RootCopy {
         }
         try state.clear()
         var base: BaseBlocks?
-        if let found = try await context.resolveBase(name: parameters.pin.name) {
-            base = try await context.baseBlocks(found)
+        if let found = try await context.describeBase(name: parameters.pin.name) {
+            if found.isComplete, comparison != nil {
+                base = try await comparison?.blocks(of: found.root, in: root)
+            } else {
+                base = try await context.baseBlocks(found.root)
+            }
         }
         let saved = SavedUpload(
             upload: "", seed: [.random(in: 0...UInt64.max), .random(in: 0...UInt64.max)],
@@ -127,7 +138,8 @@ struct RootCopy {
         async throws
     {
         let body = MirrorBody(
-            root, from: source, base: upload.base, log: try SectionLog(path: state.sectionsPath),
+            root, from: source, base: upload.base, nodes: upload.nodes,
+            log: try SectionLog(path: state.sectionsPath),
             scratch: context.workshop.scratch)
         var transfer = ResumingTransfer(
             client: context.client, upload: upload.id, body: StreamBody(body, from: upload.offset),
