@@ -176,11 +176,14 @@ class Rig:
             peers.append(self.serve(command, data, api, {"INGESTD_PEER_HOST": data.name} | (env or {})).ready())
         return peers
 
+    def environment(self, port: int) -> dict[str, str]:
+        """For an ingest-cli that keeps its cache and state in this directory."""
+        return os.environ | {"INGEST_API": f"http://127.0.0.1:{port}", "XDG_STATE_HOME": str(self.dir / "state"),
+                             "XDG_CACHE_HOME": str(self.dir / "cache")}
+
     def cli(self, port: int, *arguments: object) -> str:
         """Runs ingest-cli and returns its output; exits with its message if it fails."""
-        env = {"INGEST_API": f"http://127.0.0.1:{port}", "XDG_STATE_HOME": str(self.dir / "state"),
-               "XDG_CACHE_HOME": str(self.dir / "cache")}
-        done = subprocess.run([self.bin / "ingest-cli", *map(str, arguments)], env=os.environ | env,
+        done = subprocess.run([self.bin / "ingest-cli", *map(str, arguments)], env=self.environment(port),
                               capture_output=True, text=True, errors="replace")
         if done.returncode:
             raise SystemExit(f"ingest-cli {arguments[0]}: exit {done.returncode}: {done.stderr[-300:]}")

@@ -27,7 +27,7 @@ def commit_sources(repository):
 
 
 @mark('full')
-def an_outside_package_hashes_and_uploads_a_directory(bench):
+def an_outside_package_hashes_uploads_edits_and_downloads_a_directory(bench):
     repository, package, tree = (bench.directory / name for name in ('ingestd', 'example', 'dataset'))
     commit_sources(repository)
     make_tree(tree)
@@ -46,9 +46,11 @@ def an_outside_package_hashes_and_uploads_a_directory(bench):
             f'{text_of_cid(block_of(RAW, data)[0])} shard {number}'
             for number, data in enumerate([b'hello\n', b'world\n'])]
         output = run(package / '.build/debug/example', daemon.api.url, cwd=bench.directory, env=client.environment)
-        expect(output.splitlines() == [root, root, *blocks], 'the root is %s, but the examples print %s', root, output)
+        expect(output.splitlines() == [root, root, '2', f'2026 {root}', root, *blocks],
+               'the root is %s, but the examples print %s', root, output)
+        expect_same_tree(tree, bench.directory / 'restored')
         client.run('get', 'photos', '-o', bench.directory / 'copy')
         expect_same_tree(tree, bench.directory / 'copy')
 
 
-CHECKS = [an_outside_package_hashes_and_uploads_a_directory]
+CHECKS = [an_outside_package_hashes_uploads_edits_and_downloads_a_directory]
