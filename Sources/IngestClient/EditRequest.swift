@@ -9,7 +9,15 @@ package struct EditRequest: Sendable {
     package var profile: ImportProfile?
     package var version = VersionParameters()
 
-    package init() {}
+    private let retries: Retries
+
+    /// - Parameter retryDuration: `nil` means one minute, but no retry if the service is unreachable
+    ///   at the start.
+    package init(retryDuration: Duration?, notify: @escaping NoticeHandler) {
+        retries = Retries(
+            patience: retryDuration ?? .seconds(60), waitsForService: retryDuration != nil,
+            notify: notify)
+    }
 
     /// Removes all paths in one edit.
     package func remove(_ references: [String], _ client: ServiceClient) async throws
@@ -26,7 +34,7 @@ package struct EditRequest: Sendable {
         -> EditDocument
     {
         let from = try await entry(source, client)
-        let to = try await client.editTarget(destination, owner: owner, draft: draft).location
+        let to = try await find(destination, client).location
         let name = try Self.dataset(
             of: [from, to], advice: "start both with the dataset's name, or copy and then remove")
         return try await send(.move(from: from.path, to: to.path), name, client)
@@ -37,7 +45,7 @@ package struct EditRequest: Sendable {
         _ source: String, ownedBy sourceOwner: String?, to destination: String,
         _ client: ServiceClient
     ) async throws -> EditDocument {
-        let to = try await client.editTarget(destination, owner: owner, draft: draft).location
+        let to = try await find(destination, isOwn: owner == nil, client).location
         return try await send(.copy(from: source, owner: sourceOwner, to: to.path), to.name, client)
     }
 
@@ -56,13 +64,24 @@ package struct EditRequest: Sendable {
         parameters.isDryRun = isDryRun
         parameters.profile = profile
         parameters.version = version
-        return try await client.edit(parameters)
+        let key = "\(UInt64.random(in: 0...UInt64.max))-\(UInt64.random(in: 0...UInt64.max))"
+        var retries = retries
+        return try await retries.run { try await client.edit(parameters, key: key) }
+    }
+
+    private func find(_ reference: String, isOwn: Bool = false, _ client: ServiceClient)
+        async throws -> EditTargetDocument
+    {
+        var retries = retries
+        return try await retries.run {
+            try await client.editTarget(reference, owner: owner, isOwn: isOwn, draft: draft)
+        }
     }
 
     /// Finds a path below the root of an existing dataset.
     private func entry(_ reference: String, _ client: ServiceClient) async throws -> DatasetLocation
     {
-        let found = try await client.editTarget(reference, owner: owner, draft: draft)
+        let found = try await find(reference, client)
         guard found.exists else {
             throw ClientError.refused(
                 ErrorDocument(

@@ -21,10 +21,11 @@ extension ServiceClient {
         return try await get(APIPath.editTarget, query + Self.items(draft: draft))
     }
 
-    /// Sends one request. It is never repeated, because a second move or removal would fail.
-    package func edit(_ parameters: EditParameters) async throws -> EditDocument {
-        let route = parameters.operation.kind.route
-        return try decoded(try await call(request(.POST, route, parameters.queryItems)).bytes)
+    /// - Parameter key: Requests with the same key and parameters are applied at most once.
+    func edit(_ parameters: EditParameters, key: String) async throws -> EditDocument {
+        var request = request(.POST, parameters.operation.kind.route, parameters.queryItems)
+        request.headers.replaceOrAdd(name: "Idempotency-Key", value: key)
+        return try decoded(try await call(request).bytes)
     }
 
     /// - Parameter dataset: `nil` for the drafts of all datasets.

@@ -15,7 +15,8 @@ public struct EditOptions: Sendable {
     public var profile: ImportProfile?
     /// Only for `put`: the redundancy of the new data. `nil` uses the dataset's policy.
     public var redundancy: UploadOptions.Redundancy?
-    /// Only for `put`: see `UploadOptions.retryDuration`.
+    /// How long to retry without progress. `nil` means 10 minutes for `put` and one minute otherwise,
+    /// but no retry if the service is unreachable at the start.
     public var retryDuration: Duration?
 
     public init(draft: String? = nil, message: String? = nil) {
@@ -23,8 +24,8 @@ public struct EditOptions: Sendable {
         self.message = message
     }
 
-    var request: EditRequest {
-        var request = EditRequest()
+    func request(notify: @escaping NoticeHandler) -> EditRequest {
+        var request = EditRequest(retryDuration: retryDuration, notify: notify)
         request.draft = draft
         request.profile = profile
         request.version.message = message ?? ""

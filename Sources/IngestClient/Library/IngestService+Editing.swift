@@ -29,7 +29,9 @@ extension IngestService {
     public func remove(_ paths: [String], options: EditOptions = EditOptions()) async throws
         -> EditResult
     {
-        try await withClient { try EditResult(await options.request.remove(paths, $0)) }
+        try await withClient {
+            try EditResult(await options.request(notify: onNotice).remove(paths, $0))
+        }
     }
 
     /// Moves an entry within its dataset. It keeps its name if `destination` ends in a slash.
@@ -38,7 +40,8 @@ extension IngestService {
         async throws -> EditResult
     {
         try await withClient {
-            try EditResult(await options.request.move(source, to: destination, $0))
+            try EditResult(
+                await options.request(notify: onNotice).move(source, to: destination, $0))
         }
     }
 
@@ -48,7 +51,9 @@ extension IngestService {
         async throws -> EditResult
     {
         try await withClient {
-            try EditResult(await options.request.copy(source, ownedBy: nil, to: destination, $0))
+            try EditResult(
+                await options.request(notify: onNotice).copy(
+                    source, ownedBy: nil, to: destination, $0))
         }
     }
 
@@ -57,7 +62,9 @@ extension IngestService {
     public func commit(_ dataset: String, options: EditOptions = EditOptions()) async throws
         -> EditResult
     {
-        try await withClient { try EditResult(await options.request.commit(dataset, $0)) }
+        try await withClient {
+            try EditResult(await options.request(notify: onNotice).commit(dataset, $0))
+        }
     }
 
     public func drafts(of dataset: String) async throws -> [DraftSummary] {

@@ -149,7 +149,8 @@ extension Problem {
         case .unknownVersion(let name, let selector):
             let missing =
                 switch selector {
-                case .latest: "no version"
+                case .latest:
+                    "no version, but it may have a draft to commit (`ingest-cli draft ls`)"
                 case .number(let number): "no version \(number)"
                 case .tag(let tag): "no version with the tag '\(tag)'"
                 }

@@ -15,9 +15,18 @@ extension CatalogEntry {
         lastVersion = dataset.lastNumber
         skippedVersions = dataset.gaps.map { [$0.lowerBound, $0.upperBound] }
         tags = state.tags(of: dataset.id)
+        drafts = state.draftNames(of: dataset.id)
         latest = state.version(.latest, of: dataset.id).flatMap {
             CatalogVersion($0, in: state, offline: offline)
         }
+    }
+}
+
+extension PinsetState {
+    /// The drafts that users see; `nil` if there is none.
+    func draftNames(of dataset: DatasetID) -> [String]? {
+        let names = drafts(of: dataset).filter { !$0.isInternal }.map(\.id.name)
+        return names.isEmpty ? nil : names
     }
 }
 
@@ -33,6 +42,7 @@ extension CatalogEntry.Policy {
         allocations = policy.allocations.map(\.description)
         shardSize = policy.shardLimitByteCount.map { UInt64(clamping: $0) }
         metadata = policy.metadata.dictionary
+        autoCommitSeconds = policy.autoCommitDelay.map { Double($0) / 1000 }
         guard !policy.retention.isEmpty else { return }
         var rules = RetentionDocument()
         rules.keepLast = policy.retention.last

@@ -19,18 +19,13 @@ struct CommitCommand: AsyncParsableCommand {
     @Option(help: "The draft to commit. Default: the dataset's only draft.")
     var draft: String?
 
-    @OptionGroup var edit: EditFlags
-
-    @Option(help: "Import profile of a dataset that has no recorded CID options.")
-    var profile: String?
-
-    @OptionGroup var rootOptions: RootOptions
+    @OptionGroup var flags: RequestFlags
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func run() async throws {
-        let request = try edit.request(draft: draft, profile: profile, owner: rootOptions.owner)
+        let request = try flags.request(draft: draft)
         try await service.withDatasetClient { client in
-            try edit.print(await request.commit(name, client), isCommit: true, service)
+            try flags.edit.print(await request.commit(name, client), isCommit: true, service)
         }
     }
 }

@@ -1,5 +1,4 @@
 import ArgumentParser
-import Importer
 import IngestAPI
 import IngestClient
 
@@ -19,17 +18,6 @@ struct EditFlags: ParsableArguments {
 
     @Flag(name: [.customShort("Q"), .long], help: "Print only the root CID of the newest version.")
     var quieter = false
-
-    func request(draft: String?, profile: String?, owner: String?) throws -> EditRequest {
-        var request = EditRequest()
-        request.owner = owner
-        request.draft = draft
-        request.isDryRun = dryRun
-        request.profile = try profile.map { try ImportProfile(named: $0) }
-        request.version.message = message ?? ""
-        request.version.expectedVersion = ifVersion
-        return request
-    }
 
     /// - Parameter draft: The draft that an edit writes to.
     func validate(draft: String?) throws {
@@ -62,28 +50,5 @@ struct EditFlags: ParsableArguments {
         }
         let effect = !edit.changed ? "no change" : counts.isEmpty ? "changed" : counts
         return "\(subject): \(effect)\(edit.isDryRun ? " (dry run)" : "")"
-    }
-}
-
-/// Options of `rm`, `mv` and `cp`.
-struct PathEditFlags: ParsableArguments {
-    @Option(help: "Write to this draft instead of creating a version.")
-    var draft: String?
-
-    @OptionGroup var edit: EditFlags
-
-    @Option(help: "Import profile of a dataset that has no recorded CID options.")
-    var profile: String?
-
-    @OptionGroup var rootOptions: RootOptions
-
-    func validate() throws { try edit.validate(draft: draft) }
-
-    func run(
-        _ service: ServiceOptions,
-        _ perform: (EditRequest, ServiceClient) async throws -> EditDocument
-    ) async throws {
-        let request = try edit.request(draft: draft, profile: profile, owner: rootOptions.owner)
-        try await service.withDatasetClient { try edit.print(await perform(request, $0), service) }
     }
 }
