@@ -109,6 +109,12 @@ struct CatalogRoutes: Sendable {
         document.name = found.name
         document.owner = found.owner
         document.version = found.claim?.version?.number
+        if let version = found.claim?.version {
+            document.drafts = try await driver.read { state in
+                let isNewest = state.version(.latest, of: version.dataset)?.id == found.claim?.id
+                return isNewest ? state.draftNames(of: version.dataset) : nil
+            }
+        }
         return document
     }
 
@@ -153,6 +159,7 @@ struct CatalogRoutes: Sendable {
         var change = DatasetChange()
         change.pin = try await editor.change(from: parameters.update)
         change.shardLimitByteCount = parameters.shardByteLimit
+        change.autoCommitDelay = parameters.autoCommitDelay
         if setsRetention {
             change.retention =
                 parameters.removesRetention

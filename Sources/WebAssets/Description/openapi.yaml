@@ -776,6 +776,7 @@ paths:
         - &keepDaily {name: keep-daily, in: query, description: 'Keep the newest version of this many days that have one', schema: {type: integer, minimum: 0}}
         - &keepWeekly {name: keep-weekly, in: query, description: 'Likewise for weeks', schema: {type: integer, minimum: 0}}
         - &keepMonthly {name: keep-monthly, in: query, description: 'Likewise for months', schema: {type: integer, minimum: 0}}
+        - {name: auto-commit, in: query, description: 'Commit a draft after this long without a write, such as 10m (at least 1s), or off', schema: {type: string}}
         - {name: retention, in: query, description: 'Remove all retention rules', schema: {enum: ['off']}}
       responses: {"200": *catalogEntry, 4XX: *failure, 5XX: *unable}
     delete:
@@ -1621,12 +1622,14 @@ components:
           properties:
             redundancy: {type: object, properties: {erasure: {type: string}, replicas_min: {type: integer}, replicas_max: {type: integer}}}
             shard_size: {type: integer}
+            auto_commit_seconds: {type: number}
             retention: {type: object, required: [keep_last, keep_daily, keep_weekly, keep_monthly]}
         versions: {type: integer, description: The number of live versions.}
         last_version: {type: integer, description: The highest number that a version has had.}
         skipped_versions: {type: array, items: {type: array, items: {type: integer}}, description: 'Lower numbers that no version has had, as pairs of inclusive bounds.'}
         tags: {type: object, additionalProperties: {type: integer}, description: The version of each tag.}
         latest: {$ref: '#/components/schemas/CatalogVersion'}
+        drafts: {type: array, items: {type: string}, description: The names of the drafts. Absent if there is none.}
     CatalogVersion:
       type: object
       required: [version, pin, message, tags, metadata]
@@ -1646,6 +1649,7 @@ components:
         name: {type: string, description: Absent for a CID.}
         owner: {type: string}
         version: {type: integer, description: Absent for a CID and before cluster version 3.}
+        drafts: {type: array, items: {type: string}, description: 'The names of the drafts, if there are any and the version is the newest.'}
     Fetch:
       type: object
       required: [id, cid, name, state, created, blocks, bytes]
