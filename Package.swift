@@ -151,8 +151,8 @@ let package = Package(
         .target(
             name: "EditService",
             dependencies: [
-                "AsyncSupport", "Chunker", "ClusterCore", "DatasetIndex", "ImportPipeline",
-                "Importer",
+                "AsyncSupport", "Chunker", "ClusterCore", "DatasetEditing", "DatasetIndex",
+                "ImportPipeline", "Importer",
                 "IngestAPI", "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "ShardPlanner",
                 "ShardReading", "ShardStorage", "Spill",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
@@ -283,6 +283,16 @@ let package = Package(
             dependencies: ["DatasetEditing", "Importer", "Multiformats", "SeededRandom", "Spill"]),
         .testTarget(
             name: "DatasetIndexTests", dependencies: ["DatasetIndex", "Multiformats", "Spill"]),
+        .testTarget(
+            name: "EditServiceTests",
+            dependencies: [
+                "AsyncSupport", "ClusterCore", "DatasetEditing", "EditService", "ImportPipeline",
+                "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "Pinset", "PosixIO",
+                "ReplicatedLog", "SeededRandom", "ShardPlanner", "ShardReading", "ShardStorage",
+                "Spill",
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+            ]),
         .testTarget(
             name: "ErasureCodingTests",
             dependencies: ["ErasureCoding", "Multiformats", "ShardPlanner"], exclude: ["Vectors"]),

@@ -40,6 +40,9 @@ package enum MetricFamily: String, CaseIterable, Sendable {
     case codedShards = "ingestd_shards_erasure_coded"
     case fragments = "ingestd_fragments"
     case toleratedFailures = "ingestd_tolerated_failures"
+    case draftBatches = "ingestd_draft_batches_total"
+    case draftRequests = "ingestd_draft_requests_total"
+    case draftConflicts = "ingestd_draft_conflicts_total"
     case workerBacklog = "ingestd_worker_backlog"
     case workerErrors = "ingestd_worker_errors_total"
 
@@ -101,6 +104,9 @@ package enum MetricFamily: String, CaseIterable, Sendable {
         case .fragments: "Erasure-coded fragments on this peer."
         case .toleratedFailures:
             "Further failures that every readable shard survives, by domain: host or zone. -1 without such shards."
+        case .draftBatches: "Batches that this peer has written to drafts."
+        case .draftConflicts: "Draft batches checked again because of a concurrent change."
+        case .draftRequests: "Requests in the draft batches of this peer."
         case .workerBacklog: "Items waiting for a background job, by worker."
         case .workerErrors: "Errors of a background job, by worker."
         }

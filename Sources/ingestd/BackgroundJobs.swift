@@ -1,4 +1,5 @@
 import ClusterCore
+import EditService
 import PeerRuntime
 import ShardReading
 import Telemetry
@@ -7,6 +8,7 @@ import Telemetry
 struct BackgroundJobs {
     let scrubber: Scrubber
     let compactor: Compactor
+    let drafts: DraftServices
     private(set) var repairer: Repairer?
     private(set) var all: [any BackgroundWorker]
 
@@ -34,6 +36,8 @@ struct BackgroundJobs {
                 reader: reader, budget: budget, timers: timers,
                 publish: { try await IndexPublisher(peer.commits).publish($0, for: $1) }),
         ]
+        drafts = DraftServices(peer.commits, reader: reader, interval: timers.housekeeping)
+        all += drafts.workers
         if let network = peer.client {
             repairer = Repairer(
                 peer.transfers, network: network, reader: reader, scrubber: scrubber,

@@ -1,0 +1,88 @@
+import ClusterCore
+import DatasetEditing
+import Multiformats
+import NIOCore
+import PeerRuntime
+import Pinset
+import ShardReading
+
+/// Reads drafts on any peer.
+package final class DraftReader: Sendable {
+    private static let attemptLimit = 8
+    private static let catchUpTimeout = Duration.seconds(5)
+
+    /// The decoded directory and run nodes of the whole daemon.
+    package let cache: TreeCache
+    let peer: CommitEnvironment
+    let blocks: BlockReader
+
+    init(_ peer: CommitEnvironment, blocks: BlockReader) {
+        self.peer = peer
+        self.blocks = blocks
+        cache = TreeCache(scratch: peer.storage.scratch)
+    }
+
+    package func tree(_ content: DatasetReader) -> TreeReader {
+        TreeReader(StoredBlocks(content: content), cache: cache)
+    }
+
+    /// Calls `body` with the current snapshot. The caller has authorized the read.
+    ///
+    /// If `body` fails to read a block that a merge, commit or removal has released meanwhile, it
+    /// is called again with a new snapshot.
+    ///
+    /// - Parameter linearizable: Includes every write that any peer has acknowledged.
+    package func read<Value>(
+        _ address: DraftAddress, linearizable: Bool,
+        _ body: (DraftSnapshot) async throws -> Value
+    ) async throws -> Value {
+        var attempt = 1
+        while true {
+            let snapshot = try await snapshot(of: address, linearizable ? .linearizable : .plain)
+            do {
+                return try await body(snapshot)
+            } catch {
+                guard attempt < Self.attemptLimit,
+                    try await isOutdated(snapshot, of: address, after: error)
+                else { throw error }
+                attempt += 1
+            }
+        }
+    }
+
+    /// Whether an error is a failed read that a new snapshot may avoid.
+    func isOutdated(_ snapshot: DraftSnapshot, of address: DraftAddress, after error: any Error)
+        async throws -> Bool
+    {
+        guard error is BlockReadError || error is BlockUnavailable else { return false }
+        // Other peers may have deleted the files before this one has applied the command.
+        _ = await peer.driver.catchUp(within: Self.catchUpTimeout)
+        let current = try await peer.driver.read { DraftSnapshot.Basis(address, in: $0) }
+        return !Set(snapshot.basis.layers).isSubset(of: current.layers)
+    }
+
+    private func snapshot(of address: DraftAddress, _ level: ReadLevel) async throws
+        -> DraftSnapshot
+    {
+        let basis = try await peer.driver.read(level) { DraftSnapshot.Basis(address, in: $0) }
+        let id = basis.dataset.map { DraftID(dataset: $0.id, name: address.name) }
+        let runs = basis.draft?.writes.map(\.run) ?? []
+        let content = try await blocks.open(basis.root ?? runs.last ?? Self.emptyBlock) {
+            [root = basis.root] state in
+            id.map { state.indexedLayers(of: $0, with: root) } ?? []
+        }
+        return DraftSnapshot(
+            basis: basis, view: DraftView(root: basis.root, runs: runs, reader: tree(content)),
+            content: content)
+    }
+
+    private static let emptyBlock = CID.identity(codec: .raw, data: .init(start: nil, count: 0))
+}
+
+private struct StoredBlocks: BlockSource {
+    let content: DatasetReader
+
+    func block(_ cid: CID) async throws -> [UInt8] {
+        try await content.block(cid).withUnsafeReadableBytes { Array($0) }
+    }
+}

@@ -1,0 +1,60 @@
+import DatasetEditing
+
+/// Changes to a draft that are applied together or not at all.
+package struct DraftRequest: Sendable {
+    /// A draft holds files, symlinks and single directories, so a subtree must be flattened.
+    package enum Changes: Sendable {
+        /// Derives the changes from a view that includes the earlier requests of the batch.
+        ///
+        /// It is called again after a concurrent write, and the batch is stored again if the result
+        /// differs. An error fails only this request. It must not wait for another draft write.
+        case planned(@Sendable (DraftView) async throws -> [PathChange])
+        /// Any number of changes, the same on every call. The request gets a batch of its own.
+        case stream(@Sendable () async throws -> any ChangeSource)
+
+        package static func list(_ changes: [PathChange]) -> Changes { .planned { _ in changes } }
+    }
+
+    package var changes: Changes
+    /// Has every block of the files that the changes name.
+    package var payload: Payload
+    /// Removing a missing path is no error.
+    package var ignoresMissing = false
+    /// Fills the counts of the result, which takes one more lookup for each change.
+    package var countsEntries = false
+    /// Throws to fail the request, atomically with the write. It then gets a batch of its own.
+    package var condition: (@Sendable (DraftSnapshot) async throws -> Void)?
+
+    package init(_ changes: Changes, payload: Payload = .none) {
+        self.changes = changes
+        self.payload = payload
+    }
+
+    var sharesBatch: Bool {
+        if case .planned = changes { condition == nil } else { false }
+    }
+}
+
+/// What a request has changed in the view of its draft.
+package struct DraftWriteResult: Equatable, Sendable {
+    package internal(set) var changeCount = 0
+    /// Files and symlinks. These three counts are 0 unless the request sets `countsEntries`.
+    package private(set) var addedCount = 0
+    package private(set) var replacedCount = 0
+    /// Removed paths. A directory counts once.
+    package private(set) var removedCount = 0
+
+    /// - Parameter view: Does not include the change.
+    mutating func count(_ change: PathChange, in view: DraftView) async throws {
+        switch change.action {
+        case .put:
+            if try await view.entry(at: change.path) == nil {
+                addedCount += 1
+            } else {
+                replacedCount += 1
+            }
+        case .remove: if try await view.entry(at: change.path) != nil { removedCount += 1 }
+        case .directory, .removeIfEmpty, .prune: break
+        }
+    }
+}

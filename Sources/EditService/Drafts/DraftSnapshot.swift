@@ -1,0 +1,82 @@
+import DatasetEditing
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardReading
+
+/// Names a draft, which need not exist.
+package struct DraftAddress: Hashable, Sendable {
+    package let dataset: String
+    package let owner: String?
+    package let name: String
+
+    package init(dataset: String, owner: String?, name: String) {
+        self.dataset = dataset
+        self.owner = owner
+        self.name = name
+    }
+
+    init(_ destination: EditDestination) {
+        guard let name = destination.draft else { preconditionFailure("no draft is named") }
+        self.init(dataset: destination.name, owner: destination.owner, name: name)
+    }
+
+    /// A table is an internal draft that maps paths to attributes. Its runs do not link to the
+    /// files that they name, so it holds no payload.
+    static func isTable(_ name: String) -> Bool { name.hasPrefix(".table") }
+}
+
+/// A draft over the newest version of its dataset, at one position of the log.
+package struct DraftSnapshot: Sendable {
+    /// The part that comes from the replicated state.
+    struct Basis: Sendable {
+        let dataset: Dataset?
+        let draft: Draft?
+        let position: DraftPosition
+        /// `nil` for an internal draft, which has no version beneath it.
+        let root: CID?
+        let layers: [IndexedLayer]
+
+        init(_ address: DraftAddress, in state: PinsetState) {
+            dataset = state.dataset(
+                named: address.dataset, owner: address.owner.map(state.currentOwner))
+            position = state.draftPosition(
+                of: address.name, dataset: address.dataset, owner: address.owner)
+            let id = dataset.map { DraftID(dataset: $0.id, name: address.name) }
+            draft = id.flatMap(state.draft)
+            root = id.flatMap(state.record(beneath:))?.root
+            layers = id.map { state.indexedLayers(of: $0, with: nil) } ?? []
+        }
+    }
+
+    let basis: Basis
+    package internal(set) var view: DraftView
+    /// Reads the blocks of the version and the draft. It follows later merges and commits.
+    package let content: DatasetReader
+
+    package var dataset: Dataset? { basis.dataset }
+    package var draft: Draft? { basis.draft }
+    package var position: DraftPosition { basis.position }
+    /// The root of the newest version. An internal draft has none.
+    package var root: CID? { basis.root }
+}
+
+extension PinsetState {
+    /// The layers of a draft and of the version beneath it.
+    ///
+    /// - Parameter earlier: The root of a version that was the newest, and may still be stored.
+    func indexedLayers(of id: DraftID, with earlier: CID?) -> [IndexedLayer] {
+        let newest = record(beneath: id)
+        var holders = [newest?.upload].compactMap { $0 } + (draft(id)?.writes.map(\.id) ?? [])
+        guard let earlier, earlier != newest?.root, let pin = storedRoot(earlier) else {
+            return holders.flatMap(indexedLayers(of:))
+        }
+        holders.append(pin.upload)
+        var seen: Set<UploadID> = []
+        return holders.flatMap(indexedLayers(of:)).filter { seen.insert($0.id).inserted }
+    }
+
+    fileprivate func record(beneath id: DraftID) -> RootRecord? {
+        id.isInternal ? nil : version(.latest, of: id.dataset).flatMap { record(of: $0) }
+    }
+}

@@ -1,0 +1,141 @@
+import AsyncSupport
+import ClusterCore
+import CoreMetrics
+import Logging
+import PeerRuntime
+import Pinset
+import Synchronization
+
+/// Joins the concurrent requests to each draft into batches (RFC 0025).
+///
+/// A draft has one batch in progress on this peer, and the next one collects meanwhile. Batches run
+/// in this worker's tasks, so no caller's cancellation affects another request.
+package final class DraftWriter: BackgroundWorker {
+    package let monitor = WorkerMonitor(name: "draft-writes")
+    private let reader: DraftReader
+    /// Callers append while the serving tasks take. The lock is never held across a suspension.
+    private let queue = Mutex(DraftQueue())
+    private let activeDrafts = AsyncStream<DraftAddress>.makeStream()
+    private let payloadMemory = AsyncSemaphore(limit: 48 << 20)
+    /// Each batch has the buffers of a shard file.
+    private let batchSlots = AsyncSemaphore(limit: 16)
+
+    init(reader: DraftReader) { self.reader = reader }
+
+    private var peer: CommitEnvironment { reader.peer }
+
+    /// Returns once the changes are durable, recorded and visible to linearizable reads.
+    ///
+    /// Cancellation withdraws a request only until its batch begins, so the caller may abort a
+    /// sealed payload after any error.
+    @discardableResult
+    package func write(_ request: DraftRequest, to destination: EditDestination) async throws
+        -> DraftWriteResult
+    {
+        try Task.checkCancellation()
+        let address = DraftAddress(destination)
+        let entry = DraftQueue.Entry(request: request, destination: destination)
+        try updateQueue { queue in
+            guard !queue.isClosed else { throw Self.stopping }
+            if queue.append(entry, to: address) { activeDrafts.continuation.yield(address) }
+        }
+        return try await withTaskCancellationHandler {
+            try await entry.result.value()
+        } onCancel: {
+            guard updateQueue({ $0.remove(entry, from: address) }) else { return }
+            entry.result.resolve(.failure(CancellationError()))
+        }
+    }
+
+    /// Reports what `write` would do now, and changes nothing.
+    package func check(_ request: DraftRequest, in destination: EditDestination) async throws
+        -> DraftWriteResult
+    {
+        let check = DraftCheck([request], in: DraftAddress(destination), reader: reader)
+        _ = try await check.run(linearizable: true)
+        return try check.results[0].get()
+    }
+
+    /// Waits until a payload of this size may be held in memory, for the duration of `body`.
+    package func withPayloadMemory<Value>(byteCount: Int, _ body: () async throws -> Value)
+        async throws -> Value
+    {
+        try await payloadMemory.withUnits(byteCount, body)
+    }
+
+    package func discard(_ draft: DraftID) async throws {
+        try await peer.driver.perform(.catalog(.discardDraft(draft)))
+    }
+
+    package func run() async throws {
+        await withDiscardingTaskGroup { group in
+            for await address in activeDrafts.stream { group.addTask { await self.serve(address) } }
+            for entry in updateQueue({ $0.close() }) {
+                entry.result.resolve(.failure(Self.stopping))
+            }
+        }
+        try Task.checkCancellation()
+    }
+
+    private static let stopping = LogError.closed(cause: "the daemon is stopping")
+
+    private func serve(_ address: DraftAddress) async {
+        await withDiscardingTaskGroup { responses in
+            while let entries = updateQueue({ $0.takeBatch(of: address) }) {
+                await commit(entries[...], &responses)
+            }
+        }
+    }
+
+    /// The next batch need not wait until this one is recorded, so `responses` does that.
+    private func commit(
+        _ entries: ArraySlice<DraftQueue.Entry>, _ responses: inout DiscardingTaskGroup
+    ) async {
+        guard let destination = entries.first?.destination else { return }
+        do {
+            let outcome = try await batchSlots.withUnits(1) {
+                try await DraftBatch(entries.map(\.request), to: destination, reader: reader).run()
+            }
+            responses.addTask { await self.respond(to: entries, with: outcome) }
+        } catch  where entries.count > 1 && Self.mayConcernOneRequest(error) {
+            await commit(entries.prefix(entries.count / 2), &responses)
+            await commit(entries.dropFirst(entries.count / 2), &responses)
+        } catch {
+            for entry in entries { entry.result.resolve(.failure(error)) }
+        }
+    }
+
+    private func respond(to entries: ArraySlice<DraftQueue.Entry>, with outcome: DraftBatch.Outcome)
+        async
+    {
+        var results = outcome.results
+        if let upload = outcome.upload {
+            let count = outcome.acceptedCount
+            CoreMetrics.Counter(label: "ingestd_draft_batches_total").increment()
+            CoreMetrics.Counter(label: "ingestd_draft_requests_total").increment(by: count)
+            do {
+                try await peer.recorder.recordWrite(of: upload)
+                monitor.recordSuccess(count: count)
+            } catch {
+                monitor.recordFailure(error)
+                results = results.map { $0.flatMap { _ in .failure(error) } }
+            }
+        }
+        for (entry, result) in zip(entries, results) { entry.result.resolve(result) }
+    }
+
+    /// Whether a part of the batch may succeed: it needs less space, or lacks an aborted payload.
+    private static func mayConcernOneRequest(_ error: any Error) -> Bool {
+        if case CommitError.quotaExceeded = error { return true }
+        return error is CommandRefused
+    }
+
+    private func updateQueue<Value: Sendable>(_ change: (inout DraftQueue) throws -> Value) rethrows
+        -> Value
+    {
+        try queue.withLock { queue in
+            defer { monitor.setBacklog(queue.count) }
+            return try change(&queue)
+        }
+    }
+}
