@@ -17,11 +17,9 @@ package struct IndexPublisher: Sendable {
 
     /// Requires cluster version 2. A failure leaves nothing behind.
     ///
-    /// - Parameter layout: A layout of a pinned or restorable root, or an open upload.
+    /// - Parameter layout: A flat layout, a layer or an open upload.
     package func publish(_ index: IndexReader, for layout: UploadID) async throws {
-        let policy = try await peer.driver.read { state in
-            (state.savedPin(using: layout)?.record.options ?? state.upload(layout)?.options)?.policy
-        }
+        let policy = try await peer.driver.read { $0.layer(layout)?.policy }
         guard let policy else { throw CommandRefused(refusal: .unknownUpload(layout)) }
         var options = UploadOptions(
             name: "", policy: policy.forIndex, shardLimitByteCount: IndexPage.shardLimitByteCount,
