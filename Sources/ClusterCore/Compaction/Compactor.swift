@@ -85,7 +85,7 @@ package final class Compactor: BackgroundWorker {
         }
     }
 
-    private func runJob(_ request: CompactionMachine.Request) async throws {
+    func runJob(_ request: CompactionMachine.Request) async throws {
         let machine = MachineCell(CompactionMachine(coordinator: peer.id))
         var failure: (any Error)?
         for _ in 0..<(request.isDryRun ? 1 : Self.attemptLimit) {
