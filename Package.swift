@@ -162,10 +162,10 @@ let package = Package(
         .target(
             name: "UploadService",
             dependencies: [
-                "AsyncSupport", "CZlib", "ClusterCore", "DatasetIndex", "EditService",
-                "ErasureCoding",
-                "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PeerRuntime", "Pinset",
-                "PosixIO", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
+                "AsyncSupport", "CZlib", "ClusterCore", "DatasetEditing", "DatasetIndex",
+                "EditService", "ErasureCoding", "ImportPipeline", "Importer", "IngestAPI",
+                "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "ShardPlanner", "ShardReading",
+                "ShardStorage", "Spill",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -173,11 +173,11 @@ let package = Package(
         .target(
             name: "IngestServer",
             dependencies: [
-                "AsyncSupport", "CZlib", "ClusterCore", "EditService", "ErasureCoding",
-                "EtcdSupervisor",
-                "ImportPipeline", "Importer", "IngestAPI", "Multiformats", "PeerRuntime",
-                "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog", "ShardPlanner",
-                "ShardReading", "ShardStorage", "Spill", "Telemetry", "UploadService", "WebAssets",
+                "AsyncSupport", "CZlib", "ClusterCore", "DatasetEditing", "EditService",
+                "ErasureCoding", "EtcdSupervisor", "ImportPipeline", "Importer", "IngestAPI",
+                "Multiformats", "PeerRuntime", "PeerTransport", "Pinset", "PosixIO",
+                "ReplicatedLog", "ShardPlanner", "ShardReading", "ShardStorage", "Spill",
+                "Telemetry", "UploadService", "WebAssets",
                 .product(name: "AsyncAlgorithms", package: "swift-async-algorithms"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
@@ -366,9 +366,8 @@ let package = Package(
             name: "ingestdTests",
             dependencies: [
                 "ClusterCore", "EditService", "EtcdClient", "EtcdSupervisor", "Importer",
-                "IngestAPI",
-                "IngestServer", "Multiformats", "Pinset", "ShardReading", "Spill", "UploadService",
-                "ingestd",
+                "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset",
+                "ShardPlanner", "ShardReading", "Spill", "UploadService", "ingestd",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),

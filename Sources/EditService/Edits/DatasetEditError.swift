@@ -1,0 +1,71 @@
+import DatasetEditing
+import IngestAPI
+import Multiformats
+
+/// Why an edit cannot be applied to a dataset, whatever its paths.
+package enum DatasetEditError: CodedError, Equatable {
+    case noVersion(dataset: String)
+    case noDraft(dataset: String, draft: String?)
+    case unknownCIDOptions(dataset: String)
+    case foreignCID(CID, cidOptions: String)
+    case severalRoots
+    case sourceChanged(EditPath)
+    case sourceNotFound(CID)
+    case shardUnavailable(CID)
+    case logUnreachable
+
+    package var errorCode: ErrorCode {
+        switch self {
+        case .noVersion, .sourceNotFound: .pinNotFound
+        case .noDraft: .draftNotFound
+        case .unknownCIDOptions, .foreignCID: .cidOptionsDiffer
+        case .severalRoots: .badCAR
+        case .sourceChanged: .conflict
+        case .shardUnavailable, .logUnreachable: .unavailable
+        }
+    }
+
+    package var retryAfterSeconds: Int? { errorCode == .unavailable ? 5 : nil }
+
+    package var description: String {
+        switch self {
+        case .noVersion(let dataset):
+            "the dataset '\(dataset)' has no version; `ingest-cli dataset ls` lists the datasets"
+        case .noDraft(let dataset, let draft):
+            "the dataset '\(dataset)' has no draft\(draft.map { " '\($0)'" } ?? ""); "
+                + "`ingest-cli draft ls` lists the drafts"
+        case .unknownCIDOptions(let dataset):
+            "the CID options of '\(dataset)' are not recorded and cannot be inferred from its root; "
+                + "specify the profile that it was added with"
+        case .foreignCID(let cid, let options):
+            "\(cid) was not made with the CID options of this edit (\(options)); specify the "
+                + "matching profile, or upload the files with the dataset's options"
+        case .severalRoots: "a CAR with a target must have one root; send one upload for each"
+        case .sourceChanged(let path):
+            "'\(path)' kept changing while it was being moved; retry when its writers have finished"
+        case .sourceNotFound(let cid):
+            "\(cid) is not a pinned root that the token may see, and reading other blocks requires "
+                + "the read scope"
+        case .shardUnavailable(let shard):
+            "the edit needs shard \(shard), which is unavailable; check `ingest-cli health` and retry"
+        case .logUnreachable:
+            "cannot edit the dataset: the replicated log is unreachable; check that etcd has "
+                + "quorum, and retry"
+        }
+    }
+}
+
+extension EditError: CodedError {
+    package var errorCode: ErrorCode {
+        switch self {
+        case .missingPath: .notFound
+        case .typeConflict: .typeConflict
+        case .invalidName, .moveIntoItself: .badPath
+        case .attributesTooLarge: .badParameter
+        case .limit(.pathTooDeep), .limit(.pathTooLong), .limit(.nameTooLong): .badPath
+        case .limit: .blockTooLarge
+        case .malformedDirectory: .conflict
+        case .unsorted, .directoryInRun, .corruptRun: .internalError
+        }
+    }
+}

@@ -1,0 +1,122 @@
+import ClusterCore
+import DatasetEditing
+import IngestAPI
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardReading
+
+/// An entry that a caller may read and wants to copy.
+package struct CopySource: Sendable {
+    let root: CID
+    let path: EditPath
+    let entry: TreeEntry
+    let content: DatasetReader
+    /// The version whose layout has the blocks; `nil` if `root` is only a part of a pinned root.
+    let claim: Claim?
+    /// Recorded for the version, or inferred.
+    package let cidOptions: String?
+
+    /// `nil` for a root.
+    package var name: [UInt8]? { path.components.last }
+}
+
+extension DatasetEditor {
+    /// Finds the source of a copy, and checks that the token may read it.
+    ///
+    /// - Parameter token: `nil` without access control.
+    package func copySource(_ found: Resolution, for token: TokenRecord?) async throws -> CopySource
+    {
+        let claim = try await peer.driver.read { state in
+            found.claim
+                ?? state.claims(on: state.root(found.root)?.root ?? found.root).first {
+                    $0.isLive && token?.maySee($0.options) != false
+                }
+        }
+        guard claim != nil || token?.scopes.isDisjoint(with: [.read, .admin]) != true else {
+            throw DatasetEditError.sourceNotFound(found.root)
+        }
+        let root = claim?.root ?? found.root
+        let content = try await (claim == nil ? reader.confined(to: token) : reader).open(root)
+        let path = try EditPath(parsing: found.path)
+        // The cache of decoded nodes must not answer for a block that the token cannot read.
+        _ = try await content.block(root)
+        guard let entry = try await drafts.reader.tree(content).entry(at: path, in: root) else {
+            throw EditError.missingPath(path)
+        }
+        var options = claim?.version?.cidOptions
+        if options == nil { options = try await inferCIDOptions(of: root, in: content) }
+        return CopySource(
+            root: root, path: path, entry: entry, content: content, claim: claim,
+            cidOptions: options
+        )
+    }
+
+    /// Makes the source the entry at a path. A directory merges with an existing one.
+    package func copy(
+        _ source: CopySource, to path: EditPath, in destination: EditDestination,
+        _ mode: Mode = .apply
+    ) async throws -> EditOutcome {
+        try destination.checkCIDOptions(
+            of: source.entry.cid, recorded: source.claim?.version?.cidOptions)
+        let tree = drafts.reader.tree(source.content)
+        guard destination.draft == nil else {
+            return try await withDraftPayload(of: source.entry.cid, in: destination, mode) {
+                try await layout(toBorrow: source)
+            } fill: {
+                try await fill($0, from: source)
+            } write: {
+                try await writeToDraft(
+                    source.entry, from: tree, $0, at: path, in: destination, mode)
+            }
+        }
+        let entry = try await tree.counting(source.entry)
+        var edit = TreeEdit(operation: .put(entry, at: path))
+        if mode.isDryRun {
+            edit.source = source.content
+            return try await apply(edit, to: destination, mode)
+        }
+        if source.claim?.options.name == destination.name {
+            do {
+                let operation = TreeEdit.Operation.duplicate(entry, from: source.path, to: path)
+                return try await apply(TreeEdit(operation: operation), to: destination, mode)
+            } catch is TreeEdit.SourceMissing {
+                // Only the source's version has the blocks.
+            }
+        }
+        let writer = payloadWriter(
+            .random(), holding: try await layout(toBorrow: source), in: destination)
+        return try await writer.ending {
+            try await fill(writer, from: source)
+            edit.payload = try await writer.finish(root: entry.cid)
+            return try await apply(edit, to: destination, mode)
+        }
+    }
+
+    func payloadWriter(_ id: UploadID, holding sources: [UploadID], in destination: EditDestination)
+        -> PayloadWriter
+    {
+        var holding = destination
+        holding.options.sources = sources
+        // The reservation grows with what is written.
+        holding.options.expectedByteCount = 1
+        return PayloadWriter(holding.plan(id), peer: peer, reader: reader)
+    }
+
+    /// A large entry borrows the shards of its version. A small one is copied, so that it does not
+    /// keep them.
+    private func layout(toBorrow source: CopySource) async throws -> [UploadID] {
+        guard let claim = source.claim, source.entry.cumulativeByteCount > Payload.memoryByteLimit
+        else { return [] }
+        return try await peer.driver.read { $0.record(of: claim).map { [$0.upload] } ?? [] }
+    }
+
+    private func fill(_ writer: PayloadWriter, from source: CopySource) async throws {
+        guard !writer.plan.options.sources.isEmpty else {
+            return try await writer.copy(source.entry.cid, from: source.content)
+        }
+        let layer = try await writer.layer()
+        let held = try await layer.heldReader(root: source.root)
+        try await layer.take(source.entry.cid, from: held, copyingShardsUpTo: 0)
+    }
+}

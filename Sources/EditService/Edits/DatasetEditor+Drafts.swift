@@ -1,0 +1,183 @@
+import ClusterCore
+import DatasetEditing
+import IngestAPI
+import Multiformats
+import PeerRuntime
+import Pinset
+import ShardPlanner
+import ShardReading
+
+/// Edits that go to a draft, as flattened changes with a payload that has all of their blocks.
+extension DatasetEditor {
+    /// Up to this many changes share a batch with other requests.
+    private static let listedChangeLimit = 256
+    private static let moveAttemptLimit = 8
+
+    private static var now: Int64 { Int64(LogTime.wallClock().millisecondsSinceEpoch) }
+
+    func writeToDraft(
+        _ entry: TreeEntry, from tree: TreeReader, _ payload: Payload, at path: EditPath,
+        in destination: EditDestination, _ mode: Mode
+    ) async throws -> EditOutcome {
+        let time = Self.now
+        var source = tree.flatten(entry, at: path, time: time)
+        var first: [PathChange] = []
+        while first.count <= Self.listedChangeLimit, let change = try await source.next() {
+            first.append(change)
+        }
+        let changes: DraftRequest.Changes =
+            first.count <= Self.listedChangeLimit
+            ? .list(first) : .stream { tree.flatten(entry, at: path, time: time) }
+        return try await write(DraftRequest(changes, payload: payload), to: destination, mode)
+    }
+
+    func removeInDraft(_ paths: [EditPath], in destination: EditDestination, _ mode: Mode)
+        async throws -> EditOutcome
+    {
+        let changes = Self.removals(of: paths, time: Self.now)
+        return try await withDraftPayload(of: .emptyInline, in: destination, mode) {
+            []
+        } fill: { _ in
+        } write: {
+            try await write(DraftRequest(.list(changes), payload: $0), to: destination, mode)
+        }
+    }
+
+    func moveInDraft(_ from: EditPath, to: EditPath, in destination: EditDestination, _ mode: Mode)
+        async throws -> EditOutcome
+    {
+        guard from == to || !from.contains(to) else {
+            throw EditError.moveIntoItself(from: from, to: to)
+        }
+        for _ in 0..<Self.moveAttemptLimit {
+            do {
+                return try await attemptMove(from, to: to, in: destination, mode)
+            } catch DatasetEditError.sourceChanged {
+                continue
+            } catch let refused as CommandRefused {
+                guard case .baseUnavailable = refused.refusal else { throw refused }
+            }
+        }
+        throw DatasetEditError.sourceChanged(from)
+    }
+
+    /// Runs a write with a new payload. The payload's upload records the result of a request with
+    /// a key, even if it has no block.
+    ///
+    /// - Parameter sources: The layouts and writes that `fill` takes blocks from.
+    func withDraftPayload(
+        of root: CID, in destination: EditDestination, _ mode: Mode,
+        holding sources: () async throws -> [UploadID],
+        fill: (PayloadWriter) async throws -> Void,
+        write: (Payload) async throws -> EditOutcome
+    ) async throws -> EditOutcome {
+        guard !mode.isDryRun else { return try await write(.none) }
+        let id = try await nextUpload(for: mode)
+        if let earlier = try await earlierOutcome(of: id) { return earlier }
+        let writer = payloadWriter(id, holding: try await sources(), in: destination)
+        return try await writer.ending {
+            if mode.key != nil { _ = try await writer.layer() }
+            try await fill(writer)
+            return try await write(writer.finish(root: root))
+        }
+    }
+
+    private func attemptMove(
+        _ from: EditPath, to: EditPath, in destination: EditDestination, _ mode: Mode
+    ) async throws -> EditOutcome {
+        let time = Self.now
+        let (base, writes) = try await peer.driver.read { state in
+            let id = state.dataset(named: destination.name, owner: destination.owner)?.id
+            let draft = id.flatMap {
+                state.draft(DraftID(dataset: $0, name: destination.draft ?? ""))
+            }
+            let version = id.flatMap { state.version(.latest, of: $0) }
+            return (version.flatMap { state.record(of: $0) }, draft?.writes ?? [])
+        }
+        let holders = [base?.upload].compactMap(\.self) + writes.map(\.id)
+        let makeView = { (content: DatasetReader) in
+            DraftView(
+                root: base?.root, runs: writes.map(\.run), reader: self.drafts.reader.tree(content))
+        }
+        var view = makeView(
+            try await reader.open(.emptyInline) { holders.flatMap($0.indexedLayers(of:)) })
+        return try await withDraftPayload(of: .emptyInline, in: destination, mode) {
+            holders
+        } fill: { writer in
+            let layer = try await writer.layer()
+            let held = try await layer.heldReader(root: .emptyInline)
+            view = makeView(held)
+            try await Self.take(
+                filesOf: view.flatten(from, to: to, time: time), from: held, to: layer)
+        } write: { payload in
+            guard try await view.entry(at: from) != nil else { throw EditError.missingPath(from) }
+            let moved = try await view.digest(of: from)
+            var request = DraftRequest(
+                .stream { [view] in
+                    ChangeMerge([
+                        ChangeBatch(Self.removals(of: [from], time: time)).source,
+                        view.flatten(from, to: to, time: time),
+                    ])
+                }, payload: payload)
+            // The removal must not take a write with it that has arrived in the meantime.
+            request.condition = { snapshot in
+                guard try await snapshot.view.digest(of: from) != moved else { return }
+                throw DatasetEditError.sourceChanged(from)
+            }
+            return try await write(request, to: destination, mode)
+        }
+    }
+
+    private static func take(
+        filesOf changes: any ChangeSource, from held: DatasetReader, to layer: LayerBuilder
+    ) async throws {
+        var (changes, files) = (changes, [CID]())
+        while true {
+            let change = try await changes.next()
+            if case .put(let entry) = change?.action { files.append(entry.cid) }
+            guard change == nil || files.count >= listedChangeLimit else { continue }
+            try await layer.take(
+                files, from: held, copyingShardsUpTo: EditAttempt.copiedShardByteLimit)
+            files = []
+            if change == nil { return }
+        }
+    }
+
+    /// A parent that the draft only implies would vanish with its last entry, unlike in a version.
+    private static func removals(of paths: [EditPath], time: Int64) -> [PathChange] {
+        let parents = Set(paths.compactMap(\.parent)).filter { !$0.isRoot }
+        return parents.map { PathChange($0, .directory(nil), time: time) }
+            + paths.map { PathChange($0, .remove, time: time) }
+    }
+
+    private func write(_ request: DraftRequest, to destination: EditDestination, _ mode: Mode)
+        async throws -> EditOutcome
+    {
+        var request = request
+        request.countsEntries = true
+        let result =
+            mode.isDryRun
+            ? try await drafts.writer.check(request, in: destination)
+            : try await drafts.writer.write(request, to: destination)
+        var document = EditDocument(
+            dataset: destination.name, draft: destination.draft, changed: result.changeCount > 0)
+        document.isDryRun = mode.isDryRun
+        (document.added, document.replaced) = (result.addedCount, result.replacedCount)
+        document.removed = result.removedCount
+        return EditOutcome(document: document)
+    }
+}
+
+extension DraftView {
+    /// Covers the names and the content at and below a path. Valid only within this process.
+    fileprivate func digest(of path: EditPath) async throws -> Int? {
+        guard try await entry(at: path) != nil else { return nil }
+        var changes = flatten(path, to: path, time: 0)
+        var hasher = Hasher()
+        while let change = try await changes.next() {
+            hasher.combine(change.path)
+            if case .put(let entry) = change.action { hasher.combine(entry.cid) }
+        }
+        return hasher.finalize()
+    }
+}

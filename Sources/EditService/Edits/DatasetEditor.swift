@@ -1,0 +1,224 @@
+import ClusterCore
+import DatasetEditing
+import IngestAPI
+import Multiformats
+import PeerRuntime
+import Pinset
+import ShardPlanner
+import ShardReading
+
+package struct EditOutcome: Sendable {
+    package var document: EditDocument
+    /// `nil` for a write to a draft, and for a request that had been applied before.
+    package var root: TreeEntry?
+}
+
+/// Changes paths of a dataset, as a new version or in the draft that the destination names
+/// (RFC 0025). The caller has authorized the destination and the source.
+package final class DatasetEditor: Sendable {
+    package enum Mode: Sendable {
+        case apply
+        /// Returns the earlier result if the request has been applied already.
+        case applyOnce(EditKey)
+        case dryRun
+
+        var isDryRun: Bool { if case .dryRun = self { true } else { false } }
+        var key: EditKey? { if case .applyOnce(let key) = self { key } else { nil } }
+    }
+
+    private static let logTimeout = Duration.seconds(5)
+
+    let peer: CommitEnvironment
+    let reader: BlockReader
+    package let drafts: DraftServices
+    private let locks = DatasetLocks()
+
+    package init(peer: CommitEnvironment, reader: BlockReader, drafts: DraftServices) {
+        self.peer = peer
+        self.reader = reader
+        self.drafts = drafts
+    }
+
+    // MARK: Operations
+
+    /// Makes the root of a payload the entry at a path. A directory merges with an existing one.
+    ///
+    /// - Parameter totals: The files below a directory, if the caller has counted them.
+    package func put(
+        _ root: CID, totals: (fileCount: Int, byteCount: UInt64)?, from payload: Payload,
+        at path: EditPath, in destination: EditDestination
+    ) async throws -> EditOutcome {
+        try destination.checkCIDOptions(of: root, recorded: nil)
+        let tree = try await tree(of: payload)
+        var entry = try await tree.entry(root)
+        if entry.kind == .directory, let totals {
+            (entry.fileCount, entry.fileByteCount) = totals
+        } else if destination.draft == nil {
+            entry = try await tree.counting(entry)
+        }
+        var outcome =
+            destination.draft == nil
+            ? try await apply(
+                TreeEdit(operation: .put(entry, at: path), payload: payload), to: destination,
+                .apply)
+            : try await writeToDraft(entry, from: tree, payload, at: path, in: destination, .apply)
+        outcome.document.entry = root.description
+        return outcome
+    }
+
+    package func remove(_ paths: [EditPath], in destination: EditDestination, _ mode: Mode = .apply)
+        async throws -> EditOutcome
+    {
+        var outermost: [EditPath] = []
+        for path in paths.sorted() where outermost.last?.contains(path) != true {
+            outermost.append(path)
+        }
+        return destination.draft == nil
+            ? try await apply(TreeEdit(operation: .remove(outermost)), to: destination, mode)
+            : try await removeInDraft(outermost, in: destination, mode)
+    }
+
+    package func move(
+        _ from: EditPath, to: EditPath, in destination: EditDestination, _ mode: Mode = .apply
+    ) async throws -> EditOutcome {
+        destination.draft == nil
+            ? try await apply(TreeEdit(operation: .move(from: from, to: to)), to: destination, mode)
+            : try await moveInDraft(from, to: to, in: destination, mode)
+    }
+
+    /// Makes a version from the writes that the destination's draft has now. Later ones stay in it.
+    package func commit(_ destination: EditDestination, _ mode: Mode = .apply) async throws
+        -> EditOutcome
+    {
+        var committing = destination
+        committing.options.request?.commitsDraft = true
+        return try await apply(TreeEdit(operation: .commit), to: committing, mode)
+    }
+
+    /// The result of a request that has been applied, for as long as the state remembers it.
+    package func earlierResult(of key: EditKey) async throws -> EditDocument? {
+        try await peer.driver.read { $0.editDocument(of: try key.currentUpload(in: $0)) }
+    }
+
+    // MARK: Attempts
+
+    func apply(_ edit: TreeEdit, to destination: EditDestination, _ mode: Mode) async throws
+        -> EditOutcome
+    {
+        var destination = destination
+        destination.options.sources = edit.payload.upload.map { [$0.upload] } ?? []
+        if mode.isDryRun { return try await runAttempts(of: edit, to: destination, mode) }
+        return try await locks.withLock(of: destination) {
+            try await runAttempts(of: edit, to: destination, mode)
+        }
+    }
+
+    private func runAttempts(of edit: TreeEdit, to destination: EditDestination, _ mode: Mode)
+        async throws -> EditOutcome
+    {
+        var machine = EditMachine(options: destination.options, seed: .random(in: 0 ... .max))
+        while true {
+            let id = try await nextUpload(for: mode)
+            if let earlier = try await earlierOutcome(of: id) { return earlier }
+            let step: EditMachine.Step
+            (machine, step) = try await next(of: machine)
+            switch step {
+            case .wait(let delay): if !mode.isDryRun { try await Task.sleep(for: delay) }
+            case .noDraft:
+                throw DatasetEditError.noDraft(dataset: destination.name, draft: destination.draft)
+            case .attempt(let basis):
+                do {
+                    let attempt = EditAttempt(
+                        edit: edit, basis: basis, destination: destination, editor: self)
+                    return try await run(attempt, as: id, mode)
+                } catch let refused as CommandRefused {
+                    if case .shardNotReusable(let shard) = refused.refusal {
+                        throw DatasetEditError.shardUnavailable(shard)
+                    }
+                    guard let delay = machine.retryDelay(after: refused.refusal) else {
+                        throw refused
+                    }
+                    try await Task.sleep(for: delay)
+                }
+            }
+        }
+    }
+
+    private func next(of machine: EditMachine) async throws -> (EditMachine, EditMachine.Step) {
+        try await peer.driver.read { state in
+            var machine = machine
+            do throws(Refusal) {
+                let step = try machine.next(in: state)
+                return (machine, step)
+            } catch {
+                throw CommandRefused(refusal: error)
+            }
+        }
+    }
+
+    private func run(_ attempt: EditAttempt, as id: UploadID, _ mode: Mode) async throws
+        -> EditOutcome
+    {
+        let (destination, version) = (attempt.destination, attempt.basis.version)
+        // Another writer may have replaced the dataset since the options were chosen.
+        if let version {
+            try destination.checkCIDOptions(of: version.root, recorded: version.version?.cidOptions)
+        }
+        if let recorded = attempt.basis.draftCIDOptions, recorded != destination.cidOptions {
+            throw CIDOptionsDiffer(requested: recorded, recorded: destination.cidOptions)
+        }
+        let result = mode.isDryRun ? try await attempt.preview() : try await attempt.commit(as: id)
+        var document = EditDocument(
+            dataset: destination.name, draft: destination.draft,
+            changed: result.root.cid != version?.root)
+        if !document.changed { document.version = version?.version?.number }
+        if !mode.isDryRun, let committed = try await earlierOutcome(of: id) {
+            document = committed.document
+        }
+        document.root = result.root.cid.description
+        document.isDryRun = mode.isDryRun
+        (document.added, document.replaced) = (result.addedCount, result.replacedCount)
+        document.removed = result.removedCount
+        return EditOutcome(document: document, root: result.root)
+    }
+
+    /// Catches up, and returns an ID that is unused or belongs to the request's earlier success.
+    func nextUpload(for mode: Mode) async throws -> UploadID {
+        guard await peer.driver.catchUp(within: Self.logTimeout) else {
+            try Task.checkCancellation()
+            throw DatasetEditError.logUnreachable
+        }
+        guard let key = mode.key else { return .random() }
+        while true {
+            let (id, isOpen) = try await peer.driver.read { state in
+                let id = try key.currentUpload(in: state)
+                return (id, state.upload(id)?.isOpen == true)
+            }
+            guard isOpen else { return id }
+            do {
+                // The client has given up on that request, and its peer may have failed.
+                try await peer.driver.perform(.abortUpload(id, reason: "the request was repeated"))
+            } catch let refused as CommandRefused {
+                guard case .uploadEnded = refused.refusal else { throw refused }
+            }
+        }
+    }
+
+    func earlierOutcome(of id: UploadID) async throws -> EditOutcome? {
+        try await peer.driver.read { $0.editDocument(of: id).map { EditOutcome(document: $0) } }
+    }
+
+    // MARK: Reading
+
+    func tree(_ blocks: OverlaidBlocks) -> TreeReader {
+        TreeReader(blocks, cache: drafts.reader.cache)
+    }
+
+    private func tree(of payload: Payload) async throws -> TreeReader {
+        guard let sealed = payload.upload, sealed.shardCount > 0 else {
+            return tree(OverlaidBlocks(payload, over: []))
+        }
+        let layer = IndexedLayer(id: sealed.upload, root: sealed.root)
+        return drafts.reader.tree(try await reader.open(sealed.root, layers: [layer]))
+    }
+}

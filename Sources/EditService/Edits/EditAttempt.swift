@@ -1,0 +1,197 @@
+import ClusterCore
+import DatasetEditing
+import Importer
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardReading
+
+/// Applies an edit to one version, and stores and commits the result.
+struct EditAttempt {
+    /// A flat version takes the blocks of shards up to this size into its own, so that repeated
+    /// small edits do not leave a shard each.
+    static let copiedShardByteLimit = 64 << 10
+    /// Keeps the sizes that a DAG declares from overflowing a sum.
+    private static let largestEstimate = 1 << 56
+
+    let edit: TreeEdit
+    let basis: EditMachine.Attempt
+    let destination: EditDestination
+    let editor: DatasetEditor
+
+    private var absorbed: [SealedUpload] { edit.payload.upload.map { [$0] } ?? [] }
+    private var isCommit: Bool { !basis.writes.isEmpty }
+    /// Names the content in the errors and leases of a reader.
+    private var subject: CID { basis.base?.root ?? basis.writes.first?.run ?? .emptyInline }
+
+    /// Computes the result without storing anything.
+    func preview() async throws -> EditResult {
+        let holders = [basis.base?.upload].compactMap(\.self) + basis.writes.map(\.id)
+        let content = try await editor.reader.open(subject) {
+            holders.flatMap($0.indexedLayers(of:))
+        }
+        let blocks = OverlaidBlocks(edit.payload, over: [content, edit.source].compactMap(\.self))
+        return try await apply(reading: blocks) { _, _ in }
+    }
+
+    /// After an error, the upload is aborted and the payload is as it was.
+    func commit(as id: UploadID) async throws -> EditResult {
+        var attempted = destination
+        attempted.options = basis.options
+        // The reservation grows with the nodes that are written.
+        attempted.options.expectedByteCount = edit.payload.memoryByteCount + 1
+        let builder = LayerBuilder(attempted.plan(id), peer: editor.peer, reader: editor.reader)
+        try await builder.open()
+        do {
+            return try await commit(with: builder)
+        } catch {
+            await builder.abort(reason: "\(error)")
+            throw error
+        }
+    }
+
+    private func commit(with builder: LayerBuilder) async throws -> EditResult {
+        let held = try await builder.heldReader(root: subject, including: absorbed)
+        let blocks = OverlaidBlocks(edit.payload, over: [held])
+        let nodes = NodeWriter(
+            builder: builder, memory: blocks.memory, held: held,
+            copiedShardByteLimit: isCommit ? 0 : Self.copiedShardByteLimit)
+        var sharesLayers = try await mayShareLayers(keptByteCount: baseByteCount)
+        let result = try await write(to: nodes, isFlat: !sharesLayers, reading: blocks)
+        let kept = try await keptByteCount(after: result, reading: blocks)
+        if sharesLayers, try await !mayShareLayers(keptByteCount: kept) {
+            sharesLayers = false
+            _ = try await write(to: nodes, isFlat: true, reading: blocks)
+        }
+        let totals = try await baseTotals(reading: blocks)
+        _ = try await builder.seal(root: result.root.cid)
+        var content = CommitMachine.Content(
+            root: result.root.cid,
+            contentByteCount: Self.total(totals.byteCount, adding: result.fileByteCountDelta),
+            storedByteCount: builder.storedByteCount)
+        content.fileCount = Self.total(totals.fileCount, adding: result.fileCountDelta)
+        let listed = absorbed.isEmpty && !isCommit ? 0 : addedByteCount
+        content.reusedByteCount = sharesLayers ? kept + listed : builder.borrowedByteCount
+        content.composition = Composition(sharesLayers: sharesLayers, absorbed: absorbed)
+        try await builder.writer.commit(content)
+        return result
+    }
+
+    // MARK: The tree
+
+    private func write(to nodes: NodeWriter, isFlat: Bool, reading blocks: OverlaidBlocks)
+        async throws -> EditResult
+    {
+        let result = try await apply(reading: blocks) {
+            try await nodes.append($0, $1, isFlat: isFlat)
+        }
+        try await nodes.addTargets(of: [result.root.cid], isFlat: isFlat)
+        return result
+    }
+
+    private func apply(
+        reading blocks: OverlaidBlocks, emit: (CID, [UInt8]) async throws -> Void
+    ) async throws -> EditResult {
+        let (tree, root) = (editor.tree(blocks), basis.base?.root)
+        let treeEditor = TreeEditor(
+            reader: tree, options: try destination.importOptions(),
+            conflicts: isCommit ? .overwrite : .refuse)
+        let changes: any ChangeSource
+        switch edit.operation {
+        case .put(let entry, let path):
+            changes = ChangeBatch([PathChange(path, .put(entry))]).source
+        case .duplicate(let entry, let from, let to):
+            guard let root, try await tree.entry(at: from, in: root)?.cid == entry.cid else {
+                throw TreeEdit.SourceMissing()
+            }
+            changes = ChangeBatch([PathChange(to, .put(entry))]).source
+        case .remove(let paths):
+            guard root != nil else { throw DatasetEditError.noVersion(dataset: destination.name) }
+            changes = ChangeBatch(paths.map { PathChange($0, .remove) }).source
+        case .move(let from, let to):
+            guard let root else { throw DatasetEditError.noVersion(dataset: destination.name) }
+            return try await treeEditor.move(from, to: to, in: root, emit: emit)
+        case .commit: changes = tree.changes(inRuns: basis.writes.map(\.run))
+        }
+        return try await treeEditor.apply(changes, to: root, emit: emit)
+    }
+
+    private func baseTotals(reading blocks: OverlaidBlocks) async throws
+        -> (fileCount: Int, byteCount: Int)
+    {
+        guard let base = basis.base else { return (0, 0) }
+        if let fileCount = base.fileCount { return (fileCount, base.contentByteCount) }
+        // A version that came as a CAR has no file count, and the size of the archive.
+        let tree = editor.tree(blocks)
+        let totals = try await tree.totals(of: tree.entry(base.root))
+        return (totals.fileCount, totals.fileByteCount)
+    }
+
+    /// A client may have stated wrong totals for the base, and a DAG can declare any size.
+    private static func total(_ base: Int, adding delta: Int) -> Int {
+        max(0, Int(clamping: Int128(base) + Int128(delta)))
+    }
+
+    // MARK: Flat or stack
+
+    private var baseByteCount: Int {
+        basis.base.map { $0.liveByteCount ?? $0.payloadByteCount } ?? 0
+    }
+
+    private var addedByteCount: Int {
+        let sum = basis.writes.reduce(edit.addedByteCount) { Self.total($0, adding: $1.byteCount) }
+        return min(sum, Self.largestEstimate)
+    }
+
+    private func mayShareLayers(keptByteCount: Int) async throws -> Bool {
+        guard let base = basis.base?.upload, basis.mayStack else { return false }
+        return try await editor.peer.driver.read { [options = basis.options] in
+            $0.sharesLayers(of: base, with: options, keptByteCount: keptByteCount)
+        }
+    }
+
+    /// Estimates how much of the base the new version needs, from the sizes of the two DAGs.
+    private func keptByteCount(after result: EditResult, reading blocks: OverlaidBlocks)
+        async throws -> Int
+    {
+        guard let root = basis.base?.root else { return 0 }
+        let before = Double(try await editor.tree(blocks).entry(root).cumulativeByteCount)
+        let kept = Double(result.root.cumulativeByteCount) - Double(addedByteCount)
+        return Int(Double(baseByteCount) * min(1, max(0, kept / max(1, before))))
+    }
+}
+
+/// Writes new directory nodes to a layer, with the blocks that they need it to have.
+private struct NodeWriter {
+    let builder: LayerBuilder
+    /// The payload, of which only the blocks that a node links to are stored.
+    let memory: [CID: [UInt8]]
+    let held: DatasetReader
+    let copiedShardByteLimit: Int
+
+    /// New children must come before their parents.
+    func append(_ cid: CID, _ bytes: [UInt8], isFlat: Bool) async throws {
+        if isFlat || !memory.isEmpty {
+            let links = try bytes.withUnsafeBytes { try DAGLinks.links(of: cid, $0) }
+            try await addTargets(of: links, isFlat: isFlat)
+        }
+        try await builder.append(cid, bytes)
+    }
+
+    func addTargets(of links: [CID], isFlat: Bool) async throws {
+        var stored: [CID] = []
+        for link in links where try !builder.contains(link) {
+            if let bytes = memory[link] ?? link.identityData {
+                try await append(link, bytes, isFlat: isFlat)
+            } else if isFlat {
+                stored.append(link)
+            }
+        }
+        try await builder.take(stored, from: held, copyingShardsUpTo: copiedShardByteLimit)
+    }
+}
+
+extension CID {
+    /// Stands for the root of a layer or reader that has no content.
+    static let emptyInline = [UInt8]().withUnsafeBytes { CID.identity(codec: .raw, data: $0) }
+}

@@ -1,0 +1,58 @@
+import DatasetEditing
+import Multiformats
+import NIOCore
+import ShardReading
+
+/// A change to the newest version of a dataset. It can be applied to any version, repeatedly.
+struct TreeEdit: Sendable {
+    enum Operation: Sendable {
+        case put(TreeEntry, at: EditPath)
+        /// Puts an entry whose blocks the version has, because it is at `from`.
+        case duplicate(TreeEntry, from: EditPath, to: EditPath)
+        case remove([EditPath])
+        case move(from: EditPath, to: EditPath)
+        /// Applies the writes of the attempt.
+        case commit
+    }
+
+    /// The version no longer has the entry that `duplicate` relies on.
+    struct SourceMissing: Error {}
+
+    let operation: Operation
+    var payload = Payload.none
+    /// In a dry run, has the blocks that would be the payload.
+    var source: DatasetReader?
+
+    /// The size of the payload's DAG.
+    var addedByteCount: Int {
+        guard case .put(let entry, _) = operation else { return 0 }
+        return Int(clamping: entry.cumulativeByteCount)
+    }
+}
+
+/// The blocks of a payload in memory, and those of some readers.
+struct OverlaidBlocks: BlockSource {
+    let memory: [CID: [UInt8]]
+    private let readers: [DatasetReader]
+
+    init(_ payload: Payload, over readers: [DatasetReader]) {
+        self.readers = readers
+        guard case .blocks(let blocks) = payload else {
+            memory = [:]
+            return
+        }
+        memory = Dictionary(blocks.map { ($0.cid, $0.bytes) }) { first, _ in first }
+    }
+
+    func block(_ cid: CID) async throws -> [UInt8] {
+        if let bytes = memory[cid] { return bytes }
+        for reader in readers {
+            do {
+                return Array(try await reader.block(cid).readableBytesView)
+            } catch BlockReadError.notFound {
+                continue
+            }
+        }
+        throw BlockReadError.notFound(cid)
+    }
+}
