@@ -13,7 +13,8 @@ import ShardStorage
 enum Resumability {
     private static let permanentCodes: Set<ErrorCode> = [
         .badMultipart, .badCAR, .badPath, .emptyUpload, .lengthMismatch, .contentChanged,
-        .pinnedLonger, .badParameter, .uploadGone, .baseBlockMissing,
+        .pinnedLonger, .badParameter, .uploadGone, .baseBlockMissing, .typeConflict,
+        .cidOptionsDiffer,
     ]
 
     /// Whether sending the same bytes again would fail in the same way.
@@ -45,6 +46,7 @@ enum Resumability {
 
     private static func isPermanent(refusal: Refusal) -> Bool {
         switch refusal {
+        case .catalog(.draftChanged), .catalog(.draftFull): false
         case .badArgument, .uploadEnded(_, committed: false), .shardNotReusable, .catalog: true
         case .tooFewCopies(_, let found, _): found == 0
         default: false

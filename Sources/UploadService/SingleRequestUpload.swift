@@ -1,9 +1,11 @@
 import ClusterCore
+import EditService
 import Importer
 import IngestAPI
 import Logging
 import Multiformats
 import NIOCore
+import Pinset
 import ShardPlanner
 
 /// An upload without a journal, which ends with its request. One task at a time uses it.
@@ -33,25 +35,34 @@ package final class SingleRequestUpload {
     private var request: Request
     private let content: any UploadContent
     /// `nil` after a commit or an abort.
-    private var session: UploadSession?
+    private var session: (any ImportSession)?
 
     package init(_ id: UploadID, _ request: Request, maker: UploadMaker) async throws {
         let form = UploadReader(boundary: request.boundary, followsKubo: request.followsKubo)
-        let options = try request.parameters.importOptions()
-        let opened = try await Self.open(id, request, maker) { session -> any UploadContent in
-            if request.parameters.format == .car {
-                let archive = ArchiveImport(sink: session, storage: maker.peer.storage)
-                return ArchiveContent(form: form, archive: archive)
-            }
+        let splitsRoots =
+            try request.followsKubo && request.parameters.target == nil
+            && !request.parameters.importOptions().wrap
+        func makeTree(_ session: some ImportSession) throws -> FileTreeContent {
             let tree = FileTreeContent(
-                boundary: request.boundary, pipeline: try maker.makePipeline(options, session),
+                boundary: request.boundary,
+                pipeline: try maker.makePipeline(request.parameters, session),
                 progress: request.progress)
             tree.reader = form
-            tree.splitsRoots = request.followsKubo && !options.wrap
+            tree.splitsRoots = splitsRoots
             return tree
         }
         self.maker = maker
         self.request = request
+        if let small = try await Self.openSmallEdit(id, request, maker) {
+            content = try makeTree(small)
+            session = small
+            return
+        }
+        let opened = try await Self.open(id, request, maker) { session -> any UploadContent in
+            guard request.parameters.format == .car else { return try makeTree(session) }
+            let archive = ArchiveImport(sink: session, storage: maker.peer.storage)
+            return ArchiveContent(form: form, archive: archive)
+        }
         content = opened.source
         session = opened.session
     }
@@ -67,10 +78,7 @@ package final class SingleRequestUpload {
     }
 
     /// Set once another request has aborted the upload. It explains any other error.
-    package var abortError: (any Error)? {
-        guard let session, !session.isLive else { return nil }
-        return CommitError.aborted(session.id)
-    }
+    package var abortError: (any Error)? { session?.abortError }
 
     /// - Parameter piece: From `UploadBody.next`.
     package func take(_ piece: ByteBuffer) async throws {
@@ -83,7 +91,7 @@ package final class SingleRequestUpload {
             request.parameters.pin.version.expectedVersion = nil
             request.parameters.pin.version.number = nil
             let next = try await Self.open(.random(), request, maker) {
-                try maker.makePipeline(request.parameters.importOptions(), $0)
+                try maker.makePipeline(request.parameters, $0)
             }
             session = next.session
             try await tree.beginNextRoot(with: next.source)
@@ -104,6 +112,23 @@ package final class SingleRequestUpload {
         session = nil
         await content.abandon()
         await open.abort(reason: reason)
+    }
+
+    /// - Returns: `nil` unless the request is a short form with a target.
+    private static func openSmallEdit(_ id: UploadID, _ request: Request, _ maker: UploadMaker)
+        async throws -> SmallEditSession?
+    {
+        let parameters = request.parameters
+        guard let target = parameters.target, parameters.format == .unixfs, parameters.base == nil,
+            let byteCount = request.expectedByteCount, byteCount <= Payload.memoryByteLimit
+        else { return nil }
+        var (options, token) = try await maker.admit(parameters, author: request.author)
+        options.expectedByteCount = byteCount
+        let plan = maker.plan(id, options, parameters, token: token)
+        return SmallEditSession(
+            UploadEdit(target, plan: plan, editor: maker.editor),
+            payload: PayloadWriter(plan, peer: maker.peer, reader: maker.bases.reader),
+            report: request.report)
     }
 
     private static func open<Source>(

@@ -1,3 +1,4 @@
+import EditService
 import Foundation
 import ImportPipeline
 import IngestAPI
@@ -137,8 +138,11 @@ extension UploadMaker {
         guard case .committed(let root, _) = try await record(of: id)?.phase,
             let end = try await journalEnd(of: id)
         else { return nil }
-        var upload = CompleteUpload(
-            root: root, length: end.offset, metadata: try Self.opening(end.opening).metadata)
+        let opening = try Self.opening(end.opening)
+        var upload = CompleteUpload(root: root, length: end.offset, metadata: opening.metadata)
+        if try opening.parameters().target != nil {
+            upload.edit = try await peer.driver.read { $0.editDocument(of: id) }
+        }
         upload.dataset = try await peer.driver.read { $0.addedVersion(of: id) }
         return upload
     }
@@ -237,8 +241,7 @@ extension UploadMaker {
             return RawArchiveContent(
                 archive: ArchiveImport(sink: session, storage: peer.storage, isRecorded: true))
         }
-        let pipeline = try makePipeline(
-            try parameters.importOptions(), session, isRecorded: true)
+        let pipeline = try makePipeline(parameters, session, isRecorded: true)
         guard let boundary = opening.boundary else {
             return try RawFileContent(name: opening.filename, pipeline: pipeline)
         }

@@ -91,7 +91,7 @@ extension UploadMaker {
     }
 
     /// Reports what the state would refuse as if it had been proposed.
-    private func refusing<Value>(_ check: () async throws -> Value) async throws -> Value {
+    func refusing<Value>(_ check: () async throws -> Value) async throws -> Value {
         do {
             return try await check()
         } catch let refusal as Refusal {

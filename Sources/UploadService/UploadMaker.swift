@@ -1,4 +1,5 @@
 import ClusterCore
+import EditService
 import ImportPipeline
 import Importer
 import IngestAPI
@@ -18,6 +19,7 @@ package struct UploadMaker: Sendable {
     /// `nil` for a standalone daemon.
     package let client: (any PeerNetwork)?
     package let bases: BaseCatalog
+    package let editor: DatasetEditor
     package let log: Logger
     package let owners: Owners
     let journalQuota: JournalQuota
@@ -26,10 +28,12 @@ package struct UploadMaker: Sendable {
 
     package init(
         peer: CommitEnvironment, client: (any PeerNetwork)?, reader: BlockReader,
-        owners: Owners, slabs: SlabPool, defaults: DefaultRedundancy, log: Logger
+        editor: DatasetEditor, owners: Owners, slabs: SlabPool, defaults: DefaultRedundancy,
+        log: Logger
     ) {
         self.peer = peer
         self.client = client
+        self.editor = editor
         self.owners = owners
         self.slabs = slabs
         self.defaults = defaults
@@ -43,11 +47,7 @@ package struct UploadMaker: Sendable {
         _ id: UploadID, _ parameters: AddParameters, author: String?, expectedByteCount: Int?,
         isResumable: Bool, log: Logger, open: (UploadSession) async throws -> Upload
     ) async throws -> Upload {
-        let token = try await owners.token(
-            author: author, owner: parameters.pin.metadata[PinMetadata.ownerKey],
-            name: parameters.pin.name)
-        var options = try await options(for: parameters, by: token)
-        try await checkOpenShare(of: options.owner, author: author)
+        var (options, token) = try await admit(parameters, author: author)
         // With a base only new blocks need capacity, and their amount is not known yet.
         options.expectedByteCount = parameters.base == nil ? expectedByteCount : nil
         var attempt = 1
@@ -68,28 +68,57 @@ package struct UploadMaker: Sendable {
         }
     }
 
+    /// Checks everything that can be checked before the body is read.
+    func admit(_ parameters: AddParameters, author: String?) async throws -> (
+        options: UploadOptions, token: TokenRecord?
+    ) {
+        let token = try await owners.token(
+            author: author, owner: parameters.pin.metadata[PinMetadata.ownerKey],
+            name: parameters.pin.name)
+        let options =
+            if let target = parameters.target {
+                try await destination(of: target, parameters, by: token).options
+            } else {
+                try await options(for: parameters, by: token)
+            }
+        try await checkOpenShare(of: options.owner, author: author)
+        return (options, token)
+    }
+
+    func plan(
+        _ id: UploadID, _ options: UploadOptions, _ parameters: AddParameters, token: TokenRecord?
+    ) -> CommitMachine.Plan {
+        var plan = CommitMachine.Plan(upload: id, options: options)
+        plan.intent = intent(of: parameters.pin, by: token)
+        plan.quotaByteCount = token?.quotaByteCount
+        return plan
+    }
+
     func makeSession(
         _ id: UploadID, _ options: UploadOptions, _ parameters: AddParameters, token: TokenRecord?,
         base: UploadBase?, isIndexed: Bool, isResumable: Bool, log: Logger
     ) -> UploadSession {
-        var plan = CommitMachine.Plan(upload: id, options: options)
-        plan.intent = intent(of: parameters.pin, by: token)
-        plan.quotaByteCount = token?.quotaByteCount
+        var plan = plan(id, options, parameters, token: token)
         plan.isResumable = isResumable
         let session = UploadSession(
             plan, in: peer, reader: bases.reader, base: base, isIndexed: isIndexed,
             totals: parameters.totals, log: log)
         session.mayReadStoredBlocks = token?.mayListAllPins ?? !owners.hasAccessControl
         session.mayCreatePlainPins = token?.isRestricted != true
+        session.edit = parameters.target.map { UploadEdit($0, plan: plan, editor: editor) }
         return session
     }
 
     /// - Parameter isRecorded: Its steps are kept for the journal.
     func makePipeline(
-        _ options: ImportOptions, _ session: UploadSession, isRecorded: Bool = false
+        _ parameters: AddParameters, _ session: some ImportSession, isRecorded: Bool = false
     ) throws -> ImportPipeline {
-        try ImportPipeline(
-            options: options, sink: session, scratch: peer.storage.scratch,
+        let adopted = try session.edit.map {
+            try parameters.adoptingCIDOptions($0.destination.options.request?.cidOptions)
+        }
+        return try ImportPipeline(
+            options: (adopted ?? parameters).importOptions(), sink: session,
+            scratch: peer.storage.scratch,
             workers: peer.storage.hashers, slabs: slabs, isRecorded: isRecorded)
     }
 

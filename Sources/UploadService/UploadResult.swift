@@ -11,6 +11,8 @@ package struct UploadResult: Sendable {
     /// The additional roots of a CAR.
     package internal(set) var siblings: [ImportedEntry] = []
     package internal(set) var dataset: AddedVersion?
+    /// Set for an upload with a target. `entry` is then the new version's root, if there is one.
+    package internal(set) var edit: EditDocument?
 }
 
 /// What later requests learn about a committed resumable upload.
@@ -21,11 +23,17 @@ package struct CompleteUpload: Sendable {
     /// The client's `Upload-Metadata`.
     package let metadata: String?
     package internal(set) var dataset: AddedVersion?
+    package internal(set) var edit: EditDocument?
 
     package init(root: CID, length: Int, metadata: String?) {
         self.root = root
         self.length = length
         self.metadata = metadata
+    }
+
+    /// The root of an edited version cannot be compared with that of the uploaded entry.
+    package func checkRoot(is expected: CID?) throws(UploadServiceError) {
+        if edit?.root == nil { try root.checkIsExpected(expected) }
     }
 }
 

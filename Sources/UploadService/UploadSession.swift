@@ -1,6 +1,7 @@
 import ClusterCore
 import CoreMetrics
 import DatasetIndex
+import EditService
 import ImportPipeline
 import Importer
 import IngestAPI
@@ -40,8 +41,8 @@ final class UploadSession: BlockSink {
     var mayReadStoredBlocks = false
     /// The additional roots of a CAR become plain pins.
     var mayCreatePlainPins = true
-    /// Otherwise the layout is flat whatever its base.
-    var mayShareLayers = true
+    /// Takes the root instead of a pin. The upload is then a self-contained layer.
+    var edit: UploadEdit?
     /// Receives each finished entry, with the peers of the newest shard.
     var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
 
@@ -159,7 +160,7 @@ final class UploadSession: BlockSink {
     }
 
     private func sharesLayers(keeping byteCount: Int) async throws -> Bool {
-        guard mayShareLayers, let base, isIndexed else { return false }
+        guard edit == nil, let base, isIndexed else { return false }
         return try await base.sharesLayers(with: writer.plan.options, keptByteCount: byteCount)
     }
 
@@ -207,8 +208,9 @@ final class UploadSession: BlockSink {
         try await writer.resume(rest: rest)
     }
 
-    /// Completes the import and pins its root.
+    /// Completes the import and pins its root, or puts it at its target.
     func commit(_ content: any UploadContent, expecting root: CID?) async throws -> UploadResult {
+        if let edit { return try await put(content, with: edit, expecting: root) }
         let start = ContinuousClock.now
         let (entry, newShards) = try await seal(content, expecting: root)
         let summary = summary(of: content, root: entry)
@@ -252,6 +254,26 @@ final class UploadSession: BlockSink {
     }
 
     func suspend() async { await writer.suspend() }
+
+    private func put(_ content: any UploadContent, with edit: UploadEdit, expecting root: CID?)
+        async throws -> UploadResult
+    {
+        let (entry, newShards) = try await seal(content, expecting: root)
+        try await writer.checkQuota()
+        await publishIndex(of: entry.cid, newShards: newShards)
+        let sealed = SealedUpload(
+            upload: id, root: entry.cid, shardCount: newShards.count + borrowedShards.count)
+        let result = try await edit.put(
+            entry, of: content, fileCount: fileCount, from: .upload(sealed),
+            reuse: base.map { (writer.storedByteCount, $0.reusedByteCount) })
+        await writer.completeAbsorbed(in: peer)
+        log.notice(
+            "upload complete",
+            metadata: [
+                "upload": "\(id)", "root": "\(entry.cid)", "bytes": "\(content.contentByteCount)",
+            ])
+        return result
+    }
 
     private func seal(_ content: any UploadContent, expecting root: CID?) async throws
         -> (entry: ImportedEntry, newShards: [CID])

@@ -111,7 +111,8 @@ struct Daemon: Sendable {
         let jobs = try BackgroundJobs(configuration, peer: peer, reader: reader)
         api = APIService(
             peer: peer, settings: APISettings(configuration), reader: reader,
-            scrubber: jobs.scrubber, compactor: jobs.compactor, repairer: jobs.repairer,
+            scrubber: jobs.scrubber, compactor: jobs.compactor, drafts: jobs.drafts,
+            repairer: jobs.repairer,
             workers: peer.workers,
             slabs: SlabPool(spareCount: Self.spareBufferCount),
             etcd: cluster?.probes ?? EtcdProbes())

@@ -1,4 +1,5 @@
 import ClusterCore
+import EditService
 import Foundation
 import HTTPTypes
 import Hummingbird
@@ -71,6 +72,7 @@ struct InProcessAPI {
             }
             for await _ in ready {}
             if !daemon.peer.isReady { try await group.next() }
+            group.addTask { try await daemon.api.maker.editor.drafts.writer.run() }
             try await body(InProcessAPI(daemon: daemon, responder: daemon.api.responder))
             group.cancelAll()
         }

@@ -92,6 +92,7 @@ import Testing
         _ = try await api.add(ownFiles, "name=marker-admin&\(options)")
         let removed = try await sibling.add(["marker-old": "marker-old"], "name=marker-removed")
         _ = try await api.send(.delete, "/pins/\(removed)?keep-for=1h").json(PinDocument.self)
+        _ = try await sibling.store([1], "name=marker-name&target=marker-path&draft=marker-draft")
         let upload = try await sibling.open("name=marker-upload&\(options)")
         var archive = TestArchive()
         let wanted = try archive.raw("marker-fetch")
@@ -155,6 +156,11 @@ import Testing
         // Kubo's `pin add` can wait for a fetch worker, which this daemon does not run.
         if route.label != "/api/v0/pin/add" {
             queries += [name, foreignRoot].map { "name=own2&base=\($0)" }
+        }
+        if route.label.hasPrefix("/edits") || route.label.hasPrefix("/drafts") {
+            let operands = ["path=marker-file", "from=own/own.txt&to=x", "target=marker-file"]
+            queries += operands.map { "name=\(name)&\($0)" } + ["ref=\(name)/marker-file"]
+            queries += references.map { "name=own2&to=x&from=\($0)" }
         }
         return paths + [path(own)] + queries.map { path(own) + "?" + $0 }
     }

@@ -1,4 +1,5 @@
 import ClusterCore
+import EditService
 import ImportPipeline
 import Logging
 import Multiformats
@@ -14,6 +15,7 @@ package struct APIService: Sendable {
     /// The same API with the responses that ipfs-cluster-ctl needs.
     package let compatibilityResponder: APIResponder
     package let uploads: OpenUploads
+    package let maker: UploadMaker
     package let fetcher: PinFetcher
     package let retention: any BackgroundWorker
     /// `nil` without access control.
@@ -21,7 +23,8 @@ package struct APIService: Sendable {
 
     package init(
         peer: LocalPeer, settings: APISettings, reader: BlockReader, scrubber: Scrubber,
-        compactor: Compactor, repairer: Repairer?, workers: WorkerRegistry, slabs: SlabPool,
+        compactor: Compactor, drafts: DraftServices, repairer: Repairer?, workers: WorkerRegistry,
+        slabs: SlabPool,
         etcd: EtcdProbes
     ) {
         let (driver, log, metrics) = (peer.driver, peer.log, DaemonMetrics())
@@ -32,9 +35,11 @@ package struct APIService: Sendable {
         let slots = UploadSlots(limit: settings.maxUploads)
         let maker = UploadMaker(
             peer: peer.commits, client: peer.client, reader: reader,
+            editor: DatasetEditor(peer: peer.commits, reader: reader, drafts: drafts),
             owners: owners, slabs: slabs,
             defaults: DefaultRedundancy(
                 replicaCount: settings.defaultReplicas, erasure: settings.defaultErasure), log: log)
+        self.maker = maker
         uploads = OpenUploads(
             maker: maker, lease: settings.uploadLease,
             sweepInterval: peer.settings.timers.housekeeping,
@@ -66,11 +71,14 @@ package struct APIService: Sendable {
         ) { try await monitor.offlinePeers() }
         let views = StateViews(driver: driver, history: peer.history, monitor: monitor)
         let pins = PinRoutes(editor: editor, resolver: resolver) { try await fetches.submit($0) }
+        let catalog = CatalogRoutes(editor: editor, resolver: resolver, views: views, maker: maker)
         let groups: [[Route]] = [
             UploadRoutes(uploads: uploads, maker: maker, slots: slots, metrics: metrics).routes,
             fetches.routes,
             pins.routes,
-            CatalogRoutes(editor: editor, resolver: resolver, views: views, maker: maker).routes,
+            catalog.routes,
+            EditRoutes(catalog: catalog).routes,
+            DraftRoutes(catalog: catalog).routes,
             PinStatusRoutes(driver: driver, monitor: monitor, startRepair: startRepair).routes,
             PinningServiceRoutes(localID: peer.id, fetcher: fetcher).routes,
             KuboPinRoutes(fetcher: fetcher, reader: content).routes,

@@ -9,7 +9,7 @@ import ShardReading
 struct RootResolver: Sendable {
     /// Who resolves a reference, and for what.
     struct Context: Sendable {
-        let owner: String?
+        var owner: String?
         let token: TokenRecord?
         var scope: VersionScope
         /// Fail instead of resolving a name from state that may be stale.

@@ -133,6 +133,7 @@ struct Problem: Error, Sendable {
             self.init(isPassing ? .unavailable : .tooFewPeers, "\(refusal)")
         case .noSpace, .tooLittleRoom, .noSpaceToExtend: self.init(.noSpace, "\(refusal)")
         case .lifetimeNeedsAdmin, .notSoleOwner: self.init(.forbidden, "\(refusal)")
+        case .catalog(.draftFull): self.init(.unavailable, "\(refusal)", retryAfterSeconds: 1)
         case .catalog(let cause): self.init(cause.code, "\(refusal)")
         case .tooFewEligiblePeers, .tooFewHosts: self.init(.tooFewPeers, "\(refusal)")
         case .shardNotReusable: self.init(.baseBlockMissing, "\(refusal)")

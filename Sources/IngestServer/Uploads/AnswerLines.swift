@@ -114,7 +114,8 @@ final class AnswerLines {
             AddedOutput.appendLine(
                 name: entry.path, cid: cid, base: cidBase, size: entry.cumulativeByteCount,
                 allocations: allocations, reuse: result?.reuse,
-                otherRoots: result?.siblings.map(\.cid) ?? [], dataset: result?.dataset, to: &bytes)
+                otherRoots: result?.siblings.map(\.cid) ?? [], dataset: result?.dataset,
+                edit: result?.edit, to: &bytes)
         case .kubo:
             // Kubo names a file without a name by its CID, and the directory around all not at all.
             let isNameless = entry.path.isEmpty && entry.kind != .directory

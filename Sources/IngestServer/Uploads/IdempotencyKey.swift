@@ -1,11 +1,12 @@
+import EditService
 import HTTPTypes
 import Hummingbird
-import Multiformats
+import IngestAPI
 import Pinset
 import ShardPlanner
 import UploadService
 
-/// The `Idempotency-Key` of a request that opens an upload. Each owner has its own keys.
+/// The `Idempotency-Key` of a request that opens an upload or edits a dataset. Each owner has its own keys.
 struct IdempotencyKey {
     private let text: String
 
@@ -23,17 +24,18 @@ struct IdempotencyKey {
         if call.isForwarded, let id = call.request.headers[.uploadID].flatMap({ UploadID($0) }) {
             return id
         }
-        let unowned = try Self.id(of: "upload \(text)")
+        let unowned = try UploadID(hashing: "upload \(text)")
         guard let owner = call.token?.owner else { return unowned }
         // Releases up to 0.2.0 derived the ID from the key alone.
-        if let unowned, try await maker.record(of: unowned)?.options.owner == owner {
+        if try await maker.record(of: unowned)?.options.owner == owner {
             return unowned
         }
-        return try Self.id(of: "owner \(owner) upload \(text)")
+        return try UploadID(hashing: "owner \(owner) upload \(text)")
     }
 
-    private static func id(of text: String) throws -> UploadID? {
-        let digest = try Array(text.utf8).withUnsafeBytes { try BlockHasher(.sha2_256).digest($0) }
-        return UploadID(bytes: digest[..<16])
+    /// The same key with other parameters means another edit.
+    func editKey(for parameters: EditParameters, by token: TokenRecord?) -> EditKey {
+        let query = QueryString.encode(parameters.queryItems)
+        return EditKey("\(token?.owner ?? "") \(parameters.operation.kind) \(query) \(text)")
     }
 }

@@ -76,7 +76,7 @@ struct UploadsRoute: Sendable {
                 try await append(
                     request, context, to: $0, at: 0, isLast: isLast, dialect, admit: { slot })
             } orIfComplete: { upload in
-                try upload.root.checkIsExpected(try Self.root(request))
+                try upload.checkRoot(is: try Self.root(request))
                 return completed(upload, dialect)
             }
             return Self.opened(id, response)
@@ -169,7 +169,7 @@ struct UploadsRoute: Sendable {
             } orIfComplete: { upload in
                 guard offset == upload.length else { return nil }
                 try await Self.expectNothing(of: request, context, behind: upload)
-                try upload.root.checkIsExpected(try Self.root(request))
+                try upload.checkRoot(is: try Self.root(request))
                 return completed(upload, dialect)
             }
         }
@@ -357,7 +357,7 @@ struct UploadsRoute: Sendable {
         AddedOutput.appendLine(
             name: root.entry.path, cid: root.entry.cid, size: root.entry.cumulativeByteCount,
             reuse: root.reuse, otherRoots: root.siblings.map(\.cid), dataset: root.dataset,
-            to: &line)
+            edit: root.edit, to: &line)
         return dialect.response(
             CompleteUpload(progress, root.entry.cid), line: line)
     }
@@ -365,7 +365,9 @@ struct UploadsRoute: Sendable {
     /// An upload was complete before: the answer did not reach the client.
     private func completed(_ upload: CompleteUpload, _ dialect: UploadDialect) -> Response {
         dialect.response(
-            upload, line: AddedOutput.line(ofCompleted: upload.root, dataset: upload.dataset))
+            upload,
+            line: AddedOutput.line(
+                ofCompleted: upload.root, dataset: upload.dataset, edit: upload.edit))
     }
 
     // MARK: - Opening

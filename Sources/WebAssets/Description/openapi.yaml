@@ -16,6 +16,7 @@ tags:
   - {name: content, description: Content retrieval and receipts}
   - {name: pins, description: Pin management}
   - {name: datasets, description: 'Datasets, versions, tags and retention'}
+  - {name: edits, description: Edits of datasets and drafts}
   - {name: shards, description: Shard placement}
   - {name: peers, description: Cluster membership}
   - {name: service, description: Administration and monitoring}
@@ -35,6 +36,8 @@ paths:
         - {name: format, in: query, schema: {enum: [unixfs, car], default: unixfs}}
         - {name: profile, in: query, schema: {enum: [unixfs-v0-2015, unixfs-v1-2025]}}
         - {name: name, in: query, description: 'The dataset that gets a new version. Omitted redundancy, allocations, shard size and metadata are those of its policy', schema: {type: string, maxLength: 255}}
+        - {name: target, in: query, description: 'Put the upload at this path of the dataset instead of replacing the dataset. Below a path that ends in a slash, each top-level part keeps its name. CID options default to those of the dataset', schema: {type: string}}
+        - &draft {name: draft, in: query, description: 'Write to this draft instead of creating a version. An upload also needs a target', schema: {type: string, maxLength: 64}}
         - &message {name: message, in: query, description: 'Describes the version, in at most 4096 bytes. Requires a name', schema: {type: string}}
         - &ifVersion {name: if-version, in: query, description: 'Fail with version-conflict unless this version is the newest; 0 requires that there is none', schema: {type: integer, minimum: 0}}
         - &batch {name: batch, in: query, description: Versions with the same value count as one for retention, schema: {type: string, maxLength: 64}}
@@ -74,7 +77,7 @@ paths:
             schema: {type: object, properties: {file: {type: string, format: binary}}}
       responses:
         "200":
-          description: One JSON line per entry. The last line is the root; with a base it also has stored_bytes and reused_bytes, for CARs with several roots other_roots, and with a name dataset (an AddedVersion).
+          description: One JSON line per entry. The last line is the root; with a base it also has stored_bytes and reused_bytes, for CARs with several roots other_roots, with a name dataset (an AddedVersion), and with a target edit (an Edit). With a target and no draft, its CID is the root of the new version.
           content: {application/json: {}}
         4XX: &failure
           description: The request was rejected. The body describes the problem and how to fix it.
@@ -918,6 +921,132 @@ paths:
       summary: Remove a tag.
       security: [{token: [manage]}]
       responses: {"200": *catalogVersion, 4XX: *failure, 5XX: *unable}
+  /edits/target:
+    get:
+      tags: [edits]
+      operationId: editTarget
+      summary: Get the CID options of a dataset and the entry at a path. The dataset need not exist.
+      security: &editReaders [{token: [read]}, {token: [ingest]}, {token: [manage]}]
+      parameters:
+        - {name: name, in: query, schema: {type: string}}
+        - {name: target, in: query, schema: {type: string}}
+        - {name: ref, in: query, description: 'NAME/path, instead of name and target', schema: {type: string}}
+        - {name: draft, in: query, description: Apply this draft, schema: {type: string}}
+        - {name: own, in: query, description: Consider only the datasets of the caller, schema: {type: boolean, default: false}}
+        - *owner
+      responses:
+        "200":
+          description: What an edit would find.
+          content: {application/json: {schema: {$ref: '#/components/schemas/EditTarget'}}}
+        4XX: *failure
+        5XX: *unable
+  /edits/remove:
+    parameters: &edit
+      - &editedName {name: name, in: query, required: true, description: The dataset, schema: {type: string, maxLength: 255}}
+      - *owner
+      - *message
+      - *ifVersion
+      - {name: dry-run, in: query, description: Report the result without changing anything, schema: {type: boolean, default: false}}
+      - {name: profile, in: query, description: For a dataset whose CID options are not recorded, schema: {enum: [unixfs-v0-2015, unixfs-v1-2025]}}
+      - {name: Idempotency-Key, in: header, description: 'An owner''s request with the same key and parameters is applied at most once. A repetition returns the version, without the counts', schema: {type: string, minLength: 1, maxLength: 256}}
+    post:
+      tags: [edits]
+      operationId: removePaths
+      summary: Remove files or directories from a dataset.
+      security: [{token: [ingest]}]
+      parameters:
+        - {name: path, in: query, required: true, schema: {type: array, items: {type: string}}}
+        - *draft
+      responses: &edited
+        "200":
+          description: The result. No version is created if nothing changed.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Edit'}}}
+        4XX: *failure
+        5XX: *unable
+  /edits/move:
+    parameters: *edit
+    post:
+      tags: [edits]
+      operationId: movePath
+      summary: Move a file or directory within a dataset.
+      security: [{token: [ingest]}]
+      parameters:
+        - {name: from, in: query, required: true, schema: {type: string}}
+        - &destination {name: to, in: query, required: true, description: 'Below a path that ends in a slash, the entry keeps its name. A file replaces a file, and directories merge', schema: {type: string}}
+        - *draft
+      responses: *edited
+  /edits/copy:
+    parameters: *edit
+    post:
+      tags: [edits]
+      operationId: copyPath
+      summary: Copy a file or directory from any version or CID that the caller may read.
+      description: Without an owner, the destination is the dataset of the caller, which is created if necessary.
+      security: [{token: [ingest]}]
+      parameters:
+        - {name: from, in: query, required: true, description: 'CID, NAME, NAME@7 or NAME@TAG, with an optional /path', schema: {type: string}}
+        - {name: from-owner, in: query, description: Owner of the name in from, schema: {type: string}}
+        - *destination
+        - *draft
+      responses: *edited
+  /drafts:
+    get:
+      tags: [edits]
+      operationId: drafts
+      summary: List the drafts of one dataset, or of all that the caller may see.
+      security: *editReaders
+      parameters:
+        - {name: name, in: query, schema: {type: string}}
+        - *owner
+      responses:
+        "200":
+          description: One draft per line.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Draft'}}}
+        4XX: *failure
+        5XX: *unable
+    delete:
+      tags: [edits]
+      operationId: discardDraft
+      summary: Discard a draft. This cannot be undone.
+      security: [{token: [manage]}]
+      parameters:
+        - *editedName
+        - *owner
+        - &selectedDraft {name: draft, in: query, description: May be omitted if the dataset has only one draft, schema: {type: string}}
+      responses:
+        "200":
+          description: The discarded draft.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Draft'}}}
+        4XX: *failure
+        5XX: *unable
+  /drafts/changes:
+    get:
+      tags: [edits]
+      operationId: draftChanges
+      summary: List the differences between a draft and the newest version.
+      security: *editReaders
+      parameters:
+        - *editedName
+        - *owner
+        - *selectedDraft
+        - {name: after, in: query, description: The field next of the previous page, schema: {type: string}}
+        - {name: limit, in: query, description: A page has one more entry if a path is removed and added again, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
+      responses:
+        "200":
+          description: A page of changes, ordered by path. The last page can be empty.
+          content: {application/json: {schema: {$ref: '#/components/schemas/DraftChanges'}}}
+        4XX: *failure
+        5XX: *unable
+  /drafts/commit:
+    parameters: *edit
+    post:
+      tags: [edits]
+      operationId: commitDraft
+      summary: Make one version from a draft. Concurrent writes are in that version or stay in the draft.
+      security: [{token: [ingest]}]
+      parameters:
+        - *selectedDraft
+      responses: *edited
   /entries/{cid}:
     parameters: *cid
     get:
@@ -1551,6 +1680,66 @@ components:
         root: {type: string}
         dataset: {$ref: '#/components/schemas/AddedVersion'}
         error: {$ref: '#/components/schemas/Problem'}
+    Edit:
+      type: object
+      required: [dataset, changed, added, replaced, removed, dry_run]
+      properties:
+        dataset: {type: string}
+        draft: {type: string, description: The draft that was written or committed.}
+        version: {type: integer, description: The newest version. Absent for a write to a draft and for a dry run that would create one.}
+        root: {type: string, description: Absent for a write to a draft.}
+        entry: {type: string, description: The CID of what an upload sent.}
+        changed: {type: boolean}
+        added: {type: integer, description: Files and symlinks. A directory that is moved without a draft counts as one.}
+        replaced: {type: integer}
+        removed: {type: integer}
+        dry_run: {type: boolean}
+    EditTarget:
+      type: object
+      required: [dataset, path, exists, cid_options_inferred]
+      properties:
+        dataset: {type: string}
+        path: {type: string}
+        exists: {type: boolean, description: Whether the dataset exists.}
+        version: {type: integer}
+        root: {type: string}
+        cid_options: {type: string, description: A query string.}
+        cid_options_inferred: {type: boolean}
+        entry:
+          type: object
+          required: [type]
+          properties:
+            type: {enum: [file, directory, symlink]}
+            cid: {type: string, description: Absent for a directory that the draft changes.}
+    Draft:
+      type: object
+      required: [name, dataset, created, updated, changes, bytes, health]
+      properties:
+        name: {type: string}
+        dataset: {type: string}
+        owner: {type: string}
+        owner_name: {type: string}
+        created: {type: string, format: date-time}
+        updated: {type: string, format: date-time}
+        changes: {type: integer, description: 'Like bytes, counts a path more than once until its writes are merged.'}
+        bytes: {type: integer}
+        health: {enum: [healthy, degraded, unavailable]}
+    DraftChanges:
+      type: object
+      required: [changes]
+      properties:
+        changes:
+          type: array
+          items:
+            type: object
+            required: [change, path, type]
+            properties:
+              change: {enum: [added, changed, removed]}
+              path: {type: string}
+              type: {enum: [file, directory, symlink]}
+              cid: {type: string}
+              size: {type: integer}
+        next: {type: string}
     AddedVersion:
       type: object
       required: [name, version, created]

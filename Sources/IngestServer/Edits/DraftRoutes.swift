@@ -1,0 +1,116 @@
+import EditService
+import Hummingbird
+import IngestAPI
+import Multiformats
+import PeerRuntime
+import Pinset
+import UploadService
+
+/// Lists, compares and discards drafts (RFC 0025).
+struct DraftRoutes: Sendable {
+    let catalog: CatalogRoutes
+
+    private var editor: DatasetEditor { catalog.maker.editor }
+
+    var routes: [Route] {
+        [
+            catalog.route(.get, APIPath.drafts, CatalogRoutes.readers, list),
+            catalog.route(.get, APIPath.draftChanges, CatalogRoutes.readers, changes),
+            catalog.route(.delete, APIPath.drafts, [.manage], discard),
+        ]
+    }
+
+    private func list(_ call: APICall) async throws -> Response {
+        let parameters = try DraftParameters(parsing: call.query(), for: .list)
+        let token = call.token
+        var named: Dataset?
+        if let name = parameters.name { named = try await catalog.dataset(named: name, for: call) }
+        let view = try await catalog.views.open()
+        return try .lines(
+            await view.read { [named] state in
+                let owners = parameters.owner.map(state.ownerIDs)
+                let drafts = named.map { state.drafts(of: $0.id) } ?? state.allDrafts
+                return drafts.compactMap { draft -> DraftDocument? in
+                    guard !draft.isInternal, let dataset = state.dataset(draft.id.dataset),
+                        token?.maySee(name: dataset.name, owner: dataset.owner) != false,
+                        owners?.contains(dataset.owner ?? PinsetState.noOwner) != false
+                    else { return nil }
+                    return DraftDocument(draft, of: dataset, in: state, offline: view.offline)
+                }.sorted {
+                    ($0.dataset, $0.owner ?? "", $0.name) < ($1.dataset, $1.owner ?? "", $1.name)
+                }
+            })
+    }
+
+    private func changes(_ call: APICall) async throws -> Response {
+        let parameters = try DraftParameters(parsing: call.query(), for: .changes)
+        let dataset = try await catalog.dataset(named: parameters.name ?? "", for: call)
+        let draft = try await catalog.draft(named: parameters.draft, of: dataset)
+        let address = DraftAddress(dataset: dataset.name, owner: dataset.owner, name: draft.id.name)
+        return try .json(
+            await editor.changes(in: address, after: parameters.after, limit: parameters.limit))
+    }
+
+    private func discard(_ call: APICall) async throws -> Response {
+        let parameters = try DraftParameters(parsing: call.query(), for: .discard)
+        var named = call
+        named.argument = parameters.name ?? ""
+        let dataset = try await catalog.datasetToRemove(named)
+        let draft = try await catalog.draft(named: parameters.draft, of: dataset)
+        let view = try await catalog.views.open()
+        let document = try await view.read { state in
+            guard !state.modes.contains(.readOnly) else { throw UploadServiceError.readOnly }
+            return DraftDocument(draft, of: dataset, in: state, offline: view.offline)
+        }
+        try await editor.drafts.writer.discard(draft.id)
+        return try .json(document)
+    }
+}
+
+extension CatalogRoutes {
+    /// The dataset that a query parameter names.
+    func dataset(named name: String, for call: APICall, requiring permission: Permission? = nil)
+        async throws -> Dataset
+    {
+        var named = call
+        named.argument = name
+        return try await dataset(of: named, requiring: permission)
+    }
+
+    /// - Parameter name: `nil` selects the dataset's only draft.
+    func draft(named name: String?, of dataset: Dataset) async throws -> Draft {
+        let drafts = try await driver.read { state in
+            state.drafts(of: dataset.id).filter {
+                !$0.isInternal && (name ?? $0.id.name) == $0.id.name
+            }
+        }
+        guard drafts.count <= 1 else {
+            let names = drafts.prefix(10).map(\.id.name).joined(separator: ", ")
+            throw Problem(
+                .ambiguousReference,
+                "the dataset '\(dataset.name)' has \(drafts.count) drafts (\(names)); select one with "
+                    + "--draft or ?draft=")
+        }
+        guard let draft = drafts.first else {
+            throw DatasetEditError.noDraft(
+                dataset: dataset.name, draft: name.map { String($0.prefix(255)) })
+        }
+        return draft
+    }
+}
+
+extension DraftDocument {
+    fileprivate init(
+        _ draft: Draft, of dataset: Dataset, in state: PinsetState, offline: Set<PeerID>
+    ) {
+        self.init(
+            name: draft.id.name, dataset: dataset.name,
+            created: WallTime(milliseconds: draft.createdAt.millisecondsSinceEpoch),
+            updated: WallTime(milliseconds: draft.updatedAt.millisecondsSinceEpoch),
+            health: state.census(of: draft, offline: offline).health.rawValue)
+        owner = dataset.owner
+        ownerName = dataset.owner.flatMap(state.ownerName)
+        changes = draft.writes.reduce(0) { $0 + $1.changeCount }
+        bytes = UInt64(clamping: draft.writes.reduce(Int128(0)) { $0 + Int128($1.byteCount) })
+    }
+}

@@ -1,0 +1,118 @@
+import DatasetEditing
+import EditService
+import HTTPTypes
+import Hummingbird
+import IngestAPI
+import PeerRuntime
+import Pinset
+import UploadService
+
+/// Edits without a body, and commits of drafts (RFC 0025).
+struct EditRoutes: Sendable {
+    let catalog: CatalogRoutes
+
+    private var maker: UploadMaker { catalog.maker }
+    private var editor: DatasetEditor { maker.editor }
+
+    var routes: [Route] {
+        let edits = EditParameters.Kind.allCases.map { kind in
+            catalog.route(.post, kind.route, [.ingest]) { try .json(await perform(kind, $0)) }
+        }
+        return edits + [
+            catalog.route(.get, APIPath.editTarget, CatalogRoutes.readers) {
+                try .json(await describeTarget($0))
+            }
+        ]
+    }
+
+    private func perform(_ kind: EditParameters.Kind, _ call: APICall) async throws -> EditDocument
+    {
+        let parameters = try EditParameters(parsing: call.query(), for: kind)
+        guard !parameters.isDryRun else { return try await apply(parameters, .dryRun, for: call) }
+        guard let key = try IdempotencyKey(call.request)?.editKey(for: parameters, by: call.token)
+        else { return try await apply(parameters, .apply, for: call) }
+        do {
+            return try await apply(parameters, .applyOnce(key), for: call)
+        } catch {
+            // The earlier success may be the reason, e.g. because it removed the draft.
+            guard call.token?.admits(name: parameters.name) != false,
+                let earlier = try await editor.earlierResult(of: key)
+            else { throw error }
+            return earlier
+        }
+    }
+
+    private func apply(_ given: EditParameters, _ mode: DatasetEditor.Mode, for call: APICall)
+        async throws -> EditDocument
+    {
+        var parameters = given
+        var owner = call.token?.owner
+        // Like an upload, a copy can create the caller's own dataset.
+        if given.operation.kind != .copy || given.owner != nil {
+            let dataset = try await catalog.dataset(
+                named: given.name, for: call, requiring: .change)
+            owner = dataset.owner
+            if given.operation == .commit {
+                parameters.draft = try await catalog.draft(named: given.draft, of: dataset).id.name
+            }
+        }
+        func destination(defaultCIDOptions: String? = nil) async throws -> EditDestination {
+            try await maker.destination(
+                for: parameters, by: call.token, owner: owner, defaultCIDOptions: defaultCIDOptions)
+        }
+        switch given.operation {
+        case .remove(let paths):
+            return try await editor.remove(paths.map(EditPath.init), in: destination(), mode)
+                .document
+        case .move(let from, let to):
+            let path = try EditPath(to.destination(ofEntryNamed: from.components.last))
+            return try await editor.move(EditPath(from), to: path, in: destination(), mode).document
+        case .copy(let reference, let sourceOwner, let to):
+            let found = try await resolve(reference, owner: sourceOwner, for: call)
+            let source = try await editor.copySource(found, for: call.token)
+            let path = try EditPath(to.destination(ofEntryNamed: source.name))
+            let destination = try await destination(
+                defaultCIDOptions: given.profile == nil ? source.cidOptions : nil)
+            return try await editor.copy(source, to: path, in: destination, mode).document
+        case .commit: return try await editor.commit(destination(), mode).document
+        }
+    }
+
+    private func resolve(_ reference: String, owner: String?, for call: APICall) async throws
+        -> Resolution
+    {
+        var context = try RootResolver.Context(call, isWrite: true)
+        (context.owner, context.usesReleasedCodes) = (owner, false)
+        return try await catalog.resolver.resolve(reference, allowingPath: true, context)
+    }
+
+    private func describeTarget(_ call: APICall) async throws -> EditTargetDocument {
+        let parameters = try EditTargetParameters(parsing: call.query())
+        let token = call.token
+        let selected = parameters.isOwn ? token?.owner ?? PinsetState.noOwner : parameters.owner
+        let (location, dataset) = try await catalog.driver.read { state in
+            func find(_ name: String) throws -> Dataset? {
+                do throws(ReferenceError) {
+                    return try state.resolveDataset(name, owner: selected, for: token)
+                } catch {
+                    if error == .unknown { return nil }
+                    throw Problem(error, resolving: name, owner: selected)
+                }
+            }
+            let location =
+                switch parameters.subject {
+                case .location(let location): location
+                case .reference(let text):
+                    // A name with several owners is a dataset. The error follows below.
+                    try DatasetLocation(text) { name in Result { try find(name) }.isDataset }
+                }
+            return (location, try find(location.name))
+        }
+        guard let dataset else { return EditTargetDocument(location, exists: false) }
+        return try await editor.describe(location, owner: dataset.owner, draft: parameters.draft)
+    }
+}
+
+extension Result where Success == Dataset? {
+    fileprivate var isDataset: Bool { if case .success(nil) = self { false } else { true } }
+}

@@ -1,0 +1,57 @@
+import ClusterCore
+import DatasetEditing
+import EditService
+import ImportPipeline
+import Importer
+import IngestAPI
+import Multiformats
+import Pinset
+import ShardPlanner
+import ShardReading
+
+/// The last step of an upload with a target: its root becomes an entry of a dataset.
+struct UploadEdit {
+    let editor: DatasetEditor
+    let path: DatasetPath
+    let destination: EditDestination
+
+    /// - Parameter plan: Of the upload that has the payload.
+    init(_ target: UploadTarget, plan: CommitMachine.Plan, editor: DatasetEditor) {
+        var options = plan.options
+        (options.base, options.expectedByteCount) = (nil, nil)
+        self.editor = editor
+        path = target.path
+        destination = EditDestination(
+            options: options, intent: plan.intent, quotaByteCount: plan.quotaByteCount)
+    }
+
+    /// - Parameter fileCount: The files of a form.
+    func put(
+        _ entry: ImportedEntry, of content: any UploadContent, fileCount: Int,
+        from payload: Payload,
+        reuse: AddedOutput.Reuse? = nil
+    ) async throws -> UploadResult {
+        let archive = content.archiveSummary
+        guard archive?.otherRoots.isEmpty != false else { throw DatasetEditError.severalRoots }
+        // The root of a CAR has no name that it could keep below the path.
+        guard !path.endsInSlash || entry.kind == .directory else {
+            throw EditError.typeConflict(
+                try EditPath(path), existing: .directory, needed: entry.kind)
+        }
+        let outcome = try await editor.put(
+            entry.cid, totals: archive == nil ? (fileCount, content.contentByteCount) : nil,
+            from: payload, at: EditPath(path), in: destination)
+        let root = outcome.root.map {
+            ImportedEntry(
+                path: [], cid: $0.cid, cumulativeByteCount: $0.cumulativeByteCount,
+                fileByteCount: 0,
+                kind: .directory)
+        }
+        var result = UploadResult(entry: root ?? entry, reuse: reuse, archive: archive)
+        result.edit = outcome.document
+        result.dataset = outcome.document.version.map {
+            AddedVersion(name: destination.name, version: $0, created: outcome.document.changed)
+        }
+        return result
+    }
+}

@@ -1,0 +1,65 @@
+import DatasetEditing
+import EditService
+import IngestAPI
+import Pinset
+
+/// Authorizes edits, and applies the dataset's policy and CID options to them.
+extension UploadMaker {
+    /// Where and how a token writes to the dataset or draft that the parameters name.
+    ///
+    /// - Parameters:
+    ///   - parameters: Their target has the draft, and says whether the profile is explicit.
+    ///   - owner: Replaces the token's owner. The caller must have authorized that.
+    ///   - defaultCIDOptions: For a dataset that has no content yet.
+    package func destination(
+        for parameters: AddParameters, by token: TokenRecord?, owner: String? = nil,
+        defaultCIDOptions: String? = nil
+    ) async throws -> EditDestination {
+        try await peer.versions.require(version: 3, for: "editing a dataset")
+        let draft = parameters.target?.draft
+        if draft != nil, parameters.pin.expiry != nil {
+            throw ParameterError.contradiction("an expiry", "draft", advice: "drafts do not expire")
+        }
+        var options = try await options(for: parameters, by: token, owner: owner)
+        let known = try await editor.cidOptions(
+            ofDataset: options.name, owner: options.owner, draft: draft)
+        let adopted = try known.adopted(by: parameters, default: defaultCIDOptions)
+        options.request?.cidOptions = adopted.pin.version.cidOptions
+        options.request?.draft = draft
+        try await refusing {
+            try await peer.driver.read { [options] in try $0.checkRequest(of: options) }
+        }
+        // As with other changes, an admin's own quota does not apply to another owner's dataset.
+        let quota = options.owner == token?.owner ? token?.quotaByteCount : nil
+        return EditDestination(
+            options: options, intent: intent(of: parameters.pin, by: token), quotaByteCount: quota)
+    }
+
+    /// The same for a request without a body, or for a job of the daemon.
+    package func destination(
+        for edit: EditParameters, by token: TokenRecord?, owner: String?,
+        defaultCIDOptions: String? = nil
+    ) async throws -> EditDestination {
+        var parameters = AddParameters()
+        (parameters.pin.name, parameters.pin.version) = (edit.name, edit.version)
+        parameters.profile = edit.profile ?? parameters.profile
+        parameters.target = UploadTarget(
+            path: DatasetPath(), draft: edit.draft, hasProfile: edit.profile != nil)
+        let destination = try await destination(
+            for: parameters, by: token, owner: owner, defaultCIDOptions: defaultCIDOptions)
+        if !edit.isDryRun {
+            try await checkRoom()
+            try await checkOpenShare(of: destination.owner, author: token?.id)
+        }
+        return destination
+    }
+
+    /// Checks the target of an upload before its body is read.
+    func destination(of target: UploadTarget, _ parameters: AddParameters, by token: TokenRecord?)
+        async throws -> EditDestination
+    {
+        let destination = try await destination(for: parameters, by: token)
+        try await editor.checkTarget(target.path, in: destination)
+        return destination
+    }
+}
