@@ -13,6 +13,8 @@ struct Counts: CustomStringConvertible {
         case codedShard, encodedShard, decodedShard, retiredForm, read, degradedRead
         case attachedIndex, backfilledIndex, reusedShards, compaction
         case stack, mergedLayers, compactedStacks, removedLostShard
+        case draftWrite, sharedBatch, draftConflict, rewrittenBatch, draftMerge, mergeByWriter
+        case draftCommit, edit, repeatedEdit
         case unpin, expiry, restoredRoot, updatedPin
         case claimedRoot, updatedClaim, removedClaim, restoredClaim, addedTag, changedDataset
         case rootWithSeveralPolicies
@@ -60,6 +62,8 @@ extension Counts.Kind {
             self = .mergedLayers
         case .catalog(.switchLayers(_, _, let retiring)) where !retiring.isEmpty:
             self = .compactedStacks
+        case .catalog(.writeDraft): self = .draftWrite
+        case .catalog(.mergeDraft): self = .draftMerge
         case .unpin, .removeRoot: self = .unpin
         case .expirePins: self = .expiry
         case .restoreRoot: self = .restoredRoot

@@ -18,6 +18,9 @@ extension Mistake {
             return scenario.usesBases
         case .compactionWalksOneStack, .mergeOmitsIndex, .removesNeededShard:
             return scenario.usesLayers
+        case .writesWithoutPosition, .rejectsWithoutCatchUp, .draftMergeOmitsFile,
+            .commitOmitsWrite:
+            return scenario.usesDrafts
         case .removesWithoutQuorum, .leavesAtOnce, .neverHandsOver, .votesAfterLoss,
             .believesOldLists, .keepsFormerMember:
             return scenario.hasOperator
@@ -83,6 +86,15 @@ extension Mistake {
         case (.dropsUnverified, .inspect): return .verified(isIntact: true)
         case (.retiresUnverified, .verify): return .done
         default: return nil
+        }
+    }
+
+    func alter(_ action: DraftWriteMachine.Action) -> DraftWriteMachine.Action {
+        switch (self, action) {
+        case (.writesWithoutPosition, .propose(.catalog(.writeDraft(let commit, _)))):
+            .propose(.catalog(.writeDraft(commit, after: nil)))
+        case (.rejectsWithoutCatchUp, .catchUp): .respond
+        default: action
         }
     }
 

@@ -41,6 +41,10 @@ enum Mistake: String, CaseIterable, Sendable {
     case compactionWalksOneStack
     case mergeOmitsIndex
     case removesNeededShard
+    case writesWithoutPosition
+    case rejectsWithoutCatchUp
+    case draftMergeOmitsFile
+    case commitOmitsWrite
     case neverRepairs
     case neverRebuilds
     case repairIgnoresHosts
@@ -99,6 +103,10 @@ enum Mistake: String, CaseIterable, Sendable {
         case .compactionWalksOneStack: "compaction walks only one of the stacks that list a layer"
         case .mergeOmitsIndex: "a merge omits the index of its newest layer"
         case .removesNeededShard: "an unreadable shard is removed from a stack that needs it"
+        case .writesWithoutPosition: "a batch is accepted although its draft has changed"
+        case .rejectsWithoutCatchUp: "a request to a draft is rejected by a peer that is behind"
+        case .draftMergeOmitsFile: "a merged write lacks one of its files"
+        case .commitOmitsWrite: "a commit removes a write that it has not applied"
         case .neverRepairs: "repair sends no replicas"
         case .neverRebuilds: "repair rebuilds no fragments"
         case .repairIgnoresHosts: "repair places replicas without regard to their hosts"

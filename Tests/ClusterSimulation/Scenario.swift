@@ -28,11 +28,14 @@ struct Scenario {
     let usesAllocations: Bool
     /// Several owners add the same roots under several names, and use the commands on claims.
     let sharesRoots: Bool
+    /// Further clients edit one dataset, directly and through a draft.
+    let usesDrafts: Bool
     /// Few, so that the same shards are added, removed and added again.
     let datasets: [Dataset]
     let redundancies: [Redundancy]
 
-    init(sharingRoots: Bool, using random: inout SeededGenerator) {
+    init(sharingRoots: Bool, editing: Bool, using random: inout SeededGenerator) {
+        usesDrafts = editing
         sharesRoots = sharingRoots
         func draw(_ count: Int) -> Int { Int.random(in: 0..<count, using: &random) }
         let (peers, changes, bases) = (4 + draw(3), draw(2) == 0, draw(2) == 0)

@@ -8,6 +8,7 @@ extension World {
     /// Describes the work that is left. Cheap checks come first.
     func findUnrest() -> [String] {
         var unrest = clients.filter { !$0.isDone }.map { "client \($0.number) is waiting" }
+        if !editors.allSatisfy(\.isDone) { unrest.append("an editor is waiting") }
         unrest += findUnrestOfMembers()
         guard unrest.isEmpty else { return unrest }
         unrest += truth.allOpenUploads.map { "upload \($0.id) is open" }
@@ -40,11 +41,11 @@ extension World {
             return []
         }
         return truth.allRoots.flatMap { findUnrest(of: $0) } + findSparseShards()
-            + findUnmergedLayers()
+            + findUnmergedLayers() + edits.findUnrest()
     }
 
     /// Removed peers and changed labels can leave a policy with too few peers or hosts.
-    private func isSatisfiable(_ policy: AllocationPolicy) -> Bool {
+    func isSatisfiable(_ policy: AllocationPolicy) -> Bool {
         let allowed = allowedMembers(by: policy)
         return allowed.count >= policy.replicationMax
             && Set(allowed.map(\.host)).count >= policy.erasure?.fragmentCount ?? 1

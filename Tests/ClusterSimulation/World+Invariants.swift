@@ -106,11 +106,12 @@ extension World {
     // MARK: Roots
 
     func blocks(ofRoot root: CID) -> [Block] {
-        scenario.datasets.first { $0.root == root }?.blocks ?? []
+        scenario.datasets.first { $0.root == root }?.blocks ?? edits.dataset.blocks[root] ?? []
     }
 
     /// Every pinned or restorable root is recorded, and each of its layouts is complete.
     private func checkRoots() {
+        edits.checkWrites()
         for root in truth.savedPins.map(\.record.root) {
             let uploads = truth.contentUploads(of: root)
             let layers = uploads.flatMap { truth.layers(of: $0) }

@@ -48,6 +48,8 @@ final class World {
     /// The cluster has converged, and all roots are being removed.
     private(set) var isEmptying = false
     private(set) var clients: [SimulatedClient] = []
+    private(set) var editors: [SimulatedEditor] = []
+    private(set) lazy var edits = EditOracle(in: self)
     /// Proposals of crashed peers that reach the log while their next process recovers its disk.
     private var heldCommands: [Int: [SimulatedVoters.Content]] = [:]
     var cutLinks: Set<Set<Int>> = []
@@ -73,7 +75,9 @@ final class World {
         self.mistake = mistake
         self.isTraced = isTraced
         var generator = SeededGenerator(seed: seed)
-        let scenario = Scenario(sharingRoots: !seed.isMultiple(of: 2), using: &generator)
+        let scenario = Scenario(
+            sharingRoots: !seed.isMultiple(of: 2), editing: seed.isMultiple(of: 4),
+            using: &generator)
         self.scenario = scenario
         random = generator
         hosts = (0..<scenario.peerCount).map { $0 % scenario.hostCount }
@@ -81,6 +85,7 @@ final class World {
         peers[0].isFounder = true
         for number in 0..<Self.clientCount {
             clients.append(SimulatedClient(number, in: self))
+            if scenario.usesDrafts { editors.append(SimulatedEditor(in: self)) }
         }
     }
 
@@ -95,6 +100,7 @@ final class World {
         }
         voters.beat()
         for client in clients { after(random(500...3000), "client") { client.begin() } }
+        for editor in editors { after(random(500...3000), "editor") { editor.begin() } }
         after(1000, "fault") { [unowned self] in self.provokeFault() }
         if scenario.disksRot { after(10_000, "rot") { [unowned self] in self.provokeRot() } }
         if scenario.isBalancing { after(10_000, "balance") { [unowned self] in self.balance() } }
@@ -110,6 +116,7 @@ final class World {
         }
         for peer in peers { peer.crash() }
         for client in clients { client.tasks.kill() }
+        for editor in editors { editor.tasks.kill() }
         executor.drain()
         queue.removeAll()
     }
@@ -217,6 +224,7 @@ final class World {
         trace.add(id, at: index, isRefused: outcome.refusal != nil)
         if isTraced { print("\(now) log \(index) \(command) -> \(outcome)") }
         checkClaims(after: command, isRefused: outcome.refusal != nil, since: earlierClaims)
+        if scenario.usesDrafts { edits.check(after: outcome.refusal == nil ? command : nil) }
         if outcome.refusal == nil {
             let changes = ChangeSet(effects)
             if case .forgetPeer(_, let acceptsLoss) = command {
@@ -313,6 +321,9 @@ final class World {
         }
         if isEmptying {
             removeTags()
+            for draft in truth.allDrafts {
+                anyPeer()?.perform(.catalog(.discardDraft(draft.id))) { _ in }
+            }
             for root in truth.allRoots { anyPeer()?.perform(.unpin(root.root)) { _ in } }
         }
         if isOver { return report("no rest: \(unrest.joined(separator: "; "))") }

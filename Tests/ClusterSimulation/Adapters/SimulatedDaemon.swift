@@ -20,6 +20,8 @@ final class SimulatedDaemon {
     private(set) lazy var maintenance = SimulatedMaintenance(self)
     private(set) lazy var compactor = SimulatedCompactor(self)
     private(set) lazy var layers = SimulatedLayers(self)
+    private(set) lazy var edits = SimulatedEdits(self)
+    private(set) lazy var drafts = SimulatedDrafts(self)
     private var unreachableUntil: [PeerID: Int] = [:]
 
     init(on peer: SimulatedPeer) {
@@ -43,6 +45,7 @@ final class SimulatedDaemon {
             maintenance.start()
             compactor.start()
             layers.start()
+            drafts.start()
             whenReady()
         }
     }

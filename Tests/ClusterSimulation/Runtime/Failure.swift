@@ -25,6 +25,8 @@ func attempt<Value>(_ body: () async throws -> Value) async throws -> Result<Val
         return .success(value)
     } catch let failure as Failure {
         return .failure(failure)
+    } catch let refusal as Refusal {
+        return .failure(.refused(refusal))
     } catch let error as CommitError {
         return .failure(.commit(error))
     } catch let error as ShardIntakeError {

@@ -1,0 +1,168 @@
+import ClusterCore
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// Performs the actions of `DraftWriteMachine`, and the merges that `DraftMerge` selects.
+final class SimulatedDrafts: Adapter {
+    private struct Entry {
+        let request: EditRequest
+        let payload: SealedUpload?
+        /// Whether the request was accepted.
+        let result = TaskScope.Pending<Bool>()
+    }
+
+    /// Low, so that writers merge too.
+    private static let crowdedWriteCount = 10
+
+    unowned let daemon: SimulatedDaemon
+    /// `nil` while no task serves the draft.
+    private var queue: [Entry]?
+    private var writer: SimulatedWriter?
+
+    init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
+
+    private var dataset: EditedDataset { world.edits.dataset }
+
+    func start() {
+        guard world.scenario.usesDrafts else { return }
+        tasks.every(6000, "merge drafts") { [self] in
+            guard CompactionMachine.isResponsible(peer.id, in: peer.state) else { return }
+            let due = DraftMerge.due(in: peer.state.allDrafts, of: peer.state, at: peer.wallClock)
+            for merge in due { try await run(merge) }
+        }
+    }
+
+    /// - Returns: `false` if the request's condition does not hold.
+    func write(_ request: EditRequest) async throws -> Bool {
+        var isRejected = false
+        let result = try await attempt {
+            try await daemon.edits.withPayload(of: request) { payload in
+                let entry = Entry(request: request, payload: payload)
+                if queue == nil { tasks.spawn { try await self.serve() } }
+                queue = (queue ?? []) + [entry]
+                isRejected = try await !tasks.wait(for: entry.result).get()
+                if isRejected { throw Failure.rejected("the condition does not hold") }
+            }
+        }
+        if !isRejected { try result.get() }
+        return !isRejected
+    }
+
+    // MARK: Batches
+
+    private func serve() async throws {
+        while let batch = queue, !batch.isEmpty {
+            queue = []
+            let accepted = try await attempt { try await commit(batch) }
+            try await writer?.abort()
+            writer = nil
+            for (number, entry) in batch.enumerated() {
+                entry.result.resolve(accepted.map { $0.contains(number) })
+            }
+        }
+        queue = nil
+    }
+
+    /// - Returns: The numbers of the accepted requests.
+    private func commit(_ batch: [Entry]) async throws -> [Int] {
+        let options = try daemon.edits.options(draft: EditedDataset.draft)
+        var machine = DraftWriteMachine(options: options, crowdedWriteCount: Self.crowdedWriteCount)
+        var (event, accepted) = (DraftWriteMachine.Event.start, [Int]())
+        while true {
+            let action = try machine.step(event, in: peer.state)
+            trace("draft", event, [action])
+            event = .done
+            switch world.mistake?.alter(action) ?? action {
+            case .merge(let merge):
+                if case .success = try await attempt({ try await run(merge) }) {
+                    world.count(.mergeByWriter)
+                }
+            case .check:
+                let result = check(batch.map(\.request))
+                (event, accepted) = (.checked(result), result.accepted)
+                try await tasks.sleep(world.random(0...50), "read runs")
+            case .write:
+                event = .written(try await store(accepted.map { batch[$0] }, with: options))
+            case .propose(let command): event = try await propose(command)
+            case .abort:
+                world.count(.rewrittenBatch)
+                try await writer?.abort()
+                writer = nil
+            case .catchUp: try await daemon.catchUp()
+            case .wait(let delay): try await tasks.sleep(delay.inMilliseconds, "draft is full")
+            case .acknowledge(let upload):
+                try await record(upload)
+                if accepted.count > 1 { world.count(.sharedBatch) }
+                return accepted
+            case .respond: return accepted
+            }
+        }
+    }
+
+    private func check(_ requests: [EditRequest]) -> DraftWriteMachine.Check {
+        var (view, accepted) = (dataset.view(in: peer.state), [Int]())
+        for (number, request) in requests.enumerated() where request.isAllowed(in: view) {
+            view = view.applying(request.changes)
+            accepted.append(number)
+        }
+        let position = peer.state.draftPosition(
+            of: EditedDataset.draft, dataset: EditedDataset.name, owner: nil)
+        return DraftWriteMachine.Check(position: position, accepted: accepted, run: nil)
+    }
+
+    private func store(_ entries: [Entry], with given: UploadOptions) async throws -> DraftCommit {
+        let changes = entries.map(\.request.changes).combined
+        let (run, absorbed) = (dataset.dag(ofRun: changes), entries.compactMap(\.payload))
+        let blocks =
+            entries.filter { $0.payload == nil }.compactMap(\.request.change.file) + [run.node]
+        var options = given
+        options.request?.isBatch = true
+        (options.sources, options.expectedByteCount) = (absorbed.map(\.upload), blocks.byteCount)
+        let layer = SimulatedWriter(options: options, in: daemon)
+        writer = layer
+        world.edits.requests[layer.upload] = entries.map(\.request)
+        try await layer.request(.open)
+        for block in blocks { try await layer.append(block) }
+        try await layer.seal()
+        return DraftCommit(
+            upload: layer.upload, run: run.root, shardCount: 1, changeCount: changes.count,
+            byteCount: run.blocks.byteCount, absorbed: absorbed)
+    }
+
+    private func propose(_ command: Command) async throws -> DraftWriteMachine.Event {
+        let result = try await attempt { try await writer?.request(.finish(command)) }
+        if case .failure(.refused(let refusal)) = result {
+            if refusal == .catalog(.draftChanged) { world.count(.draftConflict) }
+            return .refused(refusal)
+        }
+        _ = try result.get()
+        writer = nil
+        return .done
+    }
+
+    private func record(_ upload: UploadID) async throws {
+        try await daemon.disk("write a root record", needsSpace: true)
+        guard peer.state.needsRecord(upload) else { return }
+        peer.disk.rootRecords[upload] = peer.state.layer(upload)?.root
+    }
+
+    // MARK: Merges
+
+    private func run(_ merge: DraftMerge) async throws {
+        let changes = dataset.changes(of: merge.writes)
+        let run = dataset.dag(ofRun: changes)
+        let files = Array(run.blocks.dropLast(world.mistake == .draftMergeOmitsFile ? 2 : 1))
+        let layer = SimulatedWriter(options: merge.options(coordinator: peer.id), in: daemon)
+        try await layer.abortingOnFailure {
+            try await layer.request(.open)
+            try await layer.append(run.node)
+            try await daemon.edits.seal(
+                layer, taking: files, copyingShardsUpTo: merge.copiedShardByteCount)
+            let commit = DraftCommit(
+                upload: layer.upload, run: run.root, shardCount: layer.machine.shards.count,
+                changeCount: changes.count, byteCount: run.blocks.byteCount)
+            try await layer.request(.finish(.catalog(.mergeDraft(merge.draft, commit))))
+        }
+    }
+}

@@ -1,0 +1,151 @@
+import ClusterCore
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// Performs the attempts that `EditMachine` decides, for direct edits and draft commits.
+final class SimulatedEdits: Adapter {
+    unowned let daemon: SimulatedDaemon
+
+    init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
+
+    private var dataset: EditedDataset { world.edits.dataset }
+
+    func options(draft: String?) throws -> UploadOptions {
+        var options = UploadOptions(
+            name: EditedDataset.name, policy: try AllocationPolicy(world.scenario.redundancies[0]),
+            shardLimitByteCount: Dataset.shardLimitByteCount, coordinator: peer.id)
+        options.request = ClaimRequest()
+        options.request?.draft = draft
+        return options
+    }
+
+    func commit() async throws {
+        var committing = try options(draft: EditedDataset.draft)
+        committing.request?.commitsDraft = true
+        try await run(nil, payload: nil, with: committing)
+    }
+
+    func edit(_ request: EditRequest) async throws {
+        try await withPayload(of: request) { payload in
+            var editing = try options(draft: nil)
+            editing.sources = payload.map { [$0.upload] } ?? []
+            try await run(request, payload: payload, with: editing)
+        }
+    }
+
+    /// Stores a large file in a sealed upload, which `body` absorbs or else fails.
+    func withPayload(of request: EditRequest, _ body: (SealedUpload?) async throws -> Void)
+        async throws
+    {
+        guard let file = request.change.file, file.byteCount == Block.fullByteCount else {
+            return try await body(nil)
+        }
+        var storing = try options(draft: nil)
+        storing.expectedByteCount = [file].fileByteCount
+        let writer = SimulatedWriter(options: storing, in: daemon)
+        try await writer.abortingOnFailure {
+            try await writer.request(.open)
+            try await writer.append(file)
+            try await writer.seal()
+            try await body(
+                SealedUpload(upload: writer.upload, root: dataset.root(ofFile: file), shardCount: 1)
+            )
+        }
+        try await writer.cleanUp(CommitMachine.completion)
+    }
+
+    /// Completes a layer with blocks of the layers that its upload holds, like `LayerBuilder`.
+    ///
+    /// - Returns: The bytes in borrowed shards.
+    @discardableResult
+    func seal(_ writer: SimulatedWriter, taking blocks: [Block], copyingShardsUpTo limit: Int)
+        async throws -> Int
+    {
+        var (held, borrowed) = (BlockIndex(), BlockIndex())
+        for layer in blocks.isEmpty ? [] : peer.state.upload(writer.upload)?.heldLayers ?? [] {
+            held.merge(try await index(ofHeld: layer)) { old, _ in old }
+        }
+        for block in blocks {
+            guard let shard = held[block] else { throw Failure.rejected("a block is not held") }
+            if world.content.blocks(of: shard).byteCount <= limit {
+                _ = try await daemon.reader.blocks(of: shard)
+                try await writer.append(block)
+            } else {
+                borrowed[block] = shard
+            }
+        }
+        try await writer.seal()
+        try await writer.request(.reuse(Set(borrowed.values).sorted()))
+        if writer.machine.shards.count > 1 {
+            try await daemon.publish(writer.index.merging(borrowed) { $1 }, for: writer.upload)
+        }
+        return borrowed.keys.byteCount
+    }
+
+    private func index(ofHeld layer: UploadID) async throws -> BlockIndex {
+        guard peer.state.upload(layer)?.isOpen == true else {
+            return try await daemon.reader.loadIndex(ofLayer: layer)
+        }
+        return peer.state.shardCIDs(ofUpload: layer).reduce(into: [:]) { index, shard in
+            for block in world.content.blocks(of: shard) { index[block] = shard }
+        }
+    }
+
+    private func run(_ request: EditRequest?, payload: SealedUpload?, with options: UploadOptions)
+        async throws
+    {
+        var machine = EditMachine(options: options, seed: world.random.next())
+        while true {
+            try await daemon.catchUp()
+            switch try machine.next(in: peer.state) {
+            case .noDraft: return
+            case .wait(let delay): try await tasks.sleep(delay.inMilliseconds, "too many layers")
+            case .attempt(let basis):
+                let result = try await attempt { try await apply(request, payload, on: basis) }
+                guard case .failure(.refused(let refusal)) = result,
+                    let delay = machine.retryDelay(after: refusal)
+                else { return try result.get() }
+                world.count(.repeatedEdit)
+                try await tasks.sleep(delay.inMilliseconds, "edit again")
+            }
+        }
+    }
+
+    private func apply(
+        _ request: EditRequest?, _ payload: SealedUpload?, on basis: EditMachine.Attempt
+    )
+        async throws
+    {
+        let base = dataset.tree(basis.version?.root)
+        guard request?.isAllowed(in: base) != false else { throw Failure.rejected("conflict") }
+        let writes = basis.writes.dropLast(world.mistake == .commitOmitsWrite ? 1 : 0)
+        let dag = dataset.dag(
+            of: base.applying(request?.changes ?? dataset.changes(of: Array(writes))))
+        let new = [payload == nil ? request?.change.file : nil, dag.node].compactMap { $0 }
+        let kept = dag.blocks.filter(base.values.contains).byteCount
+        let isStack =
+            basis.mayStack
+            && basis.options.base.map {
+                peer.state.sharesLayers(of: $0, with: basis.options, keptByteCount: kept)
+            } == true
+        var plan = CommitMachine.Plan(upload: world.makeUploadID(), options: basis.options)
+        plan.intent = AddIntent(by: nil)
+        world.edits.requests[plan.upload] = request.map { [$0] }
+        let writer = SimulatedWriter(plan, in: daemon)
+        try await writer.abortingOnFailure {
+            try await writer.request(.open)
+            for block in new { try await writer.append(block) }
+            let others = dag.blocks.filter { !new.contains($0) }
+            let borrowed = try await seal(
+                writer, taking: isStack ? [] : others, copyingShardsUpTo: 0)
+            var content = CommitMachine.Content(
+                root: dag.root, contentByteCount: dag.blocks.byteCount,
+                storedByteCount: writer.storedByteCount)
+            content.reusedByteCount = isStack ? others.byteCount : borrowed
+            content.composition = Composition(
+                sharesLayers: isStack, absorbed: payload.map { [$0] } ?? [])
+            try await writer.request(.commit(content))
+        }
+    }
+}
