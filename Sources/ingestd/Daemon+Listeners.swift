@@ -32,7 +32,7 @@ extension Daemon {
                 Listener(host: gateway.host, port: gateway.port, setting: .gatewayListen),
                 GatewayResponder(
                     peer: peer, reader: reader, address: gateway.address,
-                    requestRate: configuration.requestRate),
+                    requestRate: configuration.requestRate, listing: configuration.listing),
                 server: try .gateway(
                     tls: gateway.certificate?.serverConfiguration,
                     idleTimeout: configuration.idleTimeout))

@@ -113,6 +113,7 @@ package struct APIResponder: HTTPResponder {
             }
         // Unlike a CID, a name can refer to other content later.
         if isName { response.headers[.cacheControl] = "private, no-cache" }
+        response.headers[.datasetVersion] = call.versionNumber.map(String.init)
         return response
     }
 

@@ -82,7 +82,9 @@ package struct APIService: Sendable {
             PinStatusRoutes(driver: driver, monitor: monitor, startRepair: startRepair).routes,
             PinningServiceRoutes(localID: peer.id, fetcher: fetcher).routes,
             KuboPinRoutes(fetcher: fetcher, reader: content).routes,
-            Self.contentRoutes(of: peer, reader: content, resolver: resolver, metrics: metrics),
+            Self.contentRoutes(
+                of: peer, reader: content, resolver: resolver, listing: settings.listing,
+                metrics: metrics),
             Self.clusterRoutes(of: peer, views: views, scrubber: scrubber),
             CompactionRoutes(compactor: compactor).routes,
             TokenRoutes(
@@ -108,10 +110,11 @@ package struct APIService: Sendable {
     }
 
     private static func contentRoutes(
-        of peer: LocalPeer, reader: BlockReader, resolver: RootResolver, metrics: DaemonMetrics
+        of peer: LocalPeer, reader: BlockReader, resolver: RootResolver, listing: ListingFormat,
+        metrics: DaemonMetrics
     ) -> [Route] {
         let groups: [[Route]] = [
-            ContentRoute(reader: reader, metrics: metrics).routes,
+            ContentRoute(reader: reader, metrics: metrics, defaultListing: listing).routes,
             KuboContentRoutes(
                 reader: reader, resolver: resolver, scratch: peer.storage.scratch, metrics: metrics
             )

@@ -17,6 +17,7 @@ package struct APISettings: Sendable {
     package var hostNames: Set<String> = []
     /// Results of `WebOrigin.normalize`.
     package var corsOrigins: Set<String> = []
+    package var listing = ListingFormat.json
     package var fetch = FetchSettings()
     /// Requests per second and client; `nil` for no limit.
     package var requestRate: Int?

@@ -44,6 +44,7 @@ struct RootResolver: Sendable {
             Context(call, isWrite: isWrite))
         call.argument = found.root.description
         call.claim = found.claim?.id
+        call.versionNumber = found.claim?.version?.number
         call.subpath.removeFirst(further.count - found.path.utf8.split(separator: slash).count)
     }
 

@@ -27,10 +27,15 @@ struct ContentQuery: Sendable {
     private(set) var requiredTypes: [String] = []
     /// The query that selects the same response without an `Accept` header, if the request's does not.
     private(set) var equivalentQuery: String?
+    private(set) var listing: ListingFormat
+    /// Selects among datasets with the same name.
+    private(set) var owner: String?
     private var entityBytes: EntityBytes?
     private var scopeName = "all"
 
-    init(_ items: [QueryItem], accept: String?) throws {
+    /// - Parameter listing: Applies unless `accept` names a listing format.
+    init(_ items: [QueryItem], accept: String?, listing: ListingFormat) throws {
+        self.listing = listing
         // What the query says goes before what the header does.
         let isNamed = items.contains { $0.name == "format" }
         if let accept { try readAccept(accept, mustMatch: !isNamed) }
@@ -54,6 +59,7 @@ struct ContentQuery: Sendable {
     private mutating func readAccept(_ accept: String, mustMatch: Bool) throws {
         var refusal: (any Error)?
         let types = AcceptedType.ranked(accept)
+        listing = ListingFormat(accepting: types) ?? listing
         for type in types {
             switch type.name {
             case "application/vnd.ipld.raw":
@@ -136,6 +142,7 @@ struct ContentQuery: Sendable {
                 encodedFileName = Self.encoded(String(String.UnicodeScalarView(safe)))
             }
         case "download": isDownload = value == "true"
+        case "owner": owner = item.value
         case "root": root = try CID(value)
         case "from": source = try PeerID(value)
         default: break  // gateways ignore what they do not know

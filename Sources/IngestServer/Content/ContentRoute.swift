@@ -14,6 +14,7 @@ import UploadService
 struct ContentRoute: Sendable {
     let reader: BlockReader
     let metrics: DaemonMetrics
+    let defaultListing: ListingFormat
 
     var routes: [Route] {
         [
@@ -27,9 +28,12 @@ struct ContentRoute: Sendable {
     }
 
     private func respond(to call: APICall) async throws -> Response {
-        let query = try ContentQuery(call.query(), accept: call.request.headers[.accept])
+        let query = try ContentQuery(
+            call.query(), accept: call.request.headers[.accept], listing: defaultListing)
         if call.token?.isRestricted == true { try await refuseShardAccess(by: call, query) }
-        let confined = ContentRoute(reader: reader.confined(to: call.token), metrics: metrics)
+        let confined = ContentRoute(
+            reader: reader.confined(to: call.token), metrics: metrics,
+            defaultListing: defaultListing)
         let response: Response
         do {
             response = try await confined.respond(to: call.request, call.cid(), call.subpath, query)
@@ -55,7 +59,15 @@ struct ContentRoute: Sendable {
                 "the path ends inside the dag-cbor block \(resolution.terminal); request that block, or use format=car"
             )
         }
-        let etag = query.etag(of: resolution.terminal)
+        let isPage = try await Self.isHTMLListing(resolution.terminal, in: dataset, query)
+        if isPage, let redirect = Self.redirectToSlash(request) { return redirect }
+        let etag = isPage ? "\"\(resolution.terminal).html\"" : query.etag(of: resolution.terminal)
+        if let expected = request.headers[.ifMatch], !EntityTag.matches(etag, expected) {
+            throw Problem(
+                .preconditionFailed,
+                "If-Match does not list the current tag \(etag); restart the read, or request "
+                    + "NAME@VERSION to stay on one version")
+        }
         // A part of something else than the client has is of no use to it.
         let isSame = request.headers[.ifRange].map { $0 == etag } ?? true
         let range = isSame ? request.headers[.range] : nil
@@ -74,9 +86,7 @@ struct ContentRoute: Sendable {
             case .tar: response = try await tar(content)
             case .plain where !query.requiredTypes.isEmpty:
                 response = try encoded(content, as: query.requiredTypes, range)
-            case .plain:
-                let name = query.fileName.map { Array($0.utf8) } ?? below.last ?? []
-                response = try plain(content, type: FileType.named(name), range)
+            case .plain: response = try plain(content, at: below, query, range)
             }
         }
         response.headers[.eTag] = etag
@@ -106,6 +116,25 @@ struct ContentRoute: Sendable {
             .forbidden,
             "a token that is restricted to datasets cannot list shards or read from one peer; "
                 + "verify without --sample and --from, or use a token without that restriction")
+    }
+
+    private static func isHTMLListing(
+        _ cid: CID, in dataset: DatasetReader, _ query: ContentQuery
+    ) async throws -> Bool {
+        guard query.listing == .html, query.format == .plain, query.requiredTypes.isEmpty,
+            cid.codec == .dagPB
+        else { return false }
+        return try UnixFSNode(requested: cid, block: await dataset.block(cid)).isDirectory
+    }
+
+    /// The relative links of a page need a URL that ends in a slash.
+    private static func redirectToSlash(_ request: Request) -> Response? {
+        let target = request.head.path ?? ""
+        let path = target.prefix { $0 != "?" }
+        guard !path.hasSuffix("/"), let name = path.split(separator: "/").last else { return nil }
+        return Response(
+            status: .movedPermanently,
+            headers: [.location: "./\(name)/\(target[path.endIndex...])", .vary: "Accept"])
     }
 
     private static func isOnlyIfCached(_ request: Request) -> Bool {
@@ -194,16 +223,22 @@ struct ContentRoute: Sendable {
             body: body)
     }
 
-    private func plain(_ content: Content, type: String, _ range: String?) throws -> Response {
+    private func plain(
+        _ content: Content, at path: [[UInt8]], _ query: ContentQuery, _ range: String?
+    ) throws -> Response {
         guard content.cid.codec == .raw || content.cid.codec == .dagPB else {
             return try raw(content.block, range)
         }
         let node = try UnixFSNode(requested: content.cid, block: content.block)
         if node.isFile {
+            let type = FileType.named(query.fileName.map { Array($0.utf8) } ?? path.last ?? [])
             return file(
                 content, type: type, try RangeSelection(range, byteCount: node.fileByteCount))
         }
-        guard node.type == .symlink else { return directory(content) }
+        guard node.type == .symlink else {
+            return directory(
+                content, DirectoryListing(format: query.listing, path: path, owner: query.owner))
+        }
         let target = content.block.withUnsafeReadableBytes {
             String(decoding: $0[node.payload], as: UTF8.self)
         }
@@ -220,11 +255,11 @@ struct ContentRoute: Sendable {
             status: selection.status, headers: selection.headers(type: type), body: body)
     }
 
-    private func directory(_ content: Content) -> Response {
+    private func directory(_ content: Content, _ listing: DirectoryListing) -> Response {
         let body = ContentWriter.body(reader: reader, metrics: metrics) { output in
-            try await output.writeListing(
-                content.cid, block: content.block, from: content.blocks(.entity(nil)))
+            try await listing.write(content, to: output)
         }
-        return Response(status: .ok, headers: [.contentType: "application/x-ndjson"], body: body)
+        return Response(
+            status: .ok, headers: [.contentType: listing.format.contentType], body: body)
     }
 }

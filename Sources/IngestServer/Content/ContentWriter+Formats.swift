@@ -4,7 +4,7 @@ import Multiformats
 import NIOCore
 import ShardReading
 
-/// Files, CARs and directory listings, from verified blocks.
+/// Files and CARs, from verified blocks.
 extension ContentWriter {
     func writeFile(_ content: Content, range: Range<Int>) async throws {
         guard let last = range.last else { return }
@@ -62,16 +62,6 @@ extension ContentWriter {
             CARWriter.appendSectionHead(cid, blockByteCount: byteCount, to: &head)
             try await write(head)
             try await write(0..<byteCount, ofLastBlockIn: blocks)
-        }
-    }
-
-    /// Writes one JSON line per directory entry: name, CID and cumulative size.
-    func writeListing(_ root: CID, block: ByteBuffer, from blocks: BlockStream) async throws {
-        var line: [UInt8] = []
-        try await blocks.forEachEntry(of: root, block: block) { entry in
-            line.removeAll(keepingCapacity: true)
-            AddedOutput.appendLine(name: entry.name, cid: entry.cid, size: entry.tsize, to: &line)
-            try await write(line)
         }
     }
 }

@@ -63,7 +63,7 @@ struct EntryRoutes: Sendable {
         return links
     }
 
-    private static func describe(
+    static func describe(
         _ links: [Importer.DirectoryEntry], in dataset: DatasetReader
     ) async throws -> [DirectoryPage.Entry] {
         try await withThrowingTaskGroup(of: (Int, DirectoryPage.Entry).self) { group in

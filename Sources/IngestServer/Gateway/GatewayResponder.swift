@@ -26,12 +26,14 @@ package struct GatewayResponder: HTTPResponder {
     private let log: Logger
 
     /// - Parameter requestRate: Requests per second and client address; `nil` for no limit.
-    package init(peer: LocalPeer, reader: BlockReader, address: ProviderAddress?, requestRate: Int?)
-    {
+    package init(
+        peer: LocalPeer, reader: BlockReader, address: ProviderAddress?, requestRate: Int?,
+        listing: ListingFormat = .json
+    ) {
         self.reader = reader
         metrics = DaemonMetrics()
         table = RouteTable(
-            ContentRoute(reader: reader, metrics: metrics).routes
+            ContentRoute(reader: reader, metrics: metrics, defaultListing: listing).routes
                 + ProviderRoutes(
                     localID: peer.id, reader: reader, address: address, hidesRemovedBlocks: true
                 ).routes)

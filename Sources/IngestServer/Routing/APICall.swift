@@ -17,6 +17,7 @@ struct APICall: Sendable {
     var subpath: [[UInt8]]
     /// The version that a name in `{root}` was resolved to.
     var claim: ClaimID?
+    var versionNumber: Int?
     /// Another peer has authorized the request and passed it on.
     var isForwarded = false
 

@@ -375,13 +375,17 @@ paths:
         - {name: filename, in: query, schema: {type: string}}
         - {name: download, in: query, description: 'If true, browsers save the file instead of displaying it', schema: {type: boolean}}
         - {name: Range, in: header, schema: {type: string, examples: [bytes=0-1023]}}
+        - {name: If-Match, in: header, schema: {type: string}}
         - {name: If-None-Match, in: header, schema: {type: string}}
       responses:
         "200": &bytes
-          description: The requested content.
-          headers: {ETag: {schema: {type: string}}}
+          description: The requested content. A directory is listed as JSON lines, or as HTML if Accept selects that.
+          headers:
+            ETag: {schema: {type: string}}
+            X-Dataset-Version: {description: The version that a name was resolved to, schema: {type: integer}}
           content: {'*/*': {}}
         "206": *bytes
+        "301": {description: The URL of an HTML listing must end in a slash.}
         "304": {description: Not modified.}
         4XX: *failure
         5XX: *unable

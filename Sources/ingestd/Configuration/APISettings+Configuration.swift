@@ -10,6 +10,7 @@ extension APISettings {
         defaultErasure = configuration.cluster?.erasure
         fetch = configuration.fetch
         corsOrigins = configuration.corsOrigins
+        listing = configuration.listing
         hostNames = configuration.apiNames
         requestRate = configuration.requestRate
         certificateExpiry = { configuration.certificate?.content.end }

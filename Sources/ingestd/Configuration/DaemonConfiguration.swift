@@ -80,6 +80,7 @@ struct DaemonConfiguration: Sendable {
     var compatibilityAddress: (host: String, port: Int)?
     var gateway: GatewayConfiguration?
     var corsOrigins: Set<String>
+    var listing: ListingFormat
     var fetch: FetchSettings
 
     init(
@@ -142,6 +143,7 @@ struct DaemonConfiguration: Sendable {
         tokens = tokenFile.isEmpty ? nil : try AccessTokens(path: tokenFile)
         gateway = try GatewayConfiguration(values)
         corsOrigins = try values.corsOrigins()
+        listing = try values.listingFormat()
         fetch = try values.fetchSettings()
         try refuseExposure(host, port)
         if !values.text(.compatibilityListen).isEmpty {

@@ -24,7 +24,9 @@ struct GatewayConfiguration: Sendable {
 }
 
 extension Setting {
-    static let gateway = [gatewayListen, gatewayCertificate, gatewayKey, gatewayURL]
+    static let gateway = [
+        gatewayListen, gatewayCertificate, gatewayKey, gatewayURL, gatewayListing,
+    ]
 
     static let gatewayListen = Setting(
         name: "gateway.listen", defaultValue: "",
@@ -44,4 +46,20 @@ extension Setting {
             URL that the listener advertises in provider records, e.g. that of a proxy. Empty: the
             address that the client used.
             """)
+    static let gatewayListing = Setting(
+        name: "gateway.listing", defaultValue: "json",
+        help: """
+            Format of /ipfs directory listings, on all listeners, if the Accept header names
+            neither: json or html. wget, rclone and fsspec need html.
+            """)
+}
+
+extension SettingValues {
+    func listingFormat() throws -> ListingFormat {
+        let given = text(.gatewayListing)
+        guard let format = ListingFormat(rawValue: given) else {
+            throw ConfigurationError.value(.gatewayListing, given: given, allowed: "json or html")
+        }
+        return format
+    }
 }
