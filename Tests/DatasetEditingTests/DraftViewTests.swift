@@ -93,7 +93,8 @@ struct DraftViewTests {
                     prefix: [], delimiter: [], after: Array(after.utf8), limit: 10)
                 #expect(text(page.items[0].key) == after + "0")
             }
-            #expect(count == 11)
+            // The page, the entry after it, and the entry that `after` names.
+            #expect(count == 12)
         }
     }
 
