@@ -1,4 +1,5 @@
 import Multiformats
+import Spill
 import Synchronization
 
 /// The roots that each restricted token has read last, where its next bare CID probably is.

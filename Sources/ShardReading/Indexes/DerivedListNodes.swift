@@ -3,6 +3,7 @@ import NIOCore
 import PeerRuntime
 import Pinset
 import ShardPlanner
+import Spill
 import Synchronization
 
 /// Computes the list nodes that no block catalogue has: those of cluster DAGs and of coded shards.

@@ -1,6 +1,7 @@
 import Importer
 import Multiformats
 import NIOCore
+import Spill
 
 /// Serves the lookups of one DAG walk, batching each with those that will follow it.
 final class IndexCursor {

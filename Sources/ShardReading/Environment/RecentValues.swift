@@ -1,3 +1,0 @@
-import Spill
-
-typealias RecentValues = Spill.RecentValues
