@@ -36,6 +36,8 @@ extension UploadMaker {
     }
 
     /// The same for a request without a body, or for a job of the daemon.
+    ///
+    /// - Parameter owner: Of the dataset; `nil` if it has none, which only an admin may edit.
     package func destination(
         for edit: EditParameters, by token: TokenRecord?, owner: String?,
         defaultCIDOptions: String? = nil
@@ -45,8 +47,12 @@ extension UploadMaker {
         parameters.profile = edit.profile ?? parameters.profile
         parameters.target = UploadTarget(
             path: DatasetPath(), draft: edit.draft, hasProfile: edit.profile != nil)
-        let destination = try await destination(
-            for: parameters, by: token, owner: owner, defaultCIDOptions: defaultCIDOptions)
+        // With the token, a missing owner would select the admin's own dataset of that name.
+        let isUnowned = owner == nil && token?.isAdmin == true
+        var destination = try await destination(
+            for: parameters, by: isUnowned ? nil : token, owner: owner,
+            defaultCIDOptions: defaultCIDOptions)
+        destination.options.request?.author = token?.id
         if !edit.isDryRun {
             try await checkRoom()
             try await checkOpenShare(of: destination.owner, author: token?.id)

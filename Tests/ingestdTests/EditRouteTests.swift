@@ -183,6 +183,40 @@ import Testing
         }
     }
 
+    @Test func anUploadWhoseEditFailedCanBeFinishedAgain() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, quota: "200000")
+            let metadata = { "meta-k=" + String(repeating: "v", count: $0) }
+            let upload = try await team.open("name=d&target=f&" + metadata(16_000))
+            #expect(try await team.append(Array("data".utf8), to: upload).status == 204)
+            // These leave too little of the quota for the edit's own upload.
+            var others: [String] = []
+            while let path = try await team.send(.post, "/uploads?" + metadata(4000)).headers[
+                .location]
+            {
+                others.append(path)
+            }
+            #expect(try await team.append([], to: upload, at: 4, isLast: true).isOverQuota)
+            for path in others { #expect(try await team.send(.delete, path).status == 204) }
+            #expect(try await team.append([], to: upload, at: 4, isLast: true).status == 200)
+            try await api.expectTree(["f": "data"], in: "d")
+        }
+    }
+
+    @Test func anAdminEditsTheDatasetOfTheSelectedOwner() async throws {
+        try await InProcessAPI.run { api in
+            _ = try await Team(api, query: "name=lab&scopes=ingest").store([1], "name=d&target=f")
+            try await api.addTree(["f": "1"], "name=d")
+            try await api.perform(.post, "/catalog/d/transfer?to=none")
+            try await api.addTree(["f": "own"], "name=d")
+            for owner in ["lab", "none"] {
+                try await api.edit("/edits/move?name=d&from=f&to=g&owner=\(owner)")
+                #expect(try await api.versionNumbers(of: "d", "owner=\(owner)") == [2, 1])
+            }
+            #expect(try await api.versionNumbers(of: "d") == [1])
+        }
+    }
+
     @Test func aVersionFromACARIsCountedAndItsOptionsAreInferred() async throws {
         try await InProcessAPI.run { api in
             let options = "profile=unixfs-v1-2025"

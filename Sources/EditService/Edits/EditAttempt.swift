@@ -56,6 +56,12 @@ struct EditAttempt {
         let nodes = NodeWriter(
             builder: builder, memory: blocks.memory, held: held,
             copiedShardByteLimit: isCommit ? 0 : Self.copiedShardByteLimit)
+        // The tree need not change when a file is put again to replace a lost copy.
+        if !blocks.memory.isEmpty, case .put(let entry, _) = edit.operation,
+            try await hasUnusableShard()
+        {
+            try await nodes.addTargets(of: [entry.cid], isFlat: false)
+        }
         var sharesLayers = try await mayShareLayers(keptByteCount: baseByteCount)
         let result = try await write(to: nodes, isFlat: !sharesLayers, reading: blocks)
         let kept = try await keptByteCount(after: result, reading: blocks)
@@ -141,6 +147,11 @@ struct EditAttempt {
     private var addedByteCount: Int {
         let sum = basis.writes.reduce(edit.addedByteCount) { Self.total($0, adding: $1.byteCount) }
         return min(sum, Self.largestEstimate)
+    }
+
+    private func hasUnusableShard() async throws -> Bool {
+        guard let base = basis.base?.upload else { return false }
+        return try await editor.peer.driver.read { !$0.unusableShards(ofLayout: base).isEmpty }
     }
 
     private func mayShareLayers(keptByteCount: Int) async throws -> Bool {
