@@ -107,6 +107,14 @@ struct TreeEditorTests {
         #expect(count <= (removes ? 12 : 7))
     }
 
+    @Test func changesThatExceedTheMemoryOfTheSortersAreApplied() async throws {
+        let names = (1000..<2100).map { "\($0)" + String(repeating: "n", count: 4000) }
+        let tree = Tree(uniqueKeysWithValues: names.map { ($0, .file("x")) })
+        let file = try store.file("x")
+        let result = try await store.apply(names.map { change($0, .put(file)) }, to: nil)
+        #expect(try result.root == BlockStore().importing(tree))
+    }
+
     @Test func aDAGThatRepeatsItsDirectoriesIsCountedQuickly() async throws {
         var entry = try store.importing(["f": .file("x")])
         for _ in 0..<40 {
