@@ -34,14 +34,15 @@ struct Scenario {
     let datasets: [Dataset]
     let redundancies: [Redundancy]
 
-    init(sharingRoots: Bool, editing: Bool, using random: inout SeededGenerator) {
+    init(sharingRoots: Bool, editing: Bool, layering: Bool, using random: inout SeededGenerator) {
         usesDrafts = editing
+        usesLayers = layering
         sharesRoots = sharingRoots
         func draw(_ count: Int) -> Int { Int.random(in: 0..<count, using: &random) }
         let (peers, changes, bases) = (4 + draw(3), draw(2) == 0, draw(2) == 0)
         peerCount = peers
         hasOperator = changes
-        usesBases = bases
+        usesBases = bases || layering
         let hosts = max(3, peers - draw(3))
         hostCount = hosts
         zoneCount = [0, 2, 3, 3][draw(4)]
@@ -49,16 +50,14 @@ struct Scenario {
         usesAllocations = draw(3) == 0
         isBalancing = draw(3) == 0
         disksRot = !changes && draw(3) > 0
-        calm = [1, 3, 3, 8, 8][draw(5)]
+        calm = [layering ? 8 : 1, 3, 3, 8, 8][draw(5)]
         capacityFactor = draw(3) == 0 ? 1 : 4
-        upgradeTime = draw(4) == 0 ? draw(80_000) : 0
+        upgradeTime = draw(4) == 0 && !layering ? draw(80_000) : 0
         let contents = (0...draw(3)).flatMap { family in
             (0..<(bases ? 3 : 1)).map { Dataset(family: family, version: $0) }
         }
-        let layers = bases && draw(2) == 0
-        usesLayers = layers
-        let versions = layers ? (0..<12).map { Dataset(family: 0, edit: $0) } : contents
-        datasets = sharingRoots ? Array(versions.prefix(3)) : versions
+        let versions = layering ? (0..<20).map { Dataset(family: 0, edit: $0) } : contents
+        datasets = sharingRoots ? Array(versions.prefix(layering ? 10 : 3)) : versions
         var choices: [Redundancy] = (1...3).map { .replicas(min: 1, max: $0) }
         choices.append(.replicas(min: 2, max: 2))
         if draw(2) == 0 {

@@ -19,6 +19,10 @@ final class SimulatedClient {
 
     func begin() {
         tasks.spawn { [self] () async throws -> Void in
+            // Merges need a long run of versions.
+            while world.scenario.usesLayers, number == 0, world.isFaulty {
+                try await attempt { try await add() }
+            }
             for _ in 0..<world.random(5...12) where world.isFaulty {
                 try await attempt { try await runJob() }
                 try await tasks.sleep(world.random(10...8000), "next job")
@@ -48,10 +52,7 @@ final class SimulatedClient {
             }
         case 6 where world.scenario.usesBases:
             world.anyPeer()?.daemon?.compactor.isPurgeRequested = true
-        default:
-            // A merge needs a run of versions.
-            let count = world.scenario.usesLayers ? world.random(1...4) : 1
-            for _ in 0..<count where world.isFaulty { try await add() }
+        default: try await add()
         }
     }
 
@@ -130,7 +131,7 @@ final class SimulatedClient {
             : world.truth.versions(named: name, owner: nil).map(\.root)
         let hasBase = world.scenario.usesBases && !versions.isEmpty && world.random(0...5) > 0
         let redundancy = world.pick(world.scenario.redundancies)
-        if world.scenario.usesLayers, world.random(0...5) > 0,
+        if world.scenario.usesLayers, world.random(0...9) > 0,
             let request = makeRequestForNextVersion(dataset)
         {
             return request

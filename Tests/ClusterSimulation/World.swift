@@ -77,6 +77,7 @@ final class World {
         var generator = SeededGenerator(seed: seed)
         let scenario = Scenario(
             sharingRoots: !seed.isMultiple(of: 2), editing: seed.isMultiple(of: 4),
+            layering: seed.isMultiple(of: 5),
             using: &generator)
         self.scenario = scenario
         random = generator
