@@ -59,6 +59,53 @@ struct VersionPlanTests {
         withExtendedLifetime(place) {}
     }
 
+    @Test(arguments: ["chunker=size-100", "chunker=size-100&max-directory-links=2"])
+    func aCacheOfTheBaseLimitsLookupsToTheChange(query: String) async throws {
+        let (place, home) = (try TemporaryDirectory(), try TemporaryDirectory())
+        let (old, new, workshop) = (MemoryBlocks(), MemoryBlocks(), try ImportWorkshop())
+        let tree = try FileTree(place, query)
+        let cache = try HashCache(tree.makeInput(), tree.options(), home: home.path)
+        func plan(_ base: BaseBlocks, lookUp: @escaping ([CID]) throws -> Void) async throws
+            -> VersionPlan
+        {
+            let writer = HashCacheWriter(cache)
+            let planner = try VersionPlanner(
+                tree.options(), base: base, log: EntryLog(cache: writer) { _ in },
+                workshop: workshop)
+            (planner.cache, planner.lookUp) = (HashCacheReader(cache), lookUp)
+            let plan = try await planner.plan(tree.makeInput(), meter: ProgressMeter())
+            writer.commit(root: plan.root.cid) { Issue.record("\($0)") }
+            return plan
+        }
+        let text = "\(Array(0..<100))"
+        for number in 0..<30 { try place.write("d\(number % 5)/f\(number)", "\(number)") }
+        try place.write("d0/large", text)
+        let root = try await old.add(tree)
+        _ = try await plan(BaseBlocks(root: root, isComplete: true, scratch: workshop.scratch)) {
+            Issue.record("an exhaustive list needs no lookup of \($0)")
+        }
+        try place.write("d0/large", text + "more")
+        _ = try await new.add(tree)
+
+        let base = BaseBlocks(root: root, isComplete: true, scratch: workshop.scratch)
+        base.isExhaustive = false
+        try HashCacheNodes.read(cache, of: root, base.add)
+        var asked: [CID] = []
+        let partial = try await plan(base) { cids in
+            asked += cids
+            for cid in cids where old.blocks[cid] != nil { try base.insert(cid) }
+        }
+        let archive = try await read(RecipeBody(tree.makeInput(), partial, form: nil), from: 0)
+        var (reader, sent) = (CARReader(), [CID: [UInt8]]())
+        for case .section(let section) in try archive.withUnsafeBytes({ try reader.feed($0) }) {
+            sent[section.cid] = section.block
+        }
+        #expect(sent == new.blocks.filter { old.blocks[$0.key] == nil })
+        // Besides the new blocks, only the unchanged chunks of the changed file.
+        #expect(asked.count == sent.count + text.utf8.count / 100)
+        withExtendedLifetime((place, home)) {}
+    }
+
     @Test(arguments: ["", "raw-leaves=false"])
     func anEditWithARestoredTimeIsNamedWhenTheFileIsSent(query: String) async throws {
         let (place, workshop) = (try TemporaryDirectory(), try ImportWorkshop())
