@@ -48,8 +48,8 @@ struct CompactCommand: AsyncParsableCommand {
         guard report.postponedShards > 0 else { return }
         throw CommandOutcome(
             .partial,
-            "shards skipped because an open upload uses them or a version needs repair: "
-                + "\(report.postponedShards); check ingest-cli uploads and ingest-cli health")
+            "shards skipped because an open upload or a draft uses them or a version needs repair: "
+                + "\(report.postponedShards); check ingest-cli uploads, draft ls and health")
     }
 
     private static func text(_ report: CompactionReport) -> String {
