@@ -346,14 +346,16 @@ final class UploadSession: BlockSink {
 
     /// The index is derived data, so a failure here does not fail the upload.
     private func publishIndex(of root: CID, newShards: [CID]) async {
-        let isLarge = PinsetState.needsIndex(
-            shardCount: newShards.count, blockCount: writer.blockCount,
-            policy: writer.plan.options.policy)
         guard let index = provenByteCount == nil ? index : layerIndex else { return }
         do {
-            // An earlier session may have attached the index of the other kind of layout.
-            let isOutdated = try await peer.driver.read { [id] in $0.index(ofLayout: id) != nil }
-            guard isLarge || !borrowedShards.isEmpty || isOutdated else { return }
+            let needsIndex = try await peer.driver.read {
+                [blockCount = writer.blockCount, plan = writer.plan] state in
+                // An earlier session may have attached the index of the other kind of layout.
+                state.index(ofLayout: plan.upload) != nil
+                    || state.needsIndex(
+                        shardCount: newShards.count, blockCount: blockCount, options: plan.options)
+            }
+            guard needsIndex || !borrowedShards.isEmpty else { return }
             let built = try await index.finish(root: root, newShards: newShards)
             try await IndexPublisher(peer).publish(built, for: id)
         } catch {

@@ -18,6 +18,17 @@ extension PinsetState {
         return keptByteCount >= (byteCount + 1) / 2
     }
 
+    /// Whether the layer of an upload that borrows no shard is stored with an index.
+    ///
+    /// The layer of a new version has its root. With one replica and no index, the loss of that
+    /// peer would hide every file of the version.
+    package func needsIndex(shardCount: Int, blockCount: Int, options: UploadOptions) -> Bool {
+        let policy = options.policy
+        return Self.needsIndex(shardCount: shardCount, blockCount: blockCount, policy: policy)
+            || shardCount > 0 && options.base != nil && policy.replicationMax == 1
+                && members.count > 1
+    }
+
     /// The bytes that the root of a pinned or restorable layout needs; an estimate for a stack.
     package func liveByteCount(ofLayout id: UploadID) -> Int? {
         savedPin(using: id)?.record.layouts.first { $0.upload == id }.map {

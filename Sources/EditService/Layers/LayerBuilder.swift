@@ -115,11 +115,12 @@ package final class LayerBuilder {
         try await flushCopies()
         let shards = try await writer.seal()
         try await writer.reuse(borrowed)
-        let isLarge = PinsetState.needsIndex(
-            shardCount: shards.count, blockCount: writer.blockCount,
-            policy: writer.plan.options.policy)
+        let needsIndex = try await peer.driver.read {
+            [blockCount = writer.blockCount, options = writer.plan.options] in
+            $0.needsIndex(shardCount: shards.count, blockCount: blockCount, options: options)
+        }
         // Only the index tells the layer's blocks from the others in a borrowed shard.
-        if isLarge || !borrowed.isEmpty {
+        if needsIndex || !borrowed.isEmpty {
             let built = try await index.finish(root: root, newShards: shards)
             try await IndexPublisher(peer).publish(built, for: id)
         }
