@@ -92,9 +92,11 @@ struct RecoveryReport {
                 + ([count.counting("change")] + missing).joined(separator: "; ")
         }
         guard let previous else { return recovered }
-        let labels = Set(state.allDrafts.map { state.label(of: $0.id) })
-        let absent = previous.allDrafts.filter {
-            !$0.isInternal && !labels.contains(previous.label(of: $0.id))
+        // The dataset may have been renamed, or have another ID.
+        let present = Dictionary(grouping: state.allDrafts, by: \.createdAt)
+        let absent = previous.allDrafts.filter { draft in
+            !draft.isInternal
+                && present[draft.createdAt]?.contains { $0.id.name == draft.id.name } != true
         }
         return recovered
             + absent.map {

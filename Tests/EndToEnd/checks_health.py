@@ -107,6 +107,7 @@ def alerts_fire_for_failures_but_not_for_unused_features(bench):
         case(['CertificateEnds'], certificate_end_timestamp_seconds=1),
         case(['NoQuorum'], **{'health_issues{code="no_quorum"}': 1}),
         case(['Degraded'], **{'health_issues{code="clock_skew"}': 1}),
+        case(['DraftUnavailable'], **{'drafts_by_health{state="unavailable"}': 1}),
         case(['DataUnavailable'], **{'roots_by_health{state="unavailable"}': 2})]
     path = bench.directory / 'alerts.test.yml'
     path.write_text(json.dumps({'rule_files': [str(ALERTS)], 'evaluation_interval': '30m', 'tests': cases}))

@@ -77,9 +77,11 @@ struct HealthModel {
         let roots = observed.roots.unhealthy.filter { count($0.shards) > 0 }
         let drafts = observed.drafts.unhealthy.filter { count($0.shards) > 0 }.map(\.label)
         guard !roots.isEmpty || !drafts.isEmpty else { return nil }
+        var remedies = roots.isEmpty && code.severity == .unavailable ? [] : [remedy]
+        if !drafts.isEmpty { remedies.append(Self.draftRemedy(for: code)) }
         return HealthIssue(
             code: code, message: "\(count(observed.roots.shards).counting("shard")) \(condition)",
-            remedy: drafts.isEmpty ? remedy : remedy + Self.draftRemedy(for: code),
+            remedy: remedies.joined(separator: "; "),
             roots: roots.map { NamedRoot(cid: $0.cid.description, name: $0.name) }, drafts: drafts)
     }
 
@@ -87,9 +89,9 @@ struct HealthModel {
     private static func draftRemedy(for code: HealthIssue.Code) -> String {
         switch code {
         case .shardsLost:
-            "; discard a draft with `ingest-cli draft discard`, and write its changes again"
-        case .shardsOffline: "; for a draft, start the peers that are down or unreachable"
-        default: "; change a draft's policy with `ingest-cli dataset set`"
+            "commit a draft and put its lost files again, or remove it with `ingest-cli draft discard`"
+        case .shardsOffline: "for a draft, start the peers that are down or unreachable"
+        default: "change a draft's policy with `ingest-cli dataset set`"
         }
     }
 
@@ -159,7 +161,7 @@ struct HealthModel {
                 message: "the drain of \(label(stall.peer)) is stalled: no eligible peer for "
                     + stall.shardCount.counting("shard"),
                 remedy: remedy + ", or cancel the drain with `ingest-cli peers undrain`"
-                    + (stall.drafts.isEmpty ? "" : Self.draftRemedy(for: .drainStalled)),
+                    + (stall.drafts.isEmpty ? "" : "; " + Self.draftRemedy(for: .drainStalled)),
                 peers: [stall.peer],
                 roots: stall.roots.map { NamedRoot(cid: $0.key.description, name: $0.value) },
                 drafts: stall.drafts)
