@@ -4,7 +4,7 @@ import subprocess
 
 from archives import archive_of_blocks, block_of, read_carv1, text_of_cid
 from catalog import mark
-from checks_index import tree, untar
+from checks_index import tree, untar, upload
 from checks_kubo import KUBO, Kubo
 from daemon import expect
 from forms import Entry, add
@@ -64,6 +64,16 @@ def the_gateway_negotiates_formats_and_validates_parameters(bench):
 
 
 @mark('ci')
+def a_setting_makes_html_the_default_listing(bench):
+    with bench.daemon(environment={'INGESTD_GATEWAY_LISTING': 'html'}) as daemon:
+        root = upload(daemon, {'sub/f': b'x'})
+        page = daemon.api.get(f'/ipfs/{root}/', ('Accept', '*/*'))
+        expect(b'<a href="sub/">' in page.body, '%s', page)
+        lines = daemon.api.get(f'/ipfs/{root}', ('Accept', 'application/x-ndjson')).lines
+        expect([line['type'] for line in lines] == ['directory'], '%s', lines)
+
+
+@mark('ci')
 def the_kubo_cli_reads_the_same_here_as_from_its_own_repository(bench):
     def ipfs(*words):
         return subprocess.run(
@@ -100,5 +110,5 @@ def the_kubo_cli_reads_the_same_here_as_from_its_own_repository(bench):
 
 CHECKS = [
     paths_lead_through_dag_cbor, the_gateway_negotiates_formats_and_validates_parameters,
-    the_kubo_cli_reads_the_same_here_as_from_its_own_repository,
+    a_setting_makes_html_the_default_listing, the_kubo_cli_reads_the_same_here_as_from_its_own_repository,
 ]

@@ -47,7 +47,10 @@ import Testing
         try await InProcessAPI.run { api in
             let root = try await api.add(["sub/b": "x"], "")
             let reply = try await api.send(.get, "/ipfs/\(root)/sub?a=1", headers: html)
-            #expect(reply.status == 301 && reply.headers[.location] == "./sub/?a=1")
+            #expect(reply.status == 301 && reply.headers[.location] == "/ipfs/\(root)/sub/?a=1")
+            let viaProxy: HTTPFields = [.accept: "text/html", .init("Via")!: "1.1 proxy"]
+            let proxied = try await api.send(.get, "/ipfs/\(root)/sub", headers: viaProxy)
+            #expect(proxied.headers[.location] == "./sub/")
             #expect(try await api.send(.get, "/ipfs/\(root)/sub/b", headers: html).status == 200)
             #expect(try await api.send(.get, "/ipfs/\(root)/sub").status == 200)
         }

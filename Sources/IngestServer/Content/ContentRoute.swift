@@ -131,10 +131,15 @@ struct ContentRoute: Sendable {
     private static func redirectToSlash(_ request: Request) -> Response? {
         let target = request.head.path ?? ""
         let path = target.prefix { $0 != "?" }
-        guard !path.hasSuffix("/"), let name = path.split(separator: "/").last else { return nil }
+        let names = path.split(separator: "/")
+        guard !path.hasSuffix("/"), let name = names.last else { return nil }
+        // Only a relative reference works under a proxy's prefix, but aiohttp resolves one
+        // incorrectly if the path has escapes.
+        let isProxied = ReverseProxy.isDetected(in: request.headers)
+        let location = isProxied ? "./\(name)" : "/" + names.joined(separator: "/")
         return Response(
             status: .movedPermanently,
-            headers: [.location: "./\(name)/\(target[path.endIndex...])", .vary: "Accept"])
+            headers: [.location: "\(location)/\(target[path.endIndex...])", .vary: "Accept"])
     }
 
     private static func isOnlyIfCached(_ request: Request) -> Bool {
