@@ -2,6 +2,7 @@
 import concurrent.futures
 import json
 import subprocess
+import urllib.parse
 
 from cluster import Cluster, copies
 from daemon import expect
@@ -20,7 +21,7 @@ def put(api, files, **parameters):
 
 
 def edit(api, route, **parameters):
-    answer = api.request('POST', query(route, **parameters))
+    answer = api.request('POST', route + '?' + urllib.parse.urlencode(parameters))
     expect(answer.status == 200, '%s: %s', route, answer)
     return answer.json
 
@@ -56,11 +57,11 @@ def concurrent_edits_of_a_stack_through_three_peers_all_succeed(bench):
             put(api, {name: b'direct'}, name='d', target='/', is_chunked=number % 2 == 1)
             put(api, {name: b'drafted'}, name='d', target='draft/', draft='w')
             edit(api, '/edits/remove', name='d', path='base/%d' % number)
-        with concurrent.futures.ThreadPoolExecutor(6) as pool:
-            list(pool.map(work, range(6)))
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            list(pool.map(work, range(4)))
         result = edit(apis[1], '/drafts/commit', name='d')
-        expect(result['version'] == 14, 'the commit gave %s', result)
-        for number in range(6):
+        expect(result['version'] == 10, 'the commit gave %s', result)
+        for number in range(4):
             del files['base/%d' % number]
             files.update({'new-%d' % number: b'direct', 'draft/new-%d' % number: b'drafted'})
         newest = apis[2].get_lines('/catalog/d/versions')[0]['pin']

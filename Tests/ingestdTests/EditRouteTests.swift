@@ -6,6 +6,11 @@ import Testing
 
 /// Edits that create versions.
 @Suite(.serialized) struct EditRouteTests {
+    private struct CompletedLine: Decodable {
+        let cid: String
+        let edit: EditDocument
+    }
+
     private static let largeText = (0..<200_000).map { "\($0)," }.joined()
 
     @Test(arguments: [true, false])
@@ -178,26 +183,27 @@ import Testing
             let team = try await Team(api)
             let query = "name=d&target=f&if-version=0"
             let first = try await team.upload([1], query, key: "k").json(AddedOutput.self)
-            let second = try await team.upload([1], query, key: "k").json(AddedOutput.self)
-            #expect(second.cid == first.cid && second.edit?.version == 1)
+            let second = try await team.upload([1], query, key: "k").json(CompletedLine.self)
+            #expect(second.cid == first.cid && second.edit.version == 1)
         }
     }
 
     @Test func anUploadWhoseEditFailedCanBeFinishedAgain() async throws {
         try await InProcessAPI.run { api in
-            let team = try await Team(api, quota: "200000")
+            let team = try await Team(api, quota: "100000")
             let metadata = { "meta-k=" + String(repeating: "v", count: $0) }
             let upload = try await team.open("name=d&target=f&" + metadata(16_000))
             #expect(try await team.append(Array("data".utf8), to: upload).status == 204)
             // These leave too little of the quota for the edit's own upload.
-            var others: [String] = []
-            while let path = try await team.send(.post, "/uploads?" + metadata(4000)).headers[
-                .location]
-            {
-                others.append(path)
+            for number in 0..<50 {
+                let reply = try await team.send(
+                    .post, "/add?name=filler&" + metadata(4000),
+                    headers: [.contentType: "multipart/form-data; boundary=b"],
+                    bytes: InProcessAPI.form(["f": "\(number)"]))
+                if reply.isOverQuota { break }
             }
             #expect(try await team.append([], to: upload, at: 4, isLast: true).isOverQuota)
-            for path in others { #expect(try await team.send(.delete, path).status == 204) }
+            try await api.perform(.delete, "/catalog/filler?owner=\(team.id)")
             #expect(try await team.append([], to: upload, at: 4, isLast: true).status == 200)
             try await api.expectTree(["f": "data"], in: "d")
         }

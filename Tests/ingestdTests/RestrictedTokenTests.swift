@@ -102,7 +102,7 @@ import Testing
         let table = try await api.send(.get, "/shards/\(root)").json(IngestAPI.ShardTable.self)
         return ["marker-name", "marker-twin", "marker-removed", root, removed, "\(wanted)"]
             + [page.entries[0].cid, table.shards[0].cid, table.clusterDAG]
-            + jobs.compactMap { $0.split(separator: "/").last.map(String.init) }
+            + jobs.compactMap { $0.split(separator: "/").last.map(String.init) } + ["marker-file"]
     }
 
     // MARK: The requests
