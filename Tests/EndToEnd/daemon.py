@@ -294,8 +294,8 @@ class Daemon:
                 if root in recorded:
                     return 'roots/ has two records of %s' % root
                 # The record of a stack lists no shards.
-                reference = roots.get(root, {}).get('reference')
-                if record['clusterDAG'] != cluster_dag or record['shards'] and archives.text_of_cid(cluster_dag) != reference:
+                is_current = archives.text_of_cid(cluster_dag) == roots.get(root, {}).get('reference')
+                if record['clusterDAG'] != cluster_dag or (record['shards'] and not is_current):
                     return 'the record of %s names another cluster DAG than the state' % root
                 recorded[root] = record
             for shard, generation, *_ in record['shards']:

@@ -23,9 +23,9 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
         case .contentChanged(let shard):
             "the resent data differs from the data sent earlier: shard \(shard) has a different CID"
         case .quotaExceeded(let allowance):
-            "token quota of \(ByteCountText.text(allowance.quotaByteCount)) exceeded: its pins and "
-                + "open uploads leave \(ByteCountText.text(allowance.byteCount)) for this request; "
-                + "abort uploads (ingest-cli uploads), or have an admin remove pins or issue "
+            "token quota of \(ByteCountText.text(allowance.quotaByteCount)) exceeded: its pins, drafts "
+                + "and open uploads leave \(ByteCountText.text(allowance.byteCount)) for this request; "
+                + "abort uploads (ingest-cli uploads), or have an admin remove data or issue "
                 + "a larger quota"
         case .holdersLost(let shard):
             "all peers that hold shard \(shard) of this upload are lost; start one of them, or "
