@@ -196,6 +196,16 @@ let package = Package(
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ]),
         .target(
+            name: "S3Server",
+            dependencies: [
+                "AsyncSupport", "Chunker", "DatasetEditing", "EditService", "ImportPipeline",
+                "Importer", "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset",
+                "S3Protocol", "ShardPlanner", "ShardReading", "UploadService",
+                .product(name: "HTTPTypes", package: "swift-http-types"),
+                .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "NIOCore", package: "swift-nio"),
+            ]),
+        .target(
             name: "FileImport",
             dependencies: ["ImportPipeline", "Importer", "Multiformats", "PosixIO"]),
         .target(
@@ -213,7 +223,7 @@ let package = Package(
             name: "ingest-cli",
             dependencies: [
                 "CShims", "FileImport", "ImportPipeline", "Importer", "IngestAPI", "IngestClient",
-                "Multiformats", "PosixIO", "ShardPlanner", "Spill",
+                "Multiformats", "PosixIO", "S3Protocol", "ShardPlanner", "Spill",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ]),
         .executableTarget(
@@ -222,7 +232,7 @@ let package = Package(
                 "AsyncSupport", "CShims", "ClusterCore", "EditService", "ErasureCoding",
                 "EtcdClient",
                 "EtcdSupervisor", "ImportPipeline", "IngestAPI", "IngestServer", "Multiformats",
-                "PeerRuntime", "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog",
+                "PeerRuntime", "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog", "S3Server",
                 "ShardPlanner", "ShardReading", "ShardStorage", "Spill", "Telemetry",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
@@ -367,7 +377,7 @@ let package = Package(
             dependencies: [
                 "ClusterCore", "EditService", "EtcdClient", "EtcdSupervisor", "Importer",
                 "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset",
-                "ShardPlanner", "ShardReading", "Spill", "UploadService", "ingestd",
+                "ShardPlanner", "S3Protocol", "S3Server", "ShardReading", "Spill", "UploadService", "ingestd",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),

@@ -30,7 +30,8 @@ struct IngestCommand: AsyncParsableCommand {
             CompactCommand.self,
             StatusCommand.self, UploadsCommand.self, PeersCommand.self, VerifyCommand.self,
             ScrubCommand.self, ReceiptCommand.self, RebalanceCommand.self, ReadOnlyCommand.self,
-            TokensCommand.self, HealthCommand.self, WorkersCommand.self, DoctorCommand.self,
+            TokensCommand.self, S3Command.self, HealthCommand.self, WorkersCommand.self,
+            DoctorCommand.self,
             VersionCommand.self,
             CompletionCommand.self,
         ])

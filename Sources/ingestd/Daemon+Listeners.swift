@@ -4,6 +4,7 @@ import HummingbirdCore
 import IngestServer
 import Logging
 import NIOCore
+import S3Server
 import ServiceLifecycle
 
 extension Daemon {
@@ -12,10 +13,12 @@ extension Daemon {
     func clientServers(after ready: AsyncStream<Void>) throws -> [any Service] {
         var (services, previous) = ([any Service](), ready)
         func add<Responder: HTTPResponder>(
-            _ listener: Listener, _ responder: Responder, server: HTTPServerBuilder
+            _ listener: Listener, _ responder: Responder, server: HTTPServerBuilder,
+            whenBound: @escaping @Sendable (Int) -> Void = { _ in }
         ) where Responder.Context == APIContext {
             let bound = AsyncStream.makeStream(of: Void.self)
             let service = listener.service(responder, server: server) { [log] address in
+                whenBound(address?.port ?? listener.port)
                 let text = address?.description ?? "?"
                 if listener.setting.name == Setting.listen.name {
                     log.notice("listening", metadata: ["address": "\(text)"])
@@ -40,6 +43,12 @@ extension Daemon {
         let server = try HTTPServerBuilder.ingest(
             tls: configuration.certificate?.serverConfiguration,
             idleTimeout: configuration.idleTimeout, isPeerPort: false)
+        if let (host, port) = configuration.s3.address {
+            add(
+                Listener(host: host, port: port, setting: .s3Listen),
+                TracedResponder(inner: s3.responder, tracer: tracer), server: server,
+                whenBound: s3.settings.noteBound)
+        }
         if let (host, port) = configuration.compatibilityAddress {
             add(
                 Listener(host: host, port: port, setting: .compatibilityListen),

@@ -9,6 +9,7 @@ import PeerRuntime
 import Pinset
 import PosixIO
 import ReplicatedLog
+import S3Server
 import ServiceLifecycle
 import ShardReading
 import ShardStorage
@@ -31,6 +32,7 @@ struct Daemon: Sendable {
     let peer: LocalPeer
     let reader: BlockReader
     let api: APIService
+    let s3: S3Service
     /// `nil` for a machine that is alone.
     private let cluster: ClusterConnection?
     private let responder: PeerResponder?
@@ -109,15 +111,22 @@ struct Daemon: Sendable {
         reader = BlockReader(
             peer: peer.id, driver: driver, storage: storage, network: client, log: log)
         let jobs = try BackgroundJobs(configuration, peer: peer, reader: reader)
+        let s3Settings = S3Settings(configuration, identity: identity)
         api = APIService(
-            peer: peer, settings: APISettings(configuration), reader: reader,
+            peer: peer, settings: APISettings(configuration, s3: s3Settings), reader: reader,
             scrubber: jobs.scrubber, compactor: jobs.compactor, drafts: jobs.drafts,
             repairer: jobs.repairer,
             workers: peer.workers,
             slabs: SlabPool(spareCount: Self.spareBufferCount),
             etcd: cluster?.probes ?? EtcdProbes())
+        s3 = S3Service(
+            api.listenerServices, settings: s3Settings,
+            multipartExpiry: configuration.s3.multipartExpiry,
+            interval: configuration.timers.housekeeping)
         workers =
-            jobs.all + [FetchWorker(fetcher: api.fetcher, settings: configuration.fetch)]
+            jobs.all + s3.workers + [
+                FetchWorker(fetcher: api.fetcher, settings: configuration.fetch)
+            ]
             + [api.retention, api.revocations].compactMap { $0 }
         let reads = PeerReadService(
             reader: reader, makeReadable: { [peer] in try await peer.reconciler.makeReadable() })

@@ -9,6 +9,9 @@ package struct ViewEntry: Equatable, Sendable {
     package let entry: TreeEntry?
     /// The draft's change that set this entry, with its time and attributes.
     package let change: PathChange?
+    /// Whether it is a directory of the underlying version that the draft has not removed or made
+    /// implied.
+    package var isInherited = false
 
     /// Whether it is a directory that the draft creates or keeps explicitly.
     package var isExplicit: Bool { kind == .directory && change != nil }
@@ -80,7 +83,8 @@ struct ViewNode: Sendable {
         let isUntouched = change == nil && runs.isEmpty && stored?.isDirectory == true
         return ViewEntry(
             path: path, kind: .directory, entry: isUntouched ? stored : nil,
-            change: isExplicit ? change : nil)
+            change: isExplicit ? change : nil,
+            isInherited: stored?.isDirectory == true && change?.action != .removeIfEmpty)
     }
 
     func hasEntries() async throws -> Bool {

@@ -69,6 +69,9 @@ struct EditAttempt {
             sharesLayers = false
             _ = try await write(to: nodes, isFlat: true, reading: blocks)
         }
+        try await editor.drafts.writer.recordAttributes(
+            ofRuns: basis.writes.map(\.run), in: editor.tree(blocks), committedAs: result.root.cid,
+            after: basis.version?.version?.number ?? 0, to: destination)
         let totals = try await baseTotals(reading: blocks)
         _ = try await builder.seal(root: result.root.cid)
         var content = CommitMachine.Content(

@@ -16,6 +16,7 @@ package struct APIService: Sendable {
     package let compatibilityResponder: APIResponder
     package let uploads: OpenUploads
     package let maker: UploadMaker
+    package let listenerServices: ListenerServices
     package let fetcher: PinFetcher
     package let retention: any BackgroundWorker
     /// `nil` without access control.
@@ -60,6 +61,10 @@ package struct APIService: Sendable {
             scrubber: scrubber, workers: workers, slots: slots,
             certificateExpiry: settings.certificateExpiry)
         let content = Self.reportingDamage(reader, to: metrics, log: log)
+        let rates = settings.requestRate.map(RequestRates.init)
+        listenerServices = ListenerServices(
+            maker: maker, reader: content, slots: slots, slabs: slabs, access: access, rates: rates,
+            hostNames: settings.hostNames, phase: { peer.phase }, metrics: metrics)
         let resolver = RootResolver(driver: driver, reader: content) {
             try await peer.reconciler.makeReadable()
         }
@@ -94,6 +99,7 @@ package struct APIService: Sendable {
             MonitoringRoutes(
                 monitor: monitor, collector: collector, isVoterReady: etcd.isVoterReady
             ).routes,
+            S3Routes(credentials: settings.s3Credentials).routes,
             WorkerRoutes(registry: workers).routes,
             PageRoutes().routes,
         ]
@@ -103,7 +109,8 @@ package struct APIService: Sendable {
         let statuses = CompatibleStatusRoutes(
             driver: driver, monitor: monitor, fetcher: fetcher, startRepair: startRepair)
         var shared = Self.makeResponder(
-            for: table, of: peer, settings: settings, access: access, resolver: resolver)
+            for: table, of: peer, settings: settings, access: access, rates: rates,
+            resolver: resolver)
         responder = shared
         shared.table = table.overriding(writes.routes + statuses.routes + InapplicableRoutes.routes)
         compatibilityResponder = shared
@@ -147,7 +154,7 @@ package struct APIService: Sendable {
 
     private static func makeResponder(
         for table: RouteTable, of peer: LocalPeer, settings: APISettings, access: AccessControl?,
-        resolver: RootResolver
+        rates: RequestRates?, resolver: RootResolver
     ) -> APIResponder {
         let pages = PageGuard(
             names: access == nil ? settings.hostNames : nil,
@@ -157,7 +164,7 @@ package struct APIService: Sendable {
         }
         return APIResponder(
             table: table, pages: pages, access: access,
-            rates: settings.requestRate.map(RequestRates.init), phase: { peer.phase },
+            rates: rates, phase: { peer.phase },
             resolver: resolver,
             freshness: peer.client == nil ? nil : freshness,
             metrics: DaemonMetrics(), log: peer.log)

@@ -23,6 +23,8 @@ package struct APISettings: Sendable {
     package var requestRate: Int?
     /// Unix time; `nil` without TLS.
     package var certificateExpiry: @Sendable () -> Int? = { nil }
+    /// Takes the caller's token and the authority that it used. `nil` without an S3 listener.
+    package var s3Credentials: (@Sendable (TokenRecord?, String) -> S3CredentialsDocument)?
 
     package init(maxUploads: Int, uploadLease: Duration, defaultReplicas: Int) {
         self.maxUploads = maxUploads

@@ -31,7 +31,12 @@ struct AccessControl: Sendable {
             throw Problem(.unauthorized, "a token is required; send Authorization: Bearer TOKEN")
         }
         // Digests are compared, so that the time tells nothing of a token.
-        let digest = TokenRecord.digest(of: Self.token(in: authorization))
+        return try await check(
+            digest: TokenRecord.digest(of: Self.token(in: authorization)), for: route)
+    }
+
+    /// The same for a client that has proved to have the token with this digest.
+    func check(digest: [UInt8], for route: Route) async throws -> TokenRecord {
         var isOwnerSettled = true
         if let listed = owners.fileTokens.first(where: { $0.digest == digest }) {
             isOwnerSettled = try await registration.register(listed)
@@ -46,6 +51,14 @@ struct AccessControl: Sendable {
                     + "retry, or use another peer", retryAfterSeconds: 5)
         }
         return token
+    }
+
+    /// The digest of the token with this ID, which may have expired or been revoked.
+    func digest(ofToken id: String) async throws -> [UInt8]? {
+        if let listed = owners.fileTokens.first(where: { $0.id == id }) { return listed.digest }
+        if let known = try await driver.read({ $0.token(id: id) }) { return known.digest }
+        await search.catchUp(driver)
+        return try await driver.read { $0.token(id: id)?.digest }
     }
 
     func closeConnectionsOfRevokedTokens() async throws {

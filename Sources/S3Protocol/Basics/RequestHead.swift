@@ -54,7 +54,7 @@ package struct RequestHead: Sendable {
     }
 
     /// - Returns: `nil` if the parameter is absent.
-    func number(_ name: String) throws(S3Error) -> Int? {
+    package func number(_ name: String) throws(S3Error) -> Int? {
         guard let text = parameter(name)?.lossyText else { return nil }
         guard let number = text.naturalNumber else {
             throw S3Error(

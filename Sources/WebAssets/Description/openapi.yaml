@@ -649,7 +649,7 @@ paths:
       tags: [pins]
       operationId: fetches
       summary: List this peer's fetch jobs. Without the read scope, only those of the token.
-      security: [{token: [read]}, {token: [ingest]}]
+      security: [{token: [read, ingest]}]
       responses:
         "200":
           description: One Fetch per line, oldest first.
@@ -662,7 +662,7 @@ paths:
       tags: [pins]
       operationId: fetch
       summary: Get the progress of a fetch job.
-      security: [{token: [read]}, {token: [ingest]}]
+      security: [{token: [read, ingest]}]
       responses:
         "200":
           description: The job.
@@ -1076,7 +1076,7 @@ paths:
       tags: [uploads]
       operationId: base
       summary: Resolve the base of a new version. Without the read scope, the token must own it.
-      security: [{token: [read]}, {token: [ingest]}]
+      security: [{token: [read, ingest]}]
       responses:
         "200":
           description: The root, and whether all of its blocks are reusable.
@@ -1089,7 +1089,7 @@ paths:
       tags: [uploads]
       operationId: baseBlocks
       summary: List the blocks that a partial CAR with this base may omit.
-      security: [{token: [read]}, {token: [ingest]}]
+      security: [{token: [read, ingest]}]
       responses:
         "200":
           description: Ascending 32-byte block keys. The headers Base-Root and Base-Complete (?1 or ?0) describe the base.
@@ -1102,7 +1102,7 @@ paths:
       tags: [uploads]
       operationId: baseLookup
       summary: Find out which of up to 4,096 blocks a partial CAR with this base may omit.
-      security: [{token: [read]}, {token: [ingest]}]
+      security: [{token: [read, ingest]}]
       requestBody:
         description: Concatenated 32-byte block keys.
         content: {application/octet-stream: {}}
@@ -1535,6 +1535,28 @@ paths:
       summary: Start a scrub immediately.
       security: [{token: [admin]}]
       responses: {"200": *scrub, 4XX: *failure, 5XX: *unable}
+  /s3/credentials:
+    get:
+      tags: [service]
+      operationId: s3Credentials
+      summary: Get the S3 endpoint and the key pair of the calling token.
+      description: Responds with 404 if this peer has no S3 listener.
+      security: [{token: [read, ingest]}]
+      responses:
+        "200":
+          description: The endpoint and the key pair.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [endpoint, region, access_key, secret_key]
+                properties:
+                  endpoint: {type: string}
+                  region: {type: string}
+                  access_key: {type: string}
+                  secret_key: {type: string}
+        4XX: *failure
+        5XX: *unable
   /workers:
     get:
       tags: [service]

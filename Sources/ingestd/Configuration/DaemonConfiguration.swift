@@ -79,6 +79,7 @@ struct DaemonConfiguration: Sendable {
     var maxVersion: Int
     var compatibilityAddress: (host: String, port: Int)?
     var gateway: GatewayConfiguration?
+    var s3: S3Configuration
     var corsOrigins: Set<String>
     var listing: ListingFormat
     var fetch: FetchSettings
@@ -145,7 +146,9 @@ struct DaemonConfiguration: Sendable {
         corsOrigins = try values.corsOrigins()
         listing = try values.listingFormat()
         fetch = try values.fetchSettings()
+        s3 = try S3Configuration(values)
         try refuseExposure(host, port)
+        if let (host, port) = s3.address { try refuseExposure(host, port) }
         if !values.text(.compatibilityListen).isEmpty {
             let address = try values.address(.compatibilityListen)
             try refuseExposure(address.host, address.port)

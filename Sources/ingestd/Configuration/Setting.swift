@@ -206,7 +206,7 @@ struct Setting: Sendable {
             http://127.0.0.1:4318/v1/traces. Empty: disabled.
             """)
 
-    static let all: [Setting] = general + gateway + timers
+    static let all: [Setting] = general + gateway + s3 + timers
 
     private static let general = [
         listen, tlsCertificate, tlsKey, tokenFile, apiNames, idleTimeout, uploadLease, maxUploads,

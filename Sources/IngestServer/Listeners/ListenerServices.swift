@@ -1,0 +1,128 @@
+import ClusterCore
+import HTTPTypes
+import Hummingbird
+import ImportPipeline
+import IngestAPI
+import Logging
+import Multiformats
+import NIOCore
+import Pinset
+import ShardReading
+import Telemetry
+import UploadService
+
+/// The API's access rules, limits and read path, for a listener that speaks another protocol.
+package struct ListenerServices: Sendable {
+    package let maker: UploadMaker
+    package let reader: BlockReader
+    package let slots: UploadSlots
+    package let slabs: SlabPool
+    /// `nil` without tokens.
+    let access: AccessControl?
+    let rates: RequestRates?
+    let hostNames: Set<String>
+    let phase: @Sendable () -> PeerPhase
+    let metrics: DaemonMetrics
+
+    package var requiresTokens: Bool { access != nil }
+
+    /// The digest of the token with this ID. `admit` checks whether the token is valid.
+    package func digest(ofToken id: String) async throws -> [UInt8]? {
+        try await access?.digest(ofToken: id)
+    }
+
+    /// Applies the rules that a route with these scopes has. The caller filters by dataset.
+    ///
+    /// - Parameters:
+    ///   - digest: Of the token that the client has proved to have; `nil` without tokens.
+    ///   - isHostKnown: The listener's own settings allow the request's host name.
+    package func admit(
+        _ request: Request, digest: [UInt8]?, scopes: Set<AccessScope>, isHostKnown: Bool,
+        context: APIContext
+    ) async throws -> TokenRecord? {
+        let route = Route(request.method, "/", scopes: scopes, traits: .filtersByToken) { _ in
+            preconditionFailure("this route only describes access")
+        }
+        var token: TokenRecord?
+        if let access {
+            let checked = try await access.check(digest: digest ?? [], for: route)
+            if let connection = ClientConnection.current {
+                try access.requests.admit(checked, on: connection)
+            }
+            token = checked
+        } else {
+            try PageGuard(names: isHostKnown ? nil : hostNames).check(request.head)
+        }
+        try rates?.take(from: Self.caller(token, context))
+        try route.checkAvailability(in: phase())
+        return token
+    }
+
+    /// Asks for a request's body and passes on its pieces.
+    ///
+    /// - Throws: If the connection closes before the end of the body.
+    package func receive(
+        _ request: Request, context: APIContext, _ take: (ByteBuffer) async throws -> Void
+    ) async throws {
+        context.acceptBody()
+        for try await piece in request.body {
+            metrics.received(piece.readableBytes)
+            try await take(piece)
+        }
+        guard await context.bodyWasWhole() else { throw ChannelError.inputClosed }
+    }
+
+    /// A range of a file, from verified blocks. A missing top block throws; a block that is
+    /// missing below it aborts the body.
+    package func body(ofFile cid: CID, in dataset: DatasetReader, range: Range<Int>) async throws
+        -> ResponseBody
+    {
+        let content = Content(cid: cid, block: try await dataset.block(cid), dataset: dataset)
+        return ContentWriter.body(byteCount: range.count, reader: reader, metrics: metrics) {
+            try await $0.writeFile(content, range: range)
+        }
+    }
+
+    /// Prepares a response for the connection, and records it in the metrics and the audit log.
+    ///
+    /// - Parameter label: The call's name in the metrics; `nil` if the request was not understood.
+    package func finish(
+        _ response: Response, to request: Request, context: APIContext, label: String?,
+        by token: TokenRecord?, id: String, start: ContinuousClock.Instant
+    ) -> Response {
+        var response = response
+        if ClientConnection.current?.isCancelled == true {
+            response = Response(status: .clientClosedRequest)
+        }
+        let (status, isRead) = (response.status.code, [.get, .head].contains(request.method))
+        if request.method == .head { APIResponder.removeBody(of: &response) }
+        if !isRead {
+            // The query can hold a signature. Rejected requests could flood the log.
+            let path = (request.head.path ?? "").prefix { $0 != "?" }.prefix(4096)
+            maker.log.log(
+                level: status < 400 ? .notice : .debug, "audit: write request",
+                metadata: [
+                    "by": "\(Self.caller(token, context))", "request": "\(id)",
+                    "what": "\(label ?? request.method.rawValue) \(path)", "status": "\(status)",
+                ])
+        }
+        metrics.responded(
+            method: label == nil ? "other" : request.method.rawValue, route: label ?? "other",
+            status: status, after: start.duration(to: .now))
+        return response
+    }
+
+    /// The API's code and message for an error.
+    package func describe(_ error: any Error) -> (code: ErrorCode, message: String) {
+        if case BlockReadError.corrupt = error { metrics.foundCorruptBlock() }
+        let problem = Problem(error)
+        return (problem.code, problem.message)
+    }
+
+    /// The media type that the gateway gives a file with this name.
+    package static func mediaType(ofFileNamed name: [UInt8]) -> String { FileType.named(name) }
+
+    private static func caller(_ token: TokenRecord?, _ context: APIContext) -> String {
+        token.map { "token \($0.id)" } ?? context.channel.remoteAddress?.ipAddress ?? "unknown"
+    }
+}

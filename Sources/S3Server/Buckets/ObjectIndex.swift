@@ -1,0 +1,150 @@
+import DatasetEditing
+import EditService
+import Importer
+import IngestAPI
+import Multiformats
+import Pinset
+import S3Protocol
+import ShardPlanner
+import ShardReading
+
+/// A file, a symlink or a directory marker, as S3 shows it.
+struct StoredObject: Sendable {
+    /// `nil` for a directory.
+    let file: TreeEntry?
+    let attributes: ObjectAttributes
+    let modified: WallTime
+    /// The content of an object that is not a file: a symlink's target, or nothing.
+    let literal: [UInt8]?
+
+    var byteCount: Int { literal?.count ?? Int(clamping: file?.fileByteCount ?? 0) }
+
+    /// Without an MD5, the ETag is a CID. Tools take an ETag with a hyphen for that of a multipart
+    /// upload, and do not compare it with the content.
+    var etag: String { attributes.etag ?? file.map { "\($0.cid)-1" } ?? Self.emptyETag }
+
+    private static let emptyETag = ContentHasher(nil).finish().etag
+}
+
+/// The objects of a bucket at one moment.
+struct ObjectIndex: Sendable {
+    let view: DraftView
+    let table: AttributeTable?
+    let times: ChangeTimes
+
+    /// - Returns: `nil` also for a key that cannot be a path.
+    func object(at key: [UInt8]) async throws -> StoredObject? {
+        guard let (path, isDirectory) = try? EditPath.of(key: key),
+            let entry = try await view.entry(at: path), (entry.kind == .directory) == isDirectory
+        else { return nil }
+        guard isDirectory else { return try await object(entry) }
+        // The listing decides whether a directory is an object.
+        let page = try await view.list(
+            prefix: key, delimiter: [ObjectKey.slash], after: [], limit: 1, isMarker: isMarker)
+        return page.items.first?.key == key ? try await object(entry) : nil
+    }
+
+    func list(_ query: ListingQuery) async throws -> ObjectListing {
+        // An empty listing would make the dataset look empty.
+        if let root = view.root, try await view.reader.entry(root).kind != .directory {
+            throw S3Error(.invalidRequest, "the root \(root) is not a directory, so it has no keys")
+        }
+        var listing = ObjectListing()
+        guard query.limit > 0 else { return listing }
+        let page = try await view.list(
+            prefix: query.prefix, delimiter: query.delimiter, after: query.after,
+            limit: query.limit,
+            isMarker: isMarker)
+        for item in page.items {
+            switch item {
+            case .commonPrefix(let prefix): listing.prefixes.append(prefix)
+            case .object(let entry):
+                let object = try await object(entry)
+                listing.objects.append(
+                    .init(
+                        key: entry.key, byteCount: object.byteCount, etag: object.etag,
+                        modified: object.modified))
+            }
+        }
+        if page.isTruncated { listing.next = page.items.last?.key }
+        return listing
+    }
+
+    /// The changes that delete an object, and the implied directories that it leaves empty.
+    func changes(deleting key: [UInt8], time: Int64) async throws -> [PathChange] {
+        guard try await object(at: key) != nil else { return [] }
+        let (path, isDirectory) = try EditPath.of(key: key)
+        var changes: [PathChange] = []
+        for change in PathChange(path, isDirectory ? .removeIfEmpty : .remove, time: time)
+            .pruningAncestors()
+        {
+            if change.action == .prune,
+                try await table?.write(ofDirectory: change.path)?.attributes.isEmpty == false,
+                let directory = try await view.entry(at: change.path), try await isMarker(directory)
+            {
+                continue
+            }
+            changes.append(change)
+        }
+        return changes
+    }
+
+    private func isMarker(_ directory: ViewEntry) async throws -> Bool {
+        try await write(of: directory) != nil
+    }
+
+    /// The write to the draft that created an object, whether or not it is committed.
+    private func write(of entry: ViewEntry) async throws -> PathChange? {
+        if let file = entry.entry, entry.kind != .directory {
+            if let change = entry.change { return change }
+            return try await table?.write(of: file.cid, at: entry.path)
+        }
+        if entry.change?.attributes.isEmpty == false { return entry.change }
+        guard entry.isInherited, let row = try await table?.write(ofDirectory: entry.path) else {
+            return nil
+        }
+        return row.attributes.isEmpty ? nil : row
+    }
+
+    private func object(_ entry: ViewEntry) async throws -> StoredObject {
+        let write = try await write(of: entry)
+        let file = entry.kind == .directory ? nil : entry.entry
+        let time: Int64
+        if let change = entry.change, change == write || write == nil {
+            time = change.time
+        } else {
+            time = try await times.time(of: file?.cid, at: entry.path, written: write?.time)
+        }
+        var literal: [UInt8]? = file == nil ? [] : nil
+        if let file, file.kind == .symlink {
+            literal = try await view.reader.target(ofSymlink: file.cid)
+        }
+        return StoredObject(
+            file: file, attributes: ObjectAttributes(stored: write?.attributes ?? [:]),
+            modified: WallTime(milliseconds: UInt64(clamping: time)), literal: literal)
+    }
+}
+
+/// A bucket's objects, with their content.
+struct BucketView: Sendable {
+    let objects: ObjectIndex
+    let content: DatasetReader
+    /// The layout and the draft writes that have the blocks.
+    let holders: [UploadID]
+    /// What the files were imported with; `nil` if that is not recorded.
+    let cidOptions: String?
+
+    func object(at key: [UInt8]) async throws -> StoredObject {
+        guard let object = try await objects.object(at: key) else {
+            throw S3Error(.noSuchKey, "there is no object '\(key.prefix(200).lossyText)'")
+        }
+        return object
+    }
+}
+
+extension EditPath {
+    static func of(key: [UInt8]) throws -> (path: EditPath, isDirectory: Bool) {
+        let parsed = try ObjectKey(key)
+        return (try EditPath(components: parsed.components), parsed.isDirectory)
+    }
+}

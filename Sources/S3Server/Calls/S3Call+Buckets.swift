@@ -1,0 +1,127 @@
+import EditService
+import Hummingbird
+import IngestAPI
+import PeerRuntime
+import Pinset
+import S3Protocol
+
+extension S3Call {
+    /// The datasets whose names are valid bucket names, and mean exactly them to the caller.
+    func listBuckets() async throws -> Response {
+        try await store.catchUp()
+        let (prefix, after) = (head.parameter("prefix"), head.parameter("continuation-token"))
+        let limit = max(1, try head.number("max-buckets") ?? .max)
+        let found = try await store.driver.read { [token] state in
+            state.datasets(limit: min(limit, .max - 1) + 1) { dataset in
+                let name = dataset.name.utf8
+                // An ambiguous name is no bucket.
+                return !dataset.isRemoved && name.starts(with: prefix ?? [])
+                    && (after ?? []).lexicographicallyPrecedes(name)
+                    && BucketName.isValid(dataset.name)
+                    && (try? state.resolveDataset(dataset.name, for: token))?.id == dataset.id
+            }
+        }
+        return .xml("ListAllMyBucketsResult") { xml in
+            xml.add(owner: token?.owner ?? PinsetState.noOwner)
+            xml.group("Buckets") { xml in
+                for dataset in found.prefix(limit) {
+                    xml.group("Bucket") {
+                        $0.add("Name", dataset.name)
+                        let created = WallTime(
+                            milliseconds: dataset.createdAt.millisecondsSinceEpoch)
+                        $0.add("CreationDate", created.documentText)
+                    }
+                }
+            }
+            xml.add("Prefix", key: prefix)
+            if found.count > limit { xml.add("ContinuationToken", found[limit - 1].name) }
+        }
+    }
+
+    /// Succeeds for a bucket that the caller can already write to, as in Amazon's default region.
+    func createBucket() async throws -> Response {
+        let name = request.bucket
+        let existing = try await store.find(name, for: token)
+        let document = try await receiveDocument()
+        if !document.isEmpty {
+            let root = try XMLTree(parsing: document, root: "CreateBucketConfiguration")
+            if let other = root.children.first(where: { $0.name != "LocationConstraint" }) {
+                throw S3Error(
+                    .notImplemented, "'\(other.name.prefix(40))' is not supported in CreateBucket")
+            }
+        }
+        switch existing {
+        case .current(let dataset) where token?.mayChange(name: name, owner: dataset.owner) != false:
+            break
+        case .some:
+            throw S3Error(
+                .bucketAlreadyExists, "'\(name)' is another owner's bucket, a version or a root")
+        case nil:
+            guard BucketName.isValid(name) else {
+                throw S3Error(
+                    .invalidBucketName,
+                    "a bucket name has 3 to 63 lower-case letters, digits, dots and hyphens")
+            }
+            guard token?.admits(name: name) != false else {
+                throw S3Error(.accessDenied, "the token is restricted to other datasets")
+            }
+            try await store.maker.checkRoom()
+            try await store.driver.perform(
+                .catalog(.createDataset(name: name, owner: token?.owner)))
+        }
+        var response = Response(status: .ok)
+        response["location"] = "/" + URIText.encode(name.utf8, keepingSlashes: false)
+        return response
+    }
+
+    /// Removes a dataset that has no objects and no versions, with its open multipart uploads.
+    func deleteBucket() async throws -> Response {
+        let dataset = try await writableDataset()
+        try await store.maker.checkRoom()
+        let notEmpty = S3Error(.bucketNotEmpty, "the bucket has objects; delete them first")
+        let draft = try await store.read(draft: AttributeTable.objectDraft, of: dataset) {
+            snapshot in
+            let page = try await snapshot.view.list(prefix: [], delimiter: [], after: [], limit: 1)
+            guard page.items.isEmpty else { throw notEmpty }
+            return snapshot.draft
+        }
+        let hasHistory = try await store.driver.read { state in
+            state.versionCount(of: dataset.id) != (0, 0)
+                || state.drafts(of: dataset.id).contains { !$0.isInternal && $0.id != draft?.id }
+        }
+        guard !hasHistory else {
+            throw S3Error(
+                .bucketNotEmpty,
+                "the dataset has versions or other drafts; remove it with `ingest-cli dataset rm`")
+        }
+        if let draft, try await !store.discardIfUnchanged(draft) { throw notEmpty }
+        // A version that was added since the check gets the usual undo window.
+        let end = LogTime(millisecondsSinceEpoch: UInt64(now) + 24 * 3_600_000)
+        do {
+            try await store.driver.perform(.catalog(.removeDataset(dataset.id, until: end)))
+        } catch let refused as CommandRefused {
+            guard case .catalog(.hasDraft) = refused.refusal else { throw refused }
+            throw notEmpty
+        }
+        return Response(status: .noContent)
+    }
+
+    /// The empty documents mean the default region, and that objects have no versions.
+    func describeBucket() async throws -> Response {
+        _ = try await bucket()
+        var response: Response =
+            switch request.operation {
+            case .getBucketLocation: .xml("LocationConstraint") { _ in }
+            case .getBucketVersioning: .xml("VersioningConfiguration") { _ in }
+            default: Response(status: .ok)
+            }
+        response["x-amz-bucket-region"] = Bucket.region
+        return response
+    }
+
+    func listObjects() async throws -> Response {
+        let (query, bucket) = (try ListingQuery(request), try await bucket())
+        let listing = try await store.read(bucket) { try await $0.objects.list(query) }
+        return .xml(listing.document(for: request, query, owner: bucket.owner))
+    }
+}

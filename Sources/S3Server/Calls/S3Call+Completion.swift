@@ -1,0 +1,100 @@
+import DatasetEditing
+import EditService
+import Hummingbird
+import Pinset
+import S3Protocol
+import ShardPlanner
+
+/// The parts that a completion lists, checked against the stored ones.
+private struct SelectedParts: Sendable {
+    let parts: [MultipartUpload.Part]
+    let holders: [UploadID]
+    /// Of the complete object.
+    var attributes: ObjectAttributes
+
+    var files: [TreeEntry] { parts.map(\.file) }
+
+    /// The dataset's options can change while an upload is open.
+    func reusableCount(with cidOptions: String?) -> Int {
+        parts.prefix { $0.cidOptions == cidOptions }.count
+    }
+}
+
+extension S3Call {
+    /// Repeating a completion succeeds for as long as the object is the one that it created.
+    func completeMultipartUpload() async throws -> Response {
+        let dataset = try await writableDataset()
+        let write = try ObjectWrite(request, in: dataset, store: store)
+        let completion = try MultipartCompletion(head, document: try await receiveDocument())
+        let current = try await store.read(.current(dataset)) {
+            try await $0.objects.object(at: request.key)
+        }
+        if let attributes = current?.attributes, attributes.uploadID == request.uploadID,
+            attributes.etag == completion.etag
+        {
+            try await discardParts(of: dataset)
+            return .xml(result(attributes))
+        }
+        let selected = try await select(completion, in: dataset)
+        let sizes = selected.files.map { Int(clamping: $0.fileByteCount) }
+        try write.checkKey(forContentOf: sizes.reduce(0, +))
+        let importer = try await importer(for: dataset)
+        let aligned = try importer.alignedCount(
+            of: selected.files, reusableCount: selected.reusableCount(with: importer.cidOptions))
+        let isLong =
+            sizes.dropFirst(aligned).reduce(0, +) > Self.longWorkByteCount || sizes.count > 1000
+        if isLong { try await write.check(in: importer.destination) }
+        return try await respond(isLong: isLong) {
+            var selected = selected
+            if write.isDirectory {
+                let changes = write.changes(setting: nil, selected.attributes, time: now)
+                try await store.drafts.writer.write(DraftRequest(changes), to: importer.destination)
+            } else {
+                _ = try await FileImporter.retryingLostHolders {
+                    try await importer.concatenate(
+                        selected.files,
+                        reusableCount: selected.reusableCount(with: importer.cidOptions),
+                        holders: selected.holders
+                    ) { write.changes(setting: $0, selected.attributes, time: now) }
+                } refresh: {
+                    selected = try await select(completion, in: dataset)
+                }
+            }
+            try await discardParts(of: dataset)
+            return result(selected.attributes)
+        }
+    }
+
+    private func select(_ completion: MultipartCompletion, in dataset: Dataset) async throws
+        -> SelectedParts
+    {
+        try await readUpload(of: dataset) { upload, snapshot in
+            let stored = try await MultipartUpload.parts(
+                in: snapshot.view, limit: S3Limits.partNumbers.count)
+            let byNumber = Dictionary(stored.map { ($0.number, $0) }) { first, _ in first }
+            let listed = completion.parts.map { byNumber[$0.number] }
+            var selected = SelectedParts(
+                parts: listed.compactMap(\.self),
+                holders: snapshot.draft?.writes.map(\.id) ?? [], attributes: upload.attributes)
+            selected.attributes.uploadID = upload.id
+            try completion.complete(
+                &selected.attributes, checksum: upload.checksum,
+                stored: listed.map {
+                    $0.map { (Int(clamping: $0.file.fileByteCount), $0.attributes) }
+                })
+            return selected
+        }
+    }
+
+    private func result(_ attributes: ObjectAttributes) -> [UInt8] {
+        XMLWriter.document("CompleteMultipartUploadResult") {
+            $0.add(
+                "Location",
+                "/\(request.bucket)/" + URIText.encode(request.key, keepingSlashes: true))
+            $0.add("Bucket", request.bucket)
+            $0.add("Key", key: request.key)
+            $0.add(etag: attributes.etag)
+            $0.add(attributes.checksum, withType: true)
+        }
+    }
+}

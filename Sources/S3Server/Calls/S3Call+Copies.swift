@@ -1,0 +1,148 @@
+import DatasetEditing
+import EditService
+import Hummingbird
+import IngestAPI
+import NIOCore
+import Pinset
+import S3Protocol
+
+extension S3Call {
+    /// Reading and hashing more than this can outlast a client's timeout.
+    static let longWorkByteCount = 64 << 20
+
+    /// A large file keeps its blocks if both datasets have the same CID options. Anything else is
+    /// imported again, so that the copy has the CID that an upload would give it.
+    func copyObject() async throws -> Response {
+        let source = try S3Protocol.CopySource(head)
+        let algorithm = try head["x-amz-checksum-algorithm"].map(ChecksumAlgorithm.init(named:))
+        let dataset = try await writableDataset()
+        let write = try ObjectWrite(request, in: dataset, store: store)
+        let (object, view) = try await open(source)
+        guard
+            source.replacesMetadata || algorithm != nil
+                || (source.bucket, source.key) != (request.bucket, request.key)
+        else {
+            throw S3Error(
+                .invalidRequest, "a copy of an object to itself must replace its metadata")
+        }
+        try write.checkKey(forContentOf: object.byteCount)
+        var attributes = object.attributes
+        if source.replacesMetadata { attributes.headers = try ObjectAttributes(of: head).headers }
+        let importer = try await importer(for: dataset)
+        let keepsBlocks =
+            object.byteCount > SmallFile.byteLimit && view.cidOptions == importer.cidOptions
+            && (algorithm == nil || algorithm == attributes.checksum?.algorithm)
+        let isLong = !keepsBlocks && object.byteCount > Self.longWorkByteCount
+        if isLong { try await write.check(in: importer.destination) }
+        return try await respond(isLong: isLong) { [attributes] in
+            var (copied, time) = (attributes, now)
+            var file: TreeEntry?
+            if write.isDirectory {
+                copied.etag = ContentHasher(nil).finish().etag
+                try await store.drafts.writer.write(
+                    DraftRequest(write.changes(setting: nil, copied, time: time)),
+                    to: importer.destination)
+            } else if keepsBlocks {
+                file = try await borrow(object, from: source, view, importer) {
+                    write.changes(setting: $0, attributes, time: time)
+                }
+            } else {
+                file = try await copy(
+                    0..<object.byteCount, of: object, in: view,
+                    algorithm: algorithm ?? attributes.checksum?.algorithm,
+                    with: importer
+                ) { file, summary in
+                    (copied.etag, copied.checksum, time) = (summary.etag, summary.checksum, now)
+                    (copied.uploadID, copied.parts) = (nil, nil)
+                    return write.changes(setting: file, copied, time: time)
+                }.file
+            }
+            let result = StoredObject(
+                file: file, attributes: copied, modified: WallTime(milliseconds: UInt64(time)),
+                literal: nil)
+            return XMLWriter.document("CopyObjectResult") {
+                $0.add(etag: result.etag)
+                $0.add("LastModified", result.modified.documentText)
+                $0.add(copied.checksum, withType: true)
+            }
+        }
+    }
+
+    func uploadPartCopy() async throws -> Response {
+        let source = try S3Protocol.CopySource(head)
+        let (upload, number, importer) = try await openPart()
+        let (object, view) = try await open(source)
+        let range = try source.range(inObjectOf: object.byteCount)
+        guard range.count <= S3Limits.bodyByteCount else {
+            throw S3Error(.entityTooLarge, "a part has at most \(S3Limits.bodyByteCount) bytes")
+        }
+        return try await respond(isLong: range.count > Self.longWorkByteCount) {
+            let summary = try await copy(
+                range, of: object, in: view, algorithm: upload.checksum?.algorithm, with: importer
+            ) {
+                upload.changes(
+                    settingPart: number, to: $0, $1, cidOptions: importer.cidOptions, time: now)
+            }.summary
+            return XMLWriter.document("CopyPartResult") {
+                $0.add(etag: summary.etag)
+                $0.add("LastModified", WallTime.now.documentText)
+                $0.add(summary.checksum, withType: false)
+            }
+        }
+    }
+
+    private func open(_ source: S3Protocol.CopySource) async throws -> (StoredObject, BucketView) {
+        // The ETags of short ranges would reveal the content to a token that may only write.
+        guard token?.scopes.isDisjoint(with: [.read, .admin]) != true else {
+            throw S3Error(.accessDenied, "a copy requires the read scope")
+        }
+        return try await store.read(store.bucket(source.bucket, for: token)) { view in
+            let object = try await view.object(at: source.key)
+            guard try source.conditions.allowRead(etag: object.etag, modified: object.modified)
+            else {
+                throw S3Error(.preconditionFailed, "the source of the copy has not been modified")
+            }
+            return (object, view)
+        }
+    }
+
+    private func copy(
+        _ range: Range<Int>, of object: StoredObject, in view: BucketView,
+        algorithm: ChecksumAlgorithm?,
+        with importer: FileImporter, changes: (TreeEntry, BodySummary) -> DraftRequest.Changes
+    ) async throws -> (file: TreeEntry, summary: BodySummary) {
+        try await importer.importFile(
+            byteCount: range.count,
+            content: { sink in
+                var hasher = ContentHasher(algorithm)
+                func take(_ piece: ByteBuffer) async throws {
+                    piece.withUnsafeReadableBytes { hasher.update($0) }
+                    try await sink(piece)
+                }
+                if let file = object.file, object.literal == nil {
+                    try await FileSource(file: file, content: view.content).read(range, into: take)
+                } else {
+                    try await take(ByteBuffer(bytes: (object.literal ?? [])[range]))
+                }
+                return hasher.finish()
+            }, changes: changes)
+    }
+
+    private func borrow(
+        _ object: StoredObject, from source: S3Protocol.CopySource, _ view: BucketView,
+        _ importer: FileImporter, changes: (TreeEntry) -> DraftRequest.Changes
+    ) async throws -> TreeEntry? {
+        guard let file = object.file else { return nil }
+        var holders = view.holders
+        return try await FileImporter.retryingLostHolders {
+            try await importer.concatenate(
+                [file], reusableCount: 1, holders: holders, changes: changes)
+        } refresh: {
+            let (current, view) = try await open(source)
+            guard current.file?.cid == file.cid else {
+                throw S3Error(.operationAborted, "the source changed during the copy; retry")
+            }
+            holders = view.holders
+        }
+    }
+}

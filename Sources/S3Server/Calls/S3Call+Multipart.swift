@@ -1,0 +1,191 @@
+import DatasetEditing
+import EditService
+import Hummingbird
+import Multiformats
+import PeerRuntime
+import Pinset
+import S3Protocol
+
+extension S3Call {
+    func createMultipartUpload() async throws -> Response {
+        let upload = MultipartUpload(
+            key: request.key, attributes: try ObjectAttributes(of: head),
+            checksum: try MultipartChecksum(of: head), now: .wallClock())
+        let dataset = try await writableDataset()
+        let destination = try await store.destination(in: dataset, for: token)
+        try await ObjectWrite(request, in: dataset, store: store).check(in: destination)
+        guard try await uploadIDs(of: dataset).count < MultipartUpload.limit else {
+            throw S3Error(
+                .slowDown,
+                "the bucket has \(MultipartUpload.limit) open multipart uploads; abort some")
+        }
+        try await store.drafts.writer.write(
+            DraftRequest(.list([upload.description()])),
+            to: destination.inInternalDraft(upload.draft))
+        var response = Response.xml("InitiateMultipartUploadResult") { add(upload, to: &$0) }
+        response["x-amz-checksum-algorithm"] = upload.checksum?.algorithm.rawValue
+        response["x-amz-checksum-type"] = upload.checksum?.type.rawValue
+        return response
+    }
+
+    func uploadPart() async throws -> Response {
+        var expected = try BodyDescription(head, chain: chain, byteLimit: S3Limits.bodyByteCount)
+        let (upload, number, importer) = try await openPart()
+        if let algorithm = upload.checksum?.algorithm {
+            guard expected.algorithm ?? algorithm == algorithm else {
+                throw S3Error(
+                    .invalidRequest, "the parts of this upload need \(algorithm.rawValue) checksums"
+                )
+            }
+            expected.algorithm = algorithm
+        }
+        let summary = try await importer.importFile(byteCount: expected.byteCount) {
+            try await receive(expected, into: $0)
+        } changes: {
+            upload.changes(
+                settingPart: number, to: $0, $1, cidOptions: importer.cidOptions, time: now)
+        }.summary
+        var response = Response(status: .ok)
+        response.set(etag: summary.etag, checksum: summary.checksum)
+        return response
+    }
+
+    func abortMultipartUpload() async throws -> Response {
+        let dataset = try await writableDataset()
+        try await readUpload(of: dataset) { _, _ in }
+        try await store.maker.checkRoom()
+        try await discardParts(of: dataset)
+        return Response(status: .noContent)
+    }
+
+    func listParts() async throws -> Response {
+        let marker = try head.number("part-number-marker") ?? 0
+        let limit = min(try head.number("max-parts") ?? .max, S3Limits.pageSize)
+        let dataset = try await writableDataset()
+        return try await readUpload(of: dataset) { upload, snapshot in
+            let parts = try await MultipartUpload.parts(
+                in: snapshot.view, after: marker, limit: limit + 1)
+            return .xml("ListPartsResult") { xml in
+                add(upload, to: &xml)
+                add(detailsOf: upload, in: dataset, to: &xml)
+                xml.add("PartNumberMarker", marker)
+                xml.add("NextPartNumberMarker", parts.prefix(limit).last?.number ?? marker)
+                xml.add("MaxParts", limit)
+                xml.add("IsTruncated", limit > 0 && parts.count > limit)
+                for part in parts.prefix(limit) {
+                    xml.group("Part") {
+                        $0.add("PartNumber", part.number)
+                        $0.add("LastModified", part.modified.documentText)
+                        $0.add(etag: part.attributes.etag)
+                        $0.add("Size", Int(clamping: part.file.fileByteCount))
+                        $0.add(part.attributes.checksum, withType: false)
+                    }
+                }
+            }
+        }
+    }
+
+    func listMultipartUploads() async throws -> Response {
+        let (query, dataset) = (try ListingQuery(request), try await writableDataset())
+        let afterID = head.parameter("upload-id-marker")?.lossyText ?? ""
+        var items: [(key: [UInt8], upload: MultipartUpload?)] = []
+        for upload in try await uploads(of: dataset) where upload.key.starts(with: query.prefix) {
+            let group = query.commonPrefix(of: upload.key)
+            let key = group ?? upload.key
+            let continuesKey =
+                group == nil && key == query.after && !afterID.isEmpty && afterID < upload.id
+            guard query.after.lexicographicallyPrecedes(key) || continuesKey else { continue }
+            if group == nil || items.last?.key != key {
+                items.append((key, group == nil ? upload : nil))
+            }
+        }
+        let page = items.prefix(query.limit)
+        return .xml("ListMultipartUploadsResult") { xml in
+            xml.add("Bucket", request.bucket)
+            xml.add(
+                query, prefixes: page.filter { $0.upload == nil }.map(\.key),
+                isTruncated: !page.isEmpty && items.count > page.count)
+            xml.add("KeyMarker", key: query.after)
+            xml.add("UploadIdMarker", afterID)
+            xml.add("NextKeyMarker", key: page.last?.key)
+            xml.add("NextUploadIdMarker", page.last?.upload?.id)
+            xml.add("MaxUploads", query.limit)
+            for upload in page.compactMap(\.upload) {
+                xml.group("Upload") {
+                    $0.add("Key", key: upload.key)
+                    $0.add("UploadId", upload.id)
+                    $0.add("Initiated", upload.initiated.documentText)
+                    add(detailsOf: upload, in: dataset, to: &$0)
+                }
+            }
+        }
+    }
+
+    /// The upload and the number of the part that the request writes.
+    func openPart() async throws -> (MultipartUpload, number: Int, FileImporter) {
+        guard let number = try request.partNumber() else {
+            throw S3Error(.invalidArgument, "partNumber is required")
+        }
+        let dataset = try await writableDataset()
+        let upload = try await readUpload(of: dataset) { upload, _ in upload }
+        let importer = try await importer(for: dataset, draft: upload.draft)
+        return (upload, number, importer)
+    }
+
+    func readUpload<Value>(
+        of dataset: Dataset, _ body: (MultipartUpload, DraftSnapshot) async throws -> Value
+    ) async throws -> Value {
+        try await MultipartUpload.read(
+            request.uploadID, key: request.key, of: dataset, in: store, body)
+    }
+
+    func discardParts(of dataset: Dataset) async throws {
+        let draft = MultipartUpload.draft(ofUpload: request.uploadID)
+        do {
+            try await store.drafts.writer.discard(DraftID(dataset: dataset.id, name: draft))
+        } catch let refused as CommandRefused where refused.refusal == .catalog(.draftChanged) {
+            // Another request has removed them.
+        }
+    }
+
+    private func uploadIDs(of dataset: Dataset) async throws -> [String] {
+        try await store.driver.read { state in
+            state.drafts(of: dataset.id).compactMap { MultipartUpload.id(ofDraft: $0.id.name) }
+        }
+    }
+
+    /// By key, and then by age.
+    private func uploads(of dataset: Dataset) async throws -> [MultipartUpload] {
+        var found: [MultipartUpload] = []
+        for id in try await uploadIDs(of: dataset) {
+            do {
+                found.append(
+                    try await MultipartUpload.read(id, key: nil, of: dataset, in: store) {
+                        upload, _ in upload
+                    })
+            } catch let error as S3Error where error.code == .noSuchUpload {
+                // It has ended meanwhile.
+            }
+        }
+        return found.sorted {
+            $0.key == $1.key ? $0.id < $1.id : $0.key.lexicographicallyPrecedes($1.key)
+        }
+    }
+
+    private func add(_ upload: MultipartUpload, to xml: inout XMLWriter) {
+        xml.add("Bucket", request.bucket)
+        xml.add("Key", key: upload.key)
+        xml.add("UploadId", upload.id)
+    }
+
+    private func add(
+        detailsOf upload: MultipartUpload, in dataset: Dataset, to xml: inout XMLWriter
+    ) {
+        let owner = dataset.owner ?? PinsetState.noOwner
+        xml.add(owner: owner, as: "Initiator")
+        xml.add(owner: owner)
+        xml.add("StorageClass", "STANDARD")
+        xml.add("ChecksumAlgorithm", upload.checksum?.algorithm.rawValue)
+        xml.add("ChecksumType", upload.checksum?.type.rawValue)
+    }
+}

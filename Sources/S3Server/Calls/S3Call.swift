@@ -1,0 +1,121 @@
+import HTTPTypes
+import Hummingbird
+import IngestServer
+import NIOCore
+import Pinset
+import S3Protocol
+
+/// An authenticated request. Its extensions are the calls.
+struct S3Call: Sendable {
+    /// Clients time out after about a minute without a byte.
+    private static let keepAliveInterval = Duration.seconds(5)
+
+    let request: S3Request
+    let id: String
+    /// `nil` without access control.
+    let token: TokenRecord?
+    let chain: SignatureChain?
+    let http: Request
+    let context: APIContext
+    let store: BucketStore
+
+    var head: RequestHead { request.head }
+    var now: Int64 { LogTime.wallClock().milliseconds }
+
+    func bucket() async throws -> Bucket { try await store.bucket(request.bucket, for: token) }
+
+    func writableDataset() async throws -> Dataset {
+        try await store.writableDataset(request.bucket, for: token)
+    }
+
+    /// Passes on the content of the body, which is verified only when this returns.
+    func receive(_ expected: BodyDescription, into take: FileImporter.Sink) async throws
+        -> BodySummary
+    {
+        var decoder = BodyDecoder(expected)
+        try await store.services.receive(http, context: context) { piece in
+            for range in try piece.withUnsafeReadableBytes({ try decoder.decode($0) }) {
+                var content = piece
+                content.moveWriterIndex(to: piece.readerIndex + range.upperBound)
+                content.moveReaderIndex(forwardBy: range.lowerBound)
+                try await take(content)
+            }
+        }
+        return try decoder.finish()
+    }
+
+    func receiveDocument() async throws -> [UInt8] {
+        let expected = try BodyDescription(
+            head, chain: chain, byteLimit: S3Limits.documentByteCount,
+            hasOwnChecksum: request.operation != .completeMultipartUpload)
+        var bytes: [UInt8] = []
+        _ = try await receive(expected) { bytes += $0.readableBytesView }
+        return bytes
+    }
+
+    /// Responds with the document that `work` returns.
+    ///
+    /// - Parameter isLong: The status is 200 and is sent immediately. White space keeps the
+    ///   connection open until the document or an error follows, as clients expect of these calls.
+    func respond(isLong: Bool, _ work: @escaping @Sendable () async throws -> [UInt8]) async throws
+        -> Response
+    {
+        guard isLong else { return .xml(try await work()) }
+        let body = ResponseBody { writer in
+            let (pieces, output) = AsyncStream.makeStream(of: [UInt8].self)
+            try await withThrowingTaskGroup { group in
+                group.addTask {
+                    var document: [UInt8]
+                    do {
+                        document = try await work()
+                    } catch {
+                        document = store.failure(error, requestID: id).document(requestID: id)
+                    }
+                    output.yield(Array(document.dropFirst(XMLWriter.declaration.count)))
+                    output.finish()
+                }
+                group.addTask {
+                    while case .enqueued = output.yield([32]) {
+                        try await Task.sleep(for: Self.keepAliveInterval)
+                    }
+                }
+                do {
+                    try await writer.write(ByteBuffer(bytes: XMLWriter.declaration))
+                    for await piece in pieces { try await writer.write(ByteBuffer(bytes: piece)) }
+                } catch {
+                    // As with every write, a disconnect does not interrupt the work.
+                    try await group.next()
+                    throw error
+                }
+                group.cancelAll()
+            }
+            try await writer.finish(nil)
+        }
+        return Response(status: .ok, headers: [.contentType: "application/xml"], body: body)
+    }
+}
+
+extension Response {
+    static func xml(_ document: [UInt8], status: Int = 200) -> Response {
+        Response(
+            status: .init(code: status), headers: [.contentType: "application/xml"],
+            body: ResponseBody(byteBuffer: ByteBuffer(bytes: document)))
+    }
+
+    static func xml(_ root: String, _ content: (inout XMLWriter) -> Void) -> Response {
+        xml(XMLWriter.document(root, content))
+    }
+
+    /// A header by its name. Stored names were checked when they were written.
+    subscript(name: String) -> String? {
+        get { HTTPField.Name(name).flatMap { headers[$0] } }
+        set { if let name = HTTPField.Name(name) { headers[name] = newValue } }
+    }
+
+    mutating func set(etag: String, checksum: Checksum?) {
+        headers[.eTag] = "\"\(etag)\""
+        guard let checksum else { return }
+        self[checksum.algorithm.headerName] = checksum.text
+        self["x-amz-checksum-type"] = checksum.type.rawValue
+    }
+}

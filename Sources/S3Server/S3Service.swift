@@ -1,0 +1,24 @@
+import IngestServer
+import PeerRuntime
+
+/// Assembles the S3 listener and its background jobs.
+package struct S3Service: Sendable {
+    package let settings: S3Settings
+    package let responder: S3Responder
+    /// They run on every peer, because the one that works for the cluster may have no listener.
+    package let workers: [any BackgroundWorker]
+
+    /// - Parameter interval: Between the workers' passes.
+    package init(
+        _ services: ListenerServices, settings: S3Settings, multipartExpiry: Duration,
+        interval: Duration
+    ) {
+        self.settings = settings
+        let store = BucketStore(services: services, firstReads: FirstReads())
+        responder = S3Responder(store: store, settings: settings)
+        workers = [
+            BucketMaintenance(store: store, multipartExpiry: multipartExpiry, interval: interval),
+            ChangeTimeRecorder(store: store, interval: interval),
+        ]
+    }
+}

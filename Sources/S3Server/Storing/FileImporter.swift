@@ -1,0 +1,218 @@
+import AsyncSupport
+import Chunker
+import DatasetEditing
+import EditService
+import ImportPipeline
+import Importer
+import Multiformats
+import NIOCore
+import PeerRuntime
+import Pinset
+import ShardPlanner
+import ShardReading
+import UploadService
+
+/// Turns content into a file with a dataset's CID options, and writes it to a draft.
+///
+/// Nothing is stored if the content or the plan of the write throws.
+struct FileImporter: Sendable {
+    typealias Sink = (ByteBuffer) async throws -> Void
+
+    /// Clients send many parts concurrently and give up after a few refusals, so a request waits.
+    private static let slotTimeout = Duration.seconds(45)
+    private static let holderAttemptLimit = 8
+
+    let store: BucketStore
+    let destination: EditDestination
+    let token: TokenRecord?
+
+    var cidOptions: String? { destination.options.request?.cidOptions }
+
+    /// Repeats `body` if a merge or a commit replaced one of its holders before it could hold them.
+    static func retryingLostHolders<Value>(
+        _ body: () async throws -> Value, refresh: () async throws -> Void
+    ) async throws -> Value {
+        for _ in 1..<holderAttemptLimit {
+            do {
+                return try await body()
+            } catch let refused as CommandRefused {
+                guard case .baseUnavailable = refused.refusal else { throw refused }
+                try await refresh()
+            }
+        }
+        return try await body()
+    }
+
+    /// - Parameters:
+    ///   - byteCount: `nil` if it is not known in advance.
+    ///   - content: Passes the bytes to its argument.
+    ///   - changes: Gets the file and the result of `content`.
+    func importFile<Summary>(
+        byteCount: Int?, content: (Sink) async throws -> Summary,
+        changes: (TreeEntry, Summary) -> DraftRequest.Changes
+    ) async throws -> (file: TreeEntry, summary: Summary) {
+        if let byteCount, byteCount <= SmallFile.byteLimit {
+            return try await store.drafts.writer.withPayloadMemory(byteCount: byteCount) {
+                var bytes = ByteBuffer()
+                let summary = try await content { bytes.setOrWriteImmutableBuffer($0) }
+                let (options, scratch) = (
+                    try destination.importOptions(), store.maker.peer.storage.scratch
+                )
+                let small = try bytes.withUnsafeReadableBytes {
+                    try SmallFile($0, options: options, scratch: scratch)
+                }
+                bytes = ByteBuffer()
+                let file = TreeEntry(small.entry)
+                try await store.drafts.writer.write(
+                    DraftRequest(changes(file, summary), payload: small.payload), to: destination)
+                return (file, summary)
+            }
+        }
+        let writer = makeWriter(expecting: byteCount, holding: [])
+        return try await finishing(writer) {
+            // Space and quota are checked before the client sends the body.
+            if byteCount != nil { _ = try await writer.layer() }
+            let (file, summary) = try await runPipeline(into: writer, startingWith: [], content)
+            try await write(changes(file, summary), of: file, from: writer)
+            return (file, summary)
+        }
+    }
+
+    /// Writes the concatenation of stored files. Those that were imported with the destination's
+    /// options keep their blocks for as long as they end on chunk boundaries.
+    ///
+    /// - Parameters:
+    ///   - reusableCount: How many of the first files were imported with those options.
+    ///   - holders: The layouts and draft writes that have the files.
+    func concatenate(
+        _ files: [TreeEntry], reusableCount: Int, holders: [UploadID],
+        changes: (TreeEntry) -> DraftRequest.Changes
+    ) async throws -> TreeEntry {
+        let aligned = try alignedCount(of: files, reusableCount: reusableCount)
+        let rechunked = files.dropFirst(aligned).reduce(0) { $0 + Int(clamping: $1.fileByteCount) }
+        let writer = makeWriter(expecting: rechunked + 1, holding: holders)
+        return try await finishing(writer) {
+            let layer = try await writer.layer()
+            let held = try await layer.heldReader(root: files[0].cid)
+            var file = files[0]
+            if files.count == 1, aligned == 1 {
+                try await layer.take(
+                    file.cid, from: held, copyingShardsUpTo: Payload.memoryByteLimit)
+            } else {
+                let sources = files.map { FileSource(file: $0, content: held) }
+                file = try await runPipeline(into: writer, startingWith: sources.prefix(aligned)) {
+                    sink in
+                    for source in sources.dropFirst(aligned) {
+                        try await source.read(0..<source.byteCount, into: sink)
+                    }
+                }.file
+            }
+            try await write(changes(file), of: file, from: writer)
+            return file
+        }
+    }
+
+    /// How many of the first files contribute their leaves as they are.
+    func alignedCount(of files: [TreeEntry], reusableCount: Int) throws -> Int {
+        guard files.count > 1 else { return reusableCount }
+        guard let chunk = try fixedChunkByteCount() else { return 0 }
+        // The only leaf of a file is its root, which can differ from other leaves.
+        return files.prefix(reusableCount).enumerated().prefix { index, file in
+            file.fileByteCount > chunk
+                && (file.fileByteCount % UInt64(chunk) == 0 || index == files.count - 1)
+        }.count
+    }
+
+    private func fixedChunkByteCount() throws -> Int? {
+        if case .size(let count) = try destination.importOptions().chunker.kind {
+            count
+        } else {
+            nil
+        }
+    }
+
+    private func makeWriter(expecting byteCount: Int?, holding holders: [UploadID]) -> PayloadWriter
+    {
+        var own = destination
+        (own.options.expectedByteCount, own.options.sources) = (byteCount, holders)
+        return PayloadWriter(own.plan(), peer: store.maker.peer, reader: store.services.reader)
+    }
+
+    private func write(
+        _ changes: DraftRequest.Changes, of file: TreeEntry, from writer: PayloadWriter
+    )
+        async throws
+    {
+        let payload = try await writer.finish(root: file.cid)
+        try await store.drafts.writer.write(
+            DraftRequest(changes, payload: payload), to: destination)
+    }
+
+    /// Holds an upload slot, and ends a payload's upload according to the outcome of `body`.
+    private func finishing<Value>(_ writer: PayloadWriter, _ body: () async throws -> Value)
+        async throws -> Value
+    {
+        let slot = try await takeSlot()
+        defer { withExtendedLifetime(slot) {} }
+        return try await writer.ending(body)
+    }
+
+    private func takeSlot() async throws -> UploadSlot {
+        let owner = try await store.maker.owners.shareHolder(token?.owner, author: token?.id)
+        let deadline = ContinuousClock.now + Self.slotTimeout
+        var backoff = Backoff(first: .milliseconds(5), limit: .milliseconds(100))
+        while true {
+            do {
+                return try store.services.slots.take(owner: owner)
+            } catch {
+                guard .now < deadline, await backoff.wait() else { throw error }
+            }
+        }
+    }
+
+    private func runPipeline<Summary>(
+        into writer: PayloadWriter, startingWith aligned: ArraySlice<FileSource>,
+        _ content: (Sink) async throws -> Summary
+    ) async throws -> (file: TreeEntry, summary: Summary) {
+        var options = try destination.importOptions()
+        options.wrap = false
+        let storage = store.maker.peer.storage
+        let pipeline = try ImportPipeline(
+            options: options, sink: ReusingSink(writer), scratch: storage.scratch,
+            workers: storage.hashers, slabs: store.services.slabs)
+        do {
+            try await pipeline.replay(
+                .beginFile(ImportPath(components: [Array("file".utf8)]), .none))
+            for source in aligned {
+                let leaves = try await source.leaves(chunkByteCount: fixedChunkByteCount() ?? 0)
+                try await writer.layer().take(
+                    leaves.map(\.cid), from: source.content, copyingShardsUpTo: 0)
+                for leaf in leaves {
+                    try await pipeline.replay(.leaf(leaf.cid, chunkByteCount: leaf.byteCount))
+                }
+            }
+            let summary = try await content { piece in
+                var rest = piece
+                while let run = rest.readSlice(
+                    length: max(1, min(rest.readableBytes, ImportPipeline.maximumRunByteCount)))
+                {
+                    try await pipeline.prepare()
+                    try run.withUnsafeReadableBytes { try pipeline.append($0) }
+                }
+            }
+            try pipeline.endFile()
+            let file = TreeEntry(try await pipeline.finish())
+            return (file, summary)
+        } catch {
+            await pipeline.abandon()
+            throw error
+        }
+    }
+}
+
+extension ByteBuffer {
+    /// Avoids a copy for content that arrives in one piece.
+    fileprivate mutating func setOrWriteImmutableBuffer(_ piece: ByteBuffer) {
+        if readableBytes == 0 { self = piece } else { writeImmutableBuffer(piece) }
+    }
+}

@@ -1,0 +1,76 @@
+import EditService
+import PeerRuntime
+import Pinset
+
+/// Commits idle drafts, aborts abandoned multipart uploads, and drops the attributes of datasets
+/// without content. The first peer that is up does so for the cluster.
+struct BucketMaintenance: BackgroundWorker {
+    let monitor = WorkerMonitor(name: "s3-maintenance")
+    let store: BucketStore
+    let multipartExpiry: Duration
+    let interval: Duration
+
+    func run() async throws {
+        while true {
+            try await Task.sleep(for: interval)
+            try await monitor.attempt(
+                "cannot maintain the S3 buckets; retrying", log: store.maker.log
+            ) {
+                try await runOnce(now: .wallClock())
+            }
+        }
+    }
+
+    func runOnce(now: LogTime) async throws {
+        let due = try await store.driver.read {
+            [peer = store.maker.peer.id] state -> [(Draft, Dataset)] in
+            guard state.firstPeerUp == peer, !state.modes.contains(.readOnly) else { return [] }
+            return state.allDrafts.compactMap { draft in
+                state.dataset(draft.id.dataset).flatMap {
+                    isDue(draft, of: $0, in: state, now: now) ? (draft, $0) : nil
+                }
+            }
+        }
+        try await due.forEachDespiteFailures { draft, dataset in
+            if draft.isInternal {
+                try await discard(draft, of: dataset)
+            } else {
+                try await commit(dataset)
+            }
+            monitor.recordSuccess()
+        }
+    }
+
+    private func isDue(_ draft: Draft, of dataset: Dataset, in state: PinsetState, now: LogTime)
+        -> Bool
+    {
+        let idle = Duration.milliseconds(now.milliseconds - draft.updatedAt.milliseconds)
+        switch draft.id.name {
+        case AttributeTable.objectDraft:
+            return dataset.policy.autoCommitDelay.map { idle >= .milliseconds($0) } ?? false
+        case AttributeTable.draft:
+            return state.versionCount(of: dataset.id) == (0, 0)
+                && state.draft(DraftID(dataset: dataset.id, name: AttributeTable.objectDraft))
+                    == nil
+        default: return MultipartUpload.id(ofDraft: draft.id.name) != nil && idle >= multipartExpiry
+        }
+    }
+
+    private func commit(_ dataset: Dataset) async throws {
+        var destination = try await store.destination(in: dataset, for: nil)
+        destination.options.request?.message = "automatic commit"
+        let document = try await store.maker.editor.commit(destination).document
+        store.maker.log.notice(
+            "committed an idle S3 draft",
+            metadata: ["dataset": "\(dataset.name)", "root": "\(document.root ?? "")"])
+    }
+
+    private func discard(_ draft: Draft, of dataset: Dataset) async throws {
+        guard try await store.discardIfUnchanged(draft),
+            let upload = MultipartUpload.id(ofDraft: draft.id.name)
+        else { return }
+        store.maker.log.notice(
+            "aborted an abandoned S3 multipart upload",
+            metadata: ["dataset": "\(dataset.name)", "upload": "\(upload)"])
+    }
+}
