@@ -78,10 +78,8 @@ package struct BaseCatalog: Sendable {
     }
 
     /// The dead nodes of a stack are left out, because the blocks below them may be gone.
-    func keys(of selection: BaseSelection, heldBy upload: UploadID? = nil) async throws
-        -> ReusableKeys
-    {
-        let source = try await source(of: selection, heldBy: upload)
+    private func keys(of selection: BaseSelection) async throws -> ReusableKeys {
+        let source = try await source(of: selection, heldBy: nil)
         guard !source.layers.isEmpty else { return try ReusableKeys(nil, excluding: []) }
         let index =
             source.isFlat

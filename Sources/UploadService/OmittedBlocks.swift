@@ -12,9 +12,8 @@ final class OmittedBlocks {
 
     private let keys: CIDKeys
     private let marks: SpillTable
-    private let omitted: CIDList
-    private let visits: CIDList
-    private var visitPosition: UInt64 = 0
+    private let omitted: CIDQueue
+    private var visits: CIDQueue
     private var unprovenCount = 0
     /// The sum of the cumulative sizes in the base's links to the proven blocks.
     private(set) var provenByteCount = 0
@@ -24,8 +23,8 @@ final class OmittedBlocks {
         let seed = UInt64.random(in: 0...UInt64.max)
         keys = CIDKeys(seed: seed)
         marks = SpillTable(scratch: scratch, memoryEntryLimit: 1 << 16, seed: seed)
-        omitted = CIDList(file: try scratch.makeFile())
-        visits = CIDList(file: try scratch.makeFile())
+        omitted = try CIDQueue(scratch: scratch)
+        visits = try CIDQueue(scratch: scratch)
     }
 
     /// Call it once per block, before the search.
@@ -36,8 +35,8 @@ final class OmittedBlocks {
     }
 
     func forEach(proven isProven: Bool, _ body: (CID) async throws -> Void) async throws {
-        var position: UInt64 = 0
-        while let cid = try omitted.read(at: &position) {
+        var rest = omitted
+        while let cid = try rest.pop() {
             if try (mark(of: cid) == .proven) == isProven { try await body(cid) }
         }
     }
@@ -65,7 +64,7 @@ final class OmittedBlocks {
     /// Empty once nothing is left to prove or to visit.
     func nextToVisit(limit: Int) throws -> [CID] {
         var cids: [CID] = []
-        while unprovenCount > 0, cids.count < limit, let cid = try visits.read(at: &visitPosition) {
+        while unprovenCount > 0, cids.count < limit, let cid = try visits.pop() {
             cids.append(cid)
         }
         return cids
@@ -75,26 +74,5 @@ final class OmittedBlocks {
 
     private func mark(of cid: CID) throws -> Mark? {
         try marks.lookup(key(of: cid)).flatMap(Mark.init)
-    }
-}
-
-/// CIDs in a scratch file, each after its length in two bytes.
-private struct CIDList {
-    let file: any ScratchFile
-
-    func append(_ cid: CID) throws {
-        _ = try withUnsafeBytes(of: UInt16(cid.byteCount)) { try file.append($0) }
-        _ = try cid.bytes.withUnsafeBytes { try file.append($0) }
-    }
-
-    /// Advances `position`. `nil` at the end.
-    func read(at position: inout UInt64) throws -> CID? {
-        guard position < file.byteCount else { return nil }
-        var count: UInt16 = 0
-        try withUnsafeMutableBytes(of: &count) { try file.read(at: position, into: $0) }
-        var bytes = [UInt8](repeating: 0, count: Int(count))
-        try bytes.withUnsafeMutableBytes { try file.read(at: position + 2, into: $0) }
-        position += 2 + UInt64(count)
-        return try CID(bytes: bytes)
     }
 }

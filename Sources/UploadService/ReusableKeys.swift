@@ -16,11 +16,6 @@ package struct ReusableKeys: Sendable {
         isReusable = try index?.shards().map { !excluded.contains($0) } ?? []
     }
 
-    func contains(_ cid: CID) throws -> Bool {
-        try index?.entries(for: cid.multihashKey32).contains { isReusable[$0.extent.shard] }
-            ?? false
-    }
-
     package var batchCount: Int {
         ((index?.entryCount ?? 0) + Self.batchEntryCount - 1) / Self.batchEntryCount
     }

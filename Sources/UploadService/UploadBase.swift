@@ -12,7 +12,7 @@ import ShardReading
 package final class UploadBase {
     let selection: BaseSelection
     let layout: UploadID
-    private let root: CID
+    let root: CID
     private let excluded: Set<CID>
     private let driver: any ReplicatedState
     private let reader: BlockReader
@@ -35,6 +35,9 @@ package final class UploadBase {
         self.driver = driver
         self.reader = reader
     }
+
+    /// Whether everything below a listed block is listed too, provided that the base is complete.
+    var listsOnlyLiveBlocks: Bool { layers == [layout] || selection.isReachableOnly == true }
 
     /// Switches to the layers that an upload holds, which a merge may have changed before it opened.
     func follow(_ upload: UploadID) async throws {
@@ -91,7 +94,7 @@ package final class UploadBase {
         }
     }
 
-    private func locate(_ cids: [CID]) async throws -> [IndexedBlock?] {
+    func locate(_ cids: [CID]) async throws -> [IndexedBlock?] {
         try await index?.locate(cids, excluding: excluded) ?? cids.map { _ in nil }
     }
 

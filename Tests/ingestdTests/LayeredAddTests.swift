@@ -2,8 +2,11 @@ import HTTPTypes
 import IngestAPI
 import Multiformats
 import Pinset
+import Spill
 import Testing
 
+@testable import IngestServer
+@testable import UploadService
 @testable import ingestd
 
 @Suite(.serialized) struct LayeredAddTests {
@@ -119,6 +122,28 @@ import Testing
                 third.archive(omitting: second), to: path, isLast: true)
             #expect(try reply.json(AddedOutput.self).cid == third.root().description)
             try await api.expectContent(third)
+        }
+    }
+
+    @Test func aFetchFollowsNewAndDeadNodesOnly() async throws {
+        try await run { api, team in
+            _ = try await team.store(second.archive(omitting: first), onBase)
+            let third = first.setting("d5", "new", to: "third")
+            let blocks = Dictionary(uniqueKeysWithValues: try third.blocks())
+            let base = try await api.daemon.api.maker.bases.open(
+                .reference(second.root().description, owner: nil), token: nil)
+            let walk = FetchWalk(
+                root: try third.root(), scratch: MemoryScratch(),
+                base: try BaseSubtrees(base, scratch: MemoryScratch()))
+            var fetched: Set<CID> = []
+            while let cid = try await walk.next() {
+                fetched.insert(cid)
+                try await walk.descend(into: cid, #require(blocks[cid]))
+            }
+            // The replaced file is a dead leaf, which has nothing below it that could be gone.
+            let expected = try Set(third.blocks(missingIn: [second]).map(\.cid))
+                .subtracting([TestTree.file("d3/f7")])
+            #expect(fetched == expected)
         }
     }
 

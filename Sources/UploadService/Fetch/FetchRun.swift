@@ -126,9 +126,10 @@ struct FetchRun: Sendable {
 
     private func resumeArchive(at offset: Int) async throws -> FetchedArchive {
         let storage = maker.peer.storage
-        var base: ReusableKeys?
+        var base: BaseSubtrees?
         if let selection = try await maker.opening(of: job.id).base, selection.isComplete {
-            base = try await maker.bases.keys(of: selection, heldBy: job.id)
+            base = try await BaseSubtrees(
+                maker.bases.load(selection, heldBy: job.id), scratch: storage.scratch)
         }
         let walk = FetchWalk(root: job.root, scratch: storage.scratch, base: base)
         let local = job.canRead ? maker.bases.reader : nil
@@ -137,13 +138,11 @@ struct FetchRun: Sendable {
         }
         let archive = FetchedArchive(
             root: job.root, offset: offset, walk: walk, sources: sources, progress: progress)
-        try await storage.workers.run {
-            let journal = try UploadJournal.open(storage.journals.path(of: job.id))
-            while let checkpoint = try journal.next() {
-                for record in try ArchiveRecord.decodeAll(checkpoint.records) {
-                    try archive.replay(record)
-                }
-            }
+        let journal = try await storage.workers.run {
+            try UploadJournal.open(storage.journals.path(of: job.id))
+        }
+        while let records = try await storage.workers.run({ try journal.next()?.records }) {
+            for record in try ArchiveRecord.decodeAll(records) { try await archive.replay(record) }
         }
         return archive
     }

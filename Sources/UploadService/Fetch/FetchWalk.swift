@@ -14,30 +14,29 @@ final class FetchWalk {
 
     private let keys: CIDKeys
     private let visited: SpillTable
-    private let base: ReusableKeys?
+    private let base: BaseSubtrees?
+    /// Until the first call of `next`.
+    private var root: CID?
     /// The next block is last.
-    private var pending: [CID]
+    private var pending: [CID] = []
 
-    /// - Parameter base: Supplies each of its blocks and everything below it.
-    init(root: CID, scratch: any ScratchSpace, base: ReusableKeys?) {
+    init(root: CID, scratch: any ScratchSpace, base: BaseSubtrees?) {
         let seed = UInt64.random(in: 0...UInt64.max)
         keys = CIDKeys(seed: seed)
         visited = SpillTable(scratch: scratch, seed: seed)
-        pending = [root]
+        self.root = root
         self.base = base
     }
 
     /// The next block to obtain. Descend into it before the next call.
-    func next() throws -> CID? {
+    func next() async throws -> CID? {
+        if let root = root.take() { try await descend(to: [root]) }
         while let cid = pending.popLast() {
             guard try visited.insertIfAbsent(SpillKey(keys.key(of: cid.asV1)), 0) == nil else {
                 continue
             }
-            if let data = cid.identityData {
-                try descend(into: cid, data)
-            } else if try base?.contains(cid) != true {
-                return cid
-            }
+            guard let data = cid.identityData else { return cid }
+            try await descend(into: cid, data)
         }
         return nil
     }
@@ -46,8 +45,7 @@ final class FetchWalk {
     func upcoming(limit: Int) throws -> [CID] {
         var found: [CID] = []
         for cid in pending.suffix(Self.lookaheadLimit).reversed() where found.count < limit {
-            guard !cid.isIdentity, try visited.lookup(SpillKey(keys.key(of: cid.asV1))) == nil,
-                try base?.contains(cid) != true
+            guard !cid.isIdentity, try visited.lookup(SpillKey(keys.key(of: cid.asV1))) == nil
             else { continue }
             found.append(cid)
         }
@@ -55,7 +53,7 @@ final class FetchWalk {
     }
 
     /// The import rejects codecs whose links are unknown.
-    func descend(into cid: CID, _ block: [UInt8]) throws {
+    func descend(into cid: CID, _ block: [UInt8]) async throws {
         guard DAGLinks.canHold(cid.codec) else { return }
         let links: [CID]
         do {
@@ -63,11 +61,11 @@ final class FetchWalk {
         } catch {
             throw FetchError(.badCAR, "\(error)")
         }
-        try descend(to: links)
+        try await descend(to: links)
     }
 
-    func descend(to links: [CID]) throws {
-        pending += links.reversed()
+    func descend(to links: [CID]) async throws {
+        pending += try await (base?.missing(among: links) ?? links).reversed()
         guard pending.count > Self.pendingLimit else { return }
         throw FetchError(
             .badCAR,

@@ -49,15 +49,15 @@ final class FetchedArchive: @unchecked Sendable {
     }
 
     /// Advances past something that the upload's journal has recorded.
-    func replay(_ record: ArchiveRecord) throws {
+    func replay(_ record: ArchiveRecord) async throws {
         switch record {
         case .header: position = CARHeader(roots: [root]).encoded.count
         case .block(let cid, let byteCount, let facts):
-            try skip(cid, byteCount: byteCount)
-            try walk.descend(to: facts.links)
+            try await skip(cid, byteCount: byteCount)
+            try await walk.descend(to: facts.links)
         case .node(let cid, let bytes):
-            try skip(cid, byteCount: bytes.count)
-            try walk.descend(into: cid, bytes)
+            try await skip(cid, byteCount: bytes.count)
+            try await walk.descend(into: cid, bytes)
         }
     }
 
@@ -91,11 +91,11 @@ final class FetchedArchive: @unchecked Sendable {
         if position == 0 {
             position = piece.writeBytes(CARHeader(roots: [root]).encoded)
         } else {
-            guard let cid = try walk.next() else { return nil }
+            guard let cid = try await walk.next() else { return nil }
             progress.value.withLock { $0.waitingSince = $0.waitingSince ?? .now }
             let block = try await sources.block(cid)
             try sources.prefetch(along: walk)
-            try walk.descend(into: cid, block)
+            try await walk.descend(into: cid, block)
             var head: [UInt8] = []
             CARWriter.appendSectionHead(cid, blockByteCount: block.count, to: &head)
             piece.writeBytes(head)
@@ -107,8 +107,8 @@ final class FetchedArchive: @unchecked Sendable {
         return piece
     }
 
-    private func skip(_ cid: CID, byteCount: Int) throws {
-        guard try walk.next() == cid else {
+    private func skip(_ cid: CID, byteCount: Int) async throws {
+        guard try await walk.next() == cid else {
             throw FetchError(
                 .contentChanged, "the saved progress does not match the DAG; pin again")
         }
