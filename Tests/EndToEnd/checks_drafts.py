@@ -53,6 +53,10 @@ def versions(peer):
     return [version['pin'] for version in peer.api.get_lines('/catalog/d/versions')]
 
 
+def open_uploads(peer):
+    return peer.api.get_lines('/uploads')
+
+
 def remove_everything(bench, cluster):
     Client(bench, cluster.peers[0].api).run('dataset', 'rm', '--now', 'd')
     cluster.expect_empty()
@@ -92,10 +96,6 @@ def a_draft_survives_kills_of_a_writing_and_a_committing_peer(bench):
         writers.expect_all(writing, 'd')
         expect(versions(stable)[0]['files'] % 2 == 0, 'half of a request was committed')
         remove_everything(bench, cluster)
-
-
-def open_uploads(peer):
-    return peer.api.get_lines('/uploads')
 
 
 class Race:
