@@ -67,7 +67,8 @@ struct Scenario {
                 choices += [Self.erasure(2, 2), Self.erasure(hosts - 2, 2, missing: 1)]
             }
         }
-        redundancies = choices
+        // Only shards with one replica become unreadable often.
+        redundancies = layering && draw(3) == 0 ? [.replicas(min: 1, max: 1)] : choices
     }
 
     /// One host has no zone label, like a peer that an operator forgot.

@@ -22,6 +22,7 @@ final class SimulatedClient {
             // Merges need a long run of versions.
             while world.scenario.usesLayers, number == 0, world.isFaulty {
                 try await attempt { try await add() }
+                world.provokeOutage()
             }
             for _ in 0..<world.random(5...12) where world.isFaulty {
                 try await attempt { try await runJob() }

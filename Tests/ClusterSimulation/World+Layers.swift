@@ -21,6 +21,30 @@ extension World {
         return locations
     }
 
+    /// Disconnects a peer that has the only file of a stack's shard, preferably of an unneeded one.
+    func provokeOutage() {
+        guard isFaulty, presentPeers.allSatisfy(\.reachesLog), truth.downPeers.isEmpty else {
+            return
+        }
+        for stack in truth.allStacks.compactMap(truth.holder) where stack.draft == nil {
+            let locations = locations(in: stack.id)
+            for peer in presentPeers {
+                let shards = truth.shards(ofUpload: stack.id)
+                let offline = Set(
+                    shards.filter { truth.strength(of: $0, offline: [peer.id]) == 0 }
+                        .map(\.description.cid))
+                let isNeeded = blocks(ofRoot: stack.root).contains {
+                    offline.isSuperset(of: locations[$0] ?? [])
+                }
+                guard !offline.isEmpty, random(0...(isNeeded ? 40 : 1)) == 0 else { continue }
+                peer.reachesLog = false
+                return after(SimulatedPeer.leaseTime + 12_000, "log back") {
+                    peer.reachesLog = true
+                }
+            }
+        }
+    }
+
     func findUnmergedLayers() -> [String] {
         guard let responsible = truth.firstPeerUp else { return [] }
         var machine = MergeMachine(coordinator: responsible, promptBlockLimit: .max)
