@@ -23,8 +23,9 @@ def pruned_layers_take_the_space_of_a_fresh_upload(bench):
     files = first_version(count=FILE_COUNT, size=4 * KIB)
     with bench.daemon(environment={'INGESTD_CLUSTER_REPAIR_RATE': '0'}) as daemon:
         roots = [upload(daemon.api, files, **SETTINGS)['cid']]
-        for number in range(9):
-            files = edited(files, f'edit {number}', [number % 6])
+        # Seven layers cause exactly one merge, so none is in progress during the compaction.
+        for number in range(7):
+            files = edited(files, f'edit {number}', [number % 5])
             roots.append(upload(daemon.api, files, base='data', **SETTINGS)['cid'])
         eventually(lambda: completed(daemon, 'layer-merge'), 'no layers are merged')
         for root in roots[:-1]:

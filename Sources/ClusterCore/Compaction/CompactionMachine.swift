@@ -25,6 +25,8 @@ package struct CompactionMachine: Sendable {
 
     /// Each replaced layer is an open upload until the switch.
     private static let roundLayerLimit = 256
+    /// The switch names the stacks of each replaced layer, and must fit a log entry.
+    private static let roundStackLimit = 1 << 15
 
     private let coordinator: PeerID
     private let roundByteLimit: Int
@@ -200,24 +202,31 @@ package struct CompactionMachine: Sendable {
         let free = state.members.reduce(0) { $0 + min($1.freeByteCount, 1 << 50) }
         let limit = min(roundByteLimit, free / 8)
         let small = shardsToJoin(in: round)
-        let layers = Set(round.layouts.filter { !$0.stacks.isEmpty }.map(\.upload))
-        var (selected, replaced) = ([ShardRecord](), Set<UploadID>())
+        let stackCounts = Dictionary(
+            uniqueKeysWithValues: round.layouts.map { ($0.upload, $0.stacks.count) })
+        var (selected, replaced, namedCount) = ([ShardRecord](), Set<UploadID>(), 0)
         for (shard, usage) in zip(round.shards, usages) {
             let (cid, size) = (shard.description.cid, shard.description.payloadByteCount)
             let users = shard.uses.map(\.upload)
+            let layers = users.filter { stackCounts[$0, default: 0] > 0 }
             guard usage.liveByteCount * (request.purgesAll ? 1 : 2) < size || small.contains(cid)
             else {
-                if layers.isDisjoint(with: users) { dense[cid] = users }
+                if layers.isEmpty { dense[cid] = users }
                 continue
             }
-            let added = users.filter { layers.contains($0) && !replaced.contains($0) }
+            let added = layers.filter { !replaced.contains($0) }
+            let named = added.reduce(namedCount) { $0 + stackCounts[$1, default: 0] }
+            let fitsSwitch =
+                replaced.count + added.count <= Self.roundLayerLimit
+                && named <= Self.roundStackLimit
             let fits =
                 shard.redundancy == selected.first?.redundancy
                 && round.copiedByteCount + usage.liveByteCount <= limit
-                && (added.isEmpty || replaced.count + added.count <= Self.roundLayerLimit)
+                && (added.isEmpty || fitsSwitch)
             if selected.isEmpty || fits || request.isDryRun {
                 selected.append(shard)
                 replaced.formUnion(added)
+                namedCount = named
                 round.copiedByteCount += usage.liveByteCount
             } else {
                 examined.remove(cid)
