@@ -1,4 +1,5 @@
 """Writes requests.json: requests as botocore signs and frames them. Needs botocore and awscrt; opens no connection."""
+
 import base64
 import hashlib
 import io
@@ -26,8 +27,13 @@ class Captured(Exception):
 
 def client(scheme='http', style='path'):
     made = botocore.session.get_session().create_client(
-        's3', region_name='eu-west-1', endpoint_url=scheme + '://localhost:9000', aws_access_key_id=ACCESS_KEY,
-        aws_secret_access_key=SECRET, config=Config(signature_version='s3v4', s3={'addressing_style': style}))
+        's3',
+        region_name='eu-west-1',
+        endpoint_url=scheme + '://localhost:9000',
+        aws_access_key_id=ACCESS_KEY,
+        aws_secret_access_key=SECRET,
+        config=Config(signature_version='s3v4', s3={'addressing_style': style}),
+    )
 
     def capture(request, **_):
         raise Captured(request)
@@ -40,8 +46,15 @@ def vector(operation, method, url, headers, body=b'', key='', content=None):
     host, _, target = url.split('//', 1)[1].partition('/')
     fields = {name: value.decode() if isinstance(value, bytes) else value for name, value in headers.items()}
     fields = {name: value for name, value in fields.items() if name.lower() not in ('host', 'user-agent')}
-    return {'operation': operation, 'method': method, 'target': '/' + target, 'headers': {'Host': host, **fields}, 'key': key,
-            'body': base64.b64encode(body).decode(), 'content': base64.b64encode(body if content is None else content).decode()}
+    return {
+        'operation': operation,
+        'method': method,
+        'target': '/' + target,
+        'headers': {'Host': host, **fields},
+        'key': key,
+        'body': base64.b64encode(body).decode(),
+        'content': base64.b64encode(body if content is None else content).decode(),
+    }
 
 
 def call(made, name, **arguments):
@@ -54,8 +67,15 @@ def call(made, name, **arguments):
     body = request.body or b''
     if hasattr(body, 'read'):
         body = b''.join(iter(lambda: request.body.read(100), b''))
-    return vector(made.meta.method_to_api_mapping[name], request.method, request.url, request.headers, body, arguments.get('Key', ''),
-                  CONTENT if 'Body' in arguments else None)
+    return vector(
+        made.meta.method_to_api_mapping[name],
+        request.method,
+        request.url,
+        request.headers,
+        body,
+        arguments.get('Key', ''),
+        CONTENT if 'Body' in arguments else None,
+    )
 
 
 def checksum(algorithm, content):
@@ -77,8 +97,15 @@ def signed_chunks(with_trailer):
     signatures = [request.headers['Authorization'][-64:]]
 
     def sign(kind, *hashed):
-        lines = ['AWS4-HMAC-SHA256-' + kind, request.context['timestamp'], auth.credential_scope(request), signatures[-1]]
-        signatures.append(auth.signature('\n'.join(lines + [hashlib.sha256(part).hexdigest() for part in hashed]), request))
+        lines = [
+            'AWS4-HMAC-SHA256-' + kind,
+            request.context['timestamp'],
+            auth.credential_scope(request),
+            signatures[-1],
+        ]
+        signatures.append(
+            auth.signature('\n'.join(lines + [hashlib.sha256(part).hexdigest() for part in hashed]), request)
+        )
         return signatures[-1].encode()
 
     body = b''
@@ -92,8 +119,16 @@ def signed_chunks(with_trailer):
 
 def requests():
     plain, secure, source = client(), client('https'), {'Bucket': 'other', 'Key': KEY}
-    for name in ('list_buckets', 'create_bucket', 'head_bucket', 'delete_bucket', 'get_bucket_location', 'get_bucket_versioning',
-                 'list_object_versions', 'list_multipart_uploads'):
+    for name in (
+        'list_buckets',
+        'create_bucket',
+        'head_bucket',
+        'delete_bucket',
+        'get_bucket_location',
+        'get_bucket_versioning',
+        'list_object_versions',
+        'list_multipart_uploads',
+    ):
         yield call(plain, name)
     yield call(plain, 'list_objects', Prefix=KEY, Delimiter='/', Marker='a')
     yield call(client(style='virtual'), 'list_objects_v2', Prefix=KEY, StartAfter='', MaxKeys=5)
@@ -106,19 +141,34 @@ def requests():
     upload = {'Key': KEY, 'UploadId': 'u'}
     yield call(plain, 'upload_part', PartNumber=1, Body=io.BytesIO(CONTENT), **upload)
     yield call(plain, 'upload_part_copy', PartNumber=2, CopySource=source, **upload)
-    yield call(plain, 'complete_multipart_upload', MultipartUpload={'Parts': [{'PartNumber': 1, 'ETag': '"00"'}]}, **upload)
+    yield call(
+        plain, 'complete_multipart_upload', MultipartUpload={'Parts': [{'PartNumber': 1, 'ETag': '"00"'}]}, **upload
+    )
     yield call(plain, 'list_parts', **upload)
     yield call(plain, 'abort_multipart_upload', **upload)
     for algorithm in ALGORITHMS:
         for made in plain, secure:
-            yield call(made, 'put_object', Key=KEY, Body=io.BytesIO(CONTENT), ChecksumAlgorithm=algorithm, Metadata={'a': 'b   c'})
+            yield call(
+                made,
+                'put_object',
+                Key=KEY,
+                Body=io.BytesIO(CONTENT),
+                ChecksumAlgorithm=algorithm,
+                Metadata={'a': 'b   c'},
+            )
     yield signed_chunks(False)
     yield signed_chunks(True)
     url = plain.generate_presigned_url('get_object', {'Bucket': 'photos', 'Key': KEY}, ExpiresIn=3600)
     yield vector('GetObject', 'GET', url, {}, key=KEY)
 
 
-document = {'program': 'botocore ' + botocore.__version__, 'accessKey': ACCESS_KEY, 'secret': SECRET,
-            'checksums': {algorithm: checksum(algorithm, CONTENT) for algorithm in ALGORITHMS}}
+document = {
+    'program': 'botocore ' + botocore.__version__,
+    'accessKey': ACCESS_KEY,
+    'secret': SECRET,
+    'checksums': {algorithm: checksum(algorithm, CONTENT) for algorithm in ALGORITHMS},
+}
 lines = ',\n'.join(json.dumps(request) for request in requests())
-pathlib.Path(__file__).with_name('requests.json').write_text(json.dumps(document)[:-1] + ', "requests": [\n' + lines + '\n]}\n')
+pathlib.Path(__file__).with_name('requests.json').write_text(
+    json.dumps(document)[:-1] + ', "requests": [\n' + lines + '\n]}\n'
+)
