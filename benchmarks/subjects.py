@@ -3,6 +3,7 @@ import json
 import os
 import re
 import subprocess
+import sys
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -26,6 +27,13 @@ def run(*command: object, env: dict[str, str] | None = None) -> str:
 
 def curl(*arguments: str) -> str:
     return run("curl", "-sS", "--fail-with-body", *arguments)
+
+
+def enter_network_namespace() -> None:
+    if run("ip", "-o", "link", "show", "up"):
+        os.execvp("unshare", ["unshare", "-n" if os.geteuid() == 0 else "-rn", sys.executable, *sys.argv])
+    run("ip", "link", "set", "lo", "up")
+    run("ip", "address", "add", f"{TEST_HOST}/32", "dev", "lo")
 
 
 def ingestd(servers: list[Server], query: str = "") -> Subject:

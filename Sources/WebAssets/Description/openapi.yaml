@@ -783,7 +783,7 @@ paths:
         - &keepDaily {name: keep-daily, in: query, description: 'Keep the newest version of this many days that have one', schema: {type: integer, minimum: 0}}
         - &keepWeekly {name: keep-weekly, in: query, description: 'Likewise for weeks', schema: {type: integer, minimum: 0}}
         - &keepMonthly {name: keep-monthly, in: query, description: 'Likewise for months', schema: {type: integer, minimum: 0}}
-        - {name: auto-commit, in: query, description: 'Commit a draft after this long without a write, such as 10m (at least 1s), or off', schema: {type: string}}
+        - {name: auto-commit, in: query, description: 'Commit the S3 draft after this long without a write, such as 10m (at least 1s), or off', schema: {type: string}}
         - {name: retention, in: query, description: 'Remove all retention rules', schema: {enum: ['off']}}
       responses: {"200": *catalogEntry, 4XX: *failure, 5XX: *unable}
     delete:

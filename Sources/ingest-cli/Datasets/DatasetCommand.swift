@@ -49,7 +49,7 @@ struct DatasetCommand: AsyncParsableCommand {
 
         @Option(
             help: ArgumentHelp(
-                "Commit a draft after this long without a write, e.g. 10m; off to stop.",
+                "Commit the S3 draft after this long without a write, e.g. 10m; off to stop.",
                 valueName: "duration"))
         var autoCommit: String?
 
