@@ -13,7 +13,7 @@ FILE_COUNT = 70
 
 def versions(daemon, files, count, **parameters):
     """Adds `files`, then `count` versions with one more file each. Returns the roots and the last files."""
-    parameters = {'name': 'data', 'shard_size': 3000, 'cid_version': 1} | parameters
+    parameters = {'name': 'data', 'shard_size': 8000, 'cid_version': 1} | parameters
     roots = [upload(daemon, files, **parameters)]
     for number in range(count):
         files = files | {f'new-{number}': random_bytes(f'new {number}', 100)}
@@ -73,7 +73,7 @@ def a_download_of_a_stack_continues_after_compaction(bench):
 def a_stack_names_its_lost_files_and_adding_again_heals(bench):
     with Cluster(bench, environment=FAST) as cluster:
         options = copies(1)
-        roots, files = versions(cluster.peers[0], dataset('lost', *[2000] * FILE_COUNT), 9, **options)
+        roots, files = versions(cluster.peers[0], dataset('lost', *[5000] * FILE_COUNT), 9, **options)
         expect_stack(cluster.peers[0], roots[0], roots[-1])
         # The holder of the newest root block, so that only a skeleton can list the version.
         holder = shards(cluster.peers[0], roots[-1])[-1]['peers'][0]['id']
