@@ -67,7 +67,7 @@ package final class DraftReader: Sendable {
         let basis = try await peer.driver.read(level) { DraftSnapshot.Basis(address, in: $0) }
         let id = basis.dataset.map { DraftID(dataset: $0.id, name: address.name) }
         let runs = basis.draft?.writes.map(\.run) ?? []
-        let content = try await blocks.open(basis.root ?? runs.last ?? Self.emptyBlock) {
+        let content = try await blocks.open(basis.root ?? runs.last ?? .emptyInline) {
             [root = basis.root] state in
             id.map { state.indexedLayers(of: $0, with: root) } ?? []
         }
@@ -75,8 +75,6 @@ package final class DraftReader: Sendable {
             basis: basis, view: DraftView(root: basis.root, runs: runs, reader: tree(content)),
             content: content)
     }
-
-    private static let emptyBlock = CID.identity(codec: .raw, data: .init(start: nil, count: 0))
 }
 
 private struct StoredBlocks: BlockSource {

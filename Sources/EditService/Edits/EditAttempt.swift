@@ -204,8 +204,3 @@ private struct NodeWriter {
         try await builder.take(stored, from: held, copyingShardsUpTo: copiedShardByteLimit)
     }
 }
-
-extension CID {
-    /// Stands for the root of a layer or reader that has no content.
-    static let emptyInline = [UInt8]().withUnsafeBytes { CID.identity(codec: .raw, data: $0) }
-}

@@ -32,3 +32,8 @@ package enum Payload: Sendable {
         if case .upload(let upload) = self { upload } else { nil }
     }
 }
+
+extension CID {
+    /// Stands for the root of a layer or reader that has no content.
+    static let emptyInline = [UInt8]().withUnsafeBytes { CID.identity(codec: .raw, data: $0) }
+}
