@@ -119,7 +119,7 @@ struct PutCommand: AsyncParsableCommand {
         if !outcome.root.path.isEmpty { try style.printEntry(outcome.root) }
         try edit.print(result, service)
         try Console.shared.flush()
-        if !put.target.exists { Console.notify("created the dataset '\(result.dataset)'") }
+        if !put.target.exists { Console.notify("'\(result.dataset)' is a new dataset") }
         return outcome.omissions
     }
 
