@@ -66,7 +66,16 @@ package struct EditRequest: Sendable {
         parameters.version = version
         let key = "\(UInt64.random(in: 0...UInt64.max))-\(UInt64.random(in: 0...UInt64.max))"
         var retries = retries
-        return try await retries.run { try await client.edit(parameters, key: key) }
+        do {
+            return try await retries.run { try await client.edit(parameters, key: key) }
+        } catch let error as ClientError where error.errorCode == .typeConflict {
+            switch operation {
+            case .move(_, let to) where !to.endsInSlash, .copy(_, _, let to) where !to.endsInSlash:
+                let advice = "to keep the source's name, end the destination with /"
+                throw ClientError.refused(ErrorDocument(.typeConflict, "\(error.cause); \(advice)"))
+            default: throw error
+            }
+        }
     }
 
     private func find(_ reference: String, isOwn: Bool = false, _ client: ServiceClient)
