@@ -1,4 +1,4 @@
-/// Every exported metric. Names and labels are stable; `docs/metrics.md` is generated from them.
+/// Every exported metric. Names and labels are stable; `docs/reference/metrics.md` is generated from them.
 package enum MetricFamily: String, CaseIterable, Sendable {
     case requests = "ingestd_http_requests_total"
     case requestSeconds = "ingestd_http_request_seconds_total"

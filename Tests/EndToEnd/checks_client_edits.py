@@ -199,7 +199,7 @@ def the_examples_on_editing_run(bench):
     with bench.daemon() as daemon:
         shell = Shell(bench, daemon)
         shell.write_sample_files()
-        shell.run(''.join(examples('docs/editing.md')))
+        shell.run(''.join(examples('docs/guides/editing.md')))
         output = shell.run('ingest-cli cat photos/a.txt photos/archive/2026/a.txt events/2026/b.txt lab/raw@2/y')
         expect(output.split() == ['a', 'a', 'b', 'b'], 'wrong contents: %s', output)
 

@@ -70,8 +70,8 @@ def links_and_anchors_resolve(bench):
 
 
 def the_manual_names_only_existing_settings(bench):
-    settings = set(re.findall(r'(?m)^\| `([\w.-]+)`', (REPOSITORY / 'docs/configuration.md').read_text()))
-    expect('api.listen' in settings, 'cannot read the settings in docs/configuration.md')
+    settings = set(re.findall(r'(?m)^\| `([\w.-]+)`', (REPOSITORY / 'docs/reference/configuration.md').read_text()))
+    expect('api.listen' in settings, 'cannot read the settings in docs/reference/configuration.md')
     sections = '|'.join({setting.partition('.')[0] for setting in settings})
     file_names = {'api.crt', 'api.key', 'api.tokens', 'cluster.json', 'cluster.secret', 'storage.id'}
     problems = [

@@ -61,7 +61,7 @@ def the_upload_and_download_examples_run(bench):
         for page, section in (
                 ('uploading', 'ingest-cli'), ('uploading', 'curl'), ('reading', None), ('pins', 'Find a pin'),
                 ('pins', 'Remove and restore')):
-            shell.run(''.join(examples(f'docs/{page}.md', section)))
+            shell.run(''.join(examples(f'docs/guides/{page}.md', section)))
         shell.run('diff -r dataset restored; cmp photos.car export.car; ingest-cli cat archive | cmp - big.tar')
 
 
@@ -71,7 +71,7 @@ def the_python_examples_upload_their_input(bench):
     with bench.daemon() as daemon:
         shell = Shell(bench, daemon)
         shell.write_sample_files()
-        programs = examples('docs/uploading.md', languages=['python'])
+        programs = examples('docs/guides/uploading.md', languages=['python'])
         for program, source in zip(programs, ('dataset', 'big.tar', 'big.tar'), strict=True):
             root = shell.run(program, interpreter=[python]).strip()
             shell.run(f'ingest-cli get {root} -o copy; diff -r {source} copy; rm -r copy')
@@ -81,14 +81,15 @@ def the_python_examples_upload_their_input(bench):
 def the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer(bench):
     shell = Shell(bench)
     shell.write_sample_files()
-    *_, check_cluster, add = examples('docs/cluster.md', 'Set up three peers with TLS')
+    *_, check_cluster, add = examples('docs/operations/cluster.md', 'Set up three peers with TLS')
     list_peers, _, drain, remove, verify = (
-        step.replace('three', 'peer3') for step in examples('docs/recovery.md', 'Replace a dead peer'))
+        step.replace('three', 'peer3') for step in examples('docs/operations/recovery.md', 'Replace a dead peer'))
     steps = [
         WAIT_FOR, "trap 'kill $(jobs -pr); wait' EXIT",
-        *examples('docs/cluster.md', 'Three peers on one machine'),
+        *examples('docs/operations/cluster.md', 'Three peers on one machine'),
         'wait_for "ingest-cli health"', check_cluster, add,
-        *examples('docs/pins.md', 'Change a pin'), *examples('docs/security.md', 'Cluster-wide tokens'),
+        *examples('docs/guides/pins.md', 'Change a pin'),
+        *examples('docs/operations/security.md', 'Cluster-wide tokens'),
         'kill -9 $(cat peer3.pid)', 'wait_for "ingest-cli peers | grep -w down"', list_peers,
         'ingestd init --data peer4 --join 127.0.0.1:9196 --secret-file peer1/cluster.secret --tls localhost:9494',
         'start_peer 4', drain, remove, 'wait_for "ingest-cli health"', verify,

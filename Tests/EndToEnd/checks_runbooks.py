@@ -1,4 +1,4 @@
-"""Follows the runbooks of docs/recovery.md after the loss of disks, peers and states."""
+"""Follows the runbooks of docs/operations/recovery.md after the loss of disks, peers and states."""
 import itertools
 import re
 import shutil
@@ -20,7 +20,7 @@ class Runbook:
     """The command blocks of one section."""
 
     def __init__(self, shell, section):
-        self._shell, self._steps = shell, examples('docs/recovery.md', section)
+        self._shell, self._steps = shell, examples('docs/operations/recovery.md', section)
 
     def follow(self, number, peer=None, replacing=None):
         """Runs a block with `peer` as DIR and as the API, and returns its output. The check starts daemons itself."""

@@ -11,7 +11,7 @@ from forms import random_bytes
 from manual import examples
 from s3_clients import AWS, DATA_TOOLS, SecureService, listening, rclone
 
-PAGE = 'docs/s3.md'
+PAGE = 'docs/guides/s3.md'
 
 
 @mark('ci')

@@ -25,8 +25,8 @@ def run(*checks):
 
 
 def guarantees():
-    """{heading: names of its checks} of docs/promises.md."""
-    text = (pathlib.Path(__file__).resolve().parents[2] / 'docs' / 'promises.md').read_text()
+    """{heading: names of its checks} of docs/reference/guarantees.md."""
+    text = (pathlib.Path(__file__).resolve().parents[2] / 'docs/reference/guarantees.md').read_text()
     sections = [section.partition('\n') for section in text.split('\n## ')[1:]]
     return {heading: set(re.findall(r'(?m)^- `(\w+)`', body)) for heading, _, body in sections}
 

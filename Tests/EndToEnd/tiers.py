@@ -26,7 +26,7 @@ BY_MODULE = {
     'checks_voters': 'full',
 }
 
-# At least one for each guarantee in docs/promises.md.
+# At least one for each guarantee in docs/reference/guarantees.md.
 _DEFAULT = [
     'a_body_that_is_cut_is_an_error_and_leaves_nothing',
     'a_damaged_block_is_never_sent_as_good',

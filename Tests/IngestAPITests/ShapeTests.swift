@@ -280,7 +280,7 @@ struct DocumentTests {
 
     @Test func everyErrorIsInTheDocumentsWithItsStatus() throws {
         let file = URL(filePath: #filePath).deletingLastPathComponent()
-            .appending(path: "../../docs/errors.md").standardized
+            .appending(path: "../../docs/reference/errors.md").standardized
         let rows = try String(contentsOf: file, encoding: .utf8).split(separator: "\n")
             .filter { $0.hasPrefix("| `") }.map {
                 $0.split(separator: " | ").prefix(2).joined(separator: " ")

@@ -2,7 +2,7 @@ import Foundation
 import Telemetry
 import Testing
 
-/// `docs/metrics.md` and what reads the metrics are what the code says.
+/// `docs/reference/metrics.md` and what reads the metrics are what the code says.
 struct MetricsReferenceTests {
     private static let project = URL(filePath: #filePath).deletingLastPathComponent()
         .appending(path: "../..").standardized
@@ -26,7 +26,7 @@ struct MetricsReferenceTests {
 
     /// `REWRITE_REFERENCE=1` writes it anew.
     @Test func theReferenceOfTheMetricsIsWhatTheCodeSays() throws {
-        let file = Self.project.appending(path: "docs/metrics.md")
+        let file = Self.project.appending(path: "docs/reference/metrics.md")
         let rows = Self.declarations.map { "| `\($0.name)` | \($0.kind.rawValue) | \($0.help) |\n" }
         let text = Self.head + rows.joined()
         if ProcessInfo.processInfo.environment["REWRITE_REFERENCE"] == "1" {

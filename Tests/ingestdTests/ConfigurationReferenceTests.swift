@@ -3,7 +3,7 @@ import Testing
 
 @testable import ingestd
 
-/// `docs/configuration.md` is what the code says.
+/// `docs/reference/configuration.md` is what the code says.
 struct ConfigurationReferenceTests {
     private static let head = """
         # Configuration
@@ -39,7 +39,7 @@ struct ConfigurationReferenceTests {
     /// `REWRITE_REFERENCE=1` writes it anew.
     @Test func theReferenceOfTheConfigurationIsWhatTheCodeSays() throws {
         let file = URL(filePath: #filePath).deletingLastPathComponent()
-            .appending(path: "../../docs/configuration.md").standardized
+            .appending(path: "../../docs/reference/configuration.md").standardized
         if ProcessInfo.processInfo.environment["REWRITE_REFERENCE"] == "1" {
             try Self.text.write(to: file, atomically: true, encoding: .utf8)
         }

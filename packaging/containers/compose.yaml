@@ -1,4 +1,4 @@
-# Three peers on one machine, for evaluation. See docs/containers.md.
+# Three peers on one machine, for evaluation. See docs/operations/containers.md.
 name: ingestd
 
 x-peer: &peer

@@ -1,4 +1,4 @@
-# Prometheus alert rules for the metrics in docs/metrics.md. Validate with `promtool check rules alerts.yml`.
+# Prometheus alert rules for the metrics in docs/reference/metrics.md. Validate with `promtool check rules alerts.yml`.
 groups:
   - name: ingestd
     rules:

@@ -123,7 +123,7 @@ paths:
         - {name: arg, in: query, required: true, description: 'CID[/path] or /ipfs/CID[/path]', schema: {type: string}}
       responses:
         "200":
-          description: Kubo's output. docs/gateway.md lists the options.
+          description: Kubo's output. docs/ipfs/gateway.md lists the options.
           content: {'*/*': {}}
         4XX: *kuboFailure
         5XX: *kuboFailure
@@ -137,7 +137,7 @@ paths:
         - {name: arg, in: query, required: true, description: 'CID[/path] or /ipfs/CID[/path]', schema: {type: string}}
       responses:
         "200":
-          description: Kubo's output. docs/gateway.md lists the options.
+          description: Kubo's output. docs/ipfs/gateway.md lists the options.
           content: {'*/*': {}}
         4XX: *kuboFailure
         5XX: *kuboFailure
@@ -151,7 +151,7 @@ paths:
         - {name: arg, in: query, required: true, description: 'CID[/path] or /ipfs/CID[/path]', schema: {type: string}}
       responses:
         "200":
-          description: Kubo's output. docs/gateway.md lists the options.
+          description: Kubo's output. docs/ipfs/gateway.md lists the options.
           content: {'*/*': {}}
         4XX: *kuboFailure
         5XX: *kuboFailure
@@ -165,7 +165,7 @@ paths:
         - {name: arg, in: query, required: true, description: 'CID[/path] or /ipfs/CID[/path]', schema: {type: string}}
       responses:
         "200":
-          description: Kubo's output. docs/gateway.md lists the options.
+          description: Kubo's output. docs/ipfs/gateway.md lists the options.
           content: {'*/*': {}}
         4XX: *kuboFailure
         5XX: *kuboFailure
@@ -179,7 +179,7 @@ paths:
         - {name: arg, in: query, required: true, description: 'CID[/path] or /ipfs/CID[/path]', schema: {type: string}}
       responses:
         "200":
-          description: Kubo's output. docs/gateway.md lists the options.
+          description: Kubo's output. docs/ipfs/gateway.md lists the options.
           content: {'*/*': {}}
         4XX: *kuboFailure
         5XX: *kuboFailure
@@ -193,7 +193,7 @@ paths:
         - {name: arg, in: query, required: true, description: 'CID[/path] or /ipfs/CID[/path]', schema: {type: string}}
       responses:
         "200":
-          description: Kubo's output. docs/gateway.md lists the options.
+          description: Kubo's output. docs/ipfs/gateway.md lists the options.
           content: {'*/*': {}}
         4XX: *kuboFailure
         5XX: *kuboFailure
@@ -1620,7 +1620,7 @@ components:
       properties:
         code: {type: integer, description: 'HTTP status code, as in ipfs-cluster'}
         message: {type: string}
-        type: {type: string, description: 'urn:ingestd:error:NAME, or a problem type from the IETF resumable upload draft. See docs/errors.md'}
+        type: {type: string, description: 'urn:ingestd:error:NAME, or a problem type from the IETF resumable upload draft. See docs/reference/errors.md'}
         title: {type: string}
         status: {type: integer}
         detail: {type: string}
