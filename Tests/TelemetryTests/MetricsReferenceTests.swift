@@ -12,8 +12,8 @@ struct MetricsReferenceTests {
 
         `GET /metrics` returns these metrics in the Prometheus text format. Names and labels are stable. Counters reset when
         the daemon restarts. Every peer reports the health of the whole cluster, so aggregate the health metrics with `max`.
-        See also the [alert rules](../packaging/monitoring/alerts.yml) and the
-        [Grafana dashboard](../packaging/monitoring/dashboard.json).
+        See also the [alert rules](../../packaging/monitoring/alerts.yml) and the
+        [Grafana dashboard](../../packaging/monitoring/dashboard.json).
 
         | Name | Type | Description |
         |---|---|---|
