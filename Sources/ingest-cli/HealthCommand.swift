@@ -4,7 +4,7 @@ import IngestClient
 
 struct HealthCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "health", abstract: "Report cluster problems and how to fix them.",
+        commandName: "health", abstract: "Report cluster issues and how to fix them.",
         discussion: """
             Works without quorum. Exits with 3 unless the cluster is healthy.
 
@@ -17,7 +17,7 @@ struct HealthCommand: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "alerts",
             abstract:
-                "List problems, worst first. Exit with 3 if there are any.",
+                "List issues, worst first. Exit with 3 if there are any.",
             discussion: """
                 Examples:
                   ingest-cli health alerts --enc json

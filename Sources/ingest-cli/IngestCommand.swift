@@ -9,7 +9,7 @@ struct IngestCommand: AsyncParsableCommand {
             Exit codes: 0 success, 1 local or network failure, 2 rejected by the service, 3 incomplete \
             or unhealthy, 4 verification failed, 5 no space, 6 source changed, 130 interrupted.
 
-            A root is a CID, a dataset name for its newest version, or NAME@7, NAME@TAG or NAME@latest. \
+            A root is a dataset name for its newest version, NAME@7, NAME@TAG, NAME@latest or a CID. \
             Sizes are written like 500MiB or 1.5TB, and durations like 90s, 1h30m or 7d. \
             Connections to an https:// service honour HTTPS_PROXY and NO_PROXY.
 
@@ -20,20 +20,38 @@ struct IngestCommand: AsyncParsableCommand {
               ingest-cli get photos -o restored
             """,
         version: Version.text,
-        subcommands: [
-            AddCommand.self, GetCommand.self, CatCommand.self, LsCommand.self, ShardsCommand.self,
-            PutCommand.self, RemoveCommand.self, MoveCommand.self, CopyCommand.self,
-            CommitCommand.self, DraftCommand.self,
-            DatasetCommand.self, PinCommand.self, VersionsCommand.self, DiffCommand.self,
-            PruneCommand.self,
-            MirrorCommand.self,
-            CompactCommand.self,
-            StatusCommand.self, UploadsCommand.self, PeersCommand.self, VerifyCommand.self,
-            ScrubCommand.self, ReceiptCommand.self, RebalanceCommand.self, ReadOnlyCommand.self,
-            TokensCommand.self, S3Command.self, HealthCommand.self, WorkersCommand.self,
-            DoctorCommand.self,
-            VersionCommand.self,
-            CompletionCommand.self,
+        groupedSubcommands: [
+            CommandGroup(
+                name: "Upload and edit",
+                subcommands: [
+                    AddCommand.self, PutCommand.self, RemoveCommand.self, MoveCommand.self,
+                    CopyCommand.self, CommitCommand.self, DraftCommand.self, UploadsCommand.self,
+                ]),
+            CommandGroup(
+                name: "Read",
+                subcommands: [
+                    GetCommand.self, CatCommand.self, LsCommand.self, VerifyCommand.self,
+                    ReceiptCommand.self, S3Command.self,
+                ]),
+            CommandGroup(
+                name: "Dataset",
+                subcommands: [
+                    DatasetCommand.self, VersionsCommand.self, DiffCommand.self, PruneCommand.self,
+                    PinCommand.self, MirrorCommand.self,
+                ]),
+            CommandGroup(
+                name: "Cluster",
+                subcommands: [
+                    StatusCommand.self, HealthCommand.self, PeersCommand.self, ShardsCommand.self,
+                    TokensCommand.self, WorkersCommand.self,
+                ]),
+            CommandGroup(
+                name: "Maintenance",
+                subcommands: [
+                    ScrubCommand.self, CompactCommand.self, RebalanceCommand.self,
+                    ReadOnlyCommand.self, DoctorCommand.self, VersionCommand.self,
+                    CompletionCommand.self,
+                ]),
         ])
 
     @OptionGroup var service: ServiceOptions

@@ -15,7 +15,7 @@ struct LsCommand: AsyncParsableCommand {
             """)
 
     @Argument(
-        help: ArgumentHelp("CID or dataset name, with an optional path.", valueName: "root[/path]"))
+        help: ArgumentHelp("Dataset name or CID, with an optional path.", valueName: "root[/path]"))
     var content: RawArgument
 
     @OptionGroup var rootOptions: RootOptions

@@ -6,7 +6,7 @@ import ShardPlanner
 
 struct MirrorCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "mirror", abstract: "Copy pins from one cluster to another.",
+        commandName: "mirror", abstract: "Copy datasets and pins to another cluster.",
         discussion: """
             Versions keep their order, tags, messages, times, metadata and expiry, and their numbers \
             unless the destination has used them. A version transfers only the blocks that the \

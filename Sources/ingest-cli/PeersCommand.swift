@@ -61,7 +61,7 @@ struct PeersCommand: AsyncParsableCommand {
     struct Drain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "drain",
-            abstract: "Stop placing shards on a peer and copy its shards elsewhere.",
+            abstract: "Stop placing shards on a peer and replicate its shards elsewhere.",
             discussion: """
                 Examples:
                   ingest-cli peers drain peer3

@@ -23,11 +23,11 @@ extension PinCommand {
 
         @Argument(
             help:
-                "Root CID, dataset name or NAME@VERSION, optionally with a path through stored content."
+                "Dataset name, NAME@VERSION or root CID, optionally with a path through stored content."
         )
         var cid: RawArgument
 
-        @Option(help: "Root CID or name of a pin whose blocks are not fetched or stored again.")
+        @Option(help: "Dataset name or root CID whose blocks are not fetched or stored again.")
         var base: String?
 
         @Flag(help: "Return as soon as the job is queued.")

@@ -18,7 +18,7 @@ extension PinCommand {
                   ingest-cli pin ls photos
                 """)
 
-        @Argument(help: "CID, dataset name or NAME@VERSION of the pin to show.")
+        @Argument(help: "Dataset name, NAME@VERSION or root CID of the pin to show.")
         var root: String?
 
         @Option(name: .shortAndLong, help: "List the versions with this name, newest first.")

@@ -22,7 +22,7 @@ extension PinCommand {
                   ingest-cli pin update photos@3 --no-expiry
                 """)
 
-        @Argument(help: "Root CID, dataset name or NAME@VERSION.")
+        @Argument(help: "Dataset name, NAME@VERSION or root CID.")
         var root: String
 
         @Option(

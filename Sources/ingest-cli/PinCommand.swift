@@ -32,7 +32,7 @@ struct PinCommand: AsyncParsableCommand {
                   ingest-cli pin rm --now photos@3
                 """)
 
-        @Argument(help: "Root CIDs, dataset names or NAME@VERSION.")
+        @Argument(help: "Dataset names, NAME@VERSION or root CIDs.")
         var roots: [String]
 
         @OptionGroup var removal: RemovalFlags
@@ -70,7 +70,7 @@ struct PinCommand: AsyncParsableCommand {
                   ingest-cli pin restore photos
                 """)
 
-        @Argument(help: "Root CIDs, dataset names or NAME@VERSION.")
+        @Argument(help: "Dataset names, NAME@VERSION or root CIDs.")
         var roots: [String]
 
         @OptionGroup var rootOptions: RootOptions

@@ -33,7 +33,7 @@ struct ReceiptCommand: AsyncParsableCommand {
             commandName: "get",
             abstract: "Print a signed receipt that lists a root's shards and their peers.")
 
-        @Argument(help: "Root CID, or a dataset or version, which the receipt then names.")
+        @Argument(help: "Dataset or version, which the receipt then names, or a root CID.")
         var root: String
 
         @OptionGroup var rootOptions: RootOptions

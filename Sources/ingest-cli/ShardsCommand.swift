@@ -34,7 +34,7 @@ struct ShardsCommand: AsyncParsableCommand {
                 """)
 
         @Argument(
-            help: "Root CID or dataset name, optionally followed by /path. Default: all roots.")
+            help: "Dataset name or root CID, optionally followed by /path. Default: all roots.")
         var root: RawArgument?
 
         @Flag(help: "Draw one symbol per shard, showing its replication state.")

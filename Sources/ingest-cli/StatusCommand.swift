@@ -17,7 +17,7 @@ struct StatusCommand: AsyncParsableCommand {
 
     @Argument(
         help:
-            "Root CID or dataset name; with --files, optionally followed by /path. Default: the whole cluster."
+            "Dataset name or root CID; with --files, optionally followed by /path. Default: the whole cluster."
     )
     var cid: RawArgument?
 
@@ -48,7 +48,7 @@ struct StatusCommand: AsyncParsableCommand {
     func validate() throws {
         if !without.isEmpty, !files { throw ValidationError("--without requires --files.") }
         if files, cid == nil {
-            throw ValidationError("--files requires a root CID or dataset name.")
+            throw ValidationError("--files requires a dataset name or root CID.")
         }
         if files, watch || wait != nil {
             throw ValidationError("--files cannot be combined with --wait or --watch.")

@@ -5,7 +5,7 @@ import IngestClient
 struct VersionFlags: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "Reuse the blocks of this CID, dataset or NAME@VERSION. Default: the newest version of --name.",
+            "Reuse the blocks of this dataset, NAME@VERSION or CID. Default: the newest version of --name.",
             valueName: "root"))
     var base: String?
 

@@ -68,7 +68,7 @@ struct CopyCommand: AsyncParsableCommand {
               ingest-cli cp photos/2025 album/2025
             """)
 
-    @Argument(help: "CID, dataset name or NAME@VERSION, with an optional path.")
+    @Argument(help: "Dataset name, NAME@VERSION or CID, with an optional path.")
     var source: String
 
     @Argument(help: "The place of the copy, as NAME/path.")

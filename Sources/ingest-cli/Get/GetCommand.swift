@@ -25,7 +25,7 @@ struct GetCommand: AsyncParsableCommand {
             """)
 
     @Argument(
-        help: ArgumentHelp("CID or dataset name, with an optional path.", valueName: "root[/path]"))
+        help: ArgumentHelp("Dataset name or CID, with an optional path.", valueName: "root[/path]"))
     var content: RawArgument
 
     @Option(

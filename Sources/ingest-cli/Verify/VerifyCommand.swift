@@ -23,7 +23,7 @@ struct VerifyCommand: AsyncParsableCommand {
               ingest-cli verify --all --sample 100
             """)
 
-    @Argument(help: "Root CID or dataset name.")
+    @Argument(help: "Dataset name or root CID.")
     var root: String?
 
     @Flag(help: "Verify all pinned roots.")
@@ -62,7 +62,7 @@ struct VerifyCommand: AsyncParsableCommand {
                 RawArgument(argument: root), owner: rootOptions.owner, client)
             guard path.names.isEmpty else {
                 throw CommandOutcome(
-                    .local, "'\(root)' is not a root; specify a CID or dataset name without a path")
+                    .local, "'\(root)' is not a root; specify a dataset name or CID without a path")
             }
             return path.root
         }

@@ -20,10 +20,10 @@ struct DiffCommand: AsyncParsableCommand {
               ingest-cli diff photos --draft import
             """)
 
-    @Argument(help: "CID or dataset name of the old tree, with an optional path.")
+    @Argument(help: "Dataset name or CID of the old tree, with an optional path.")
     var old: RawArgument
 
-    @Argument(help: "CID or dataset name of the new tree, with an optional path.")
+    @Argument(help: "Dataset name or CID of the new tree, with an optional path.")
     var new: RawArgument?
 
     @Option(help: "List the changes in this draft of the dataset.")
