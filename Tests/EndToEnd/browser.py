@@ -28,7 +28,7 @@ class Page:
         return self._driver.execute_async_script(script)
 
     def text(self, selector):
-        return self.run('return document.querySelector(arguments[0]).innerText', selector)
+        return self.run('return document.querySelector(arguments[0])?.innerText ?? ""', selector)
 
     def texts(self, selector):
         return self.run('return [...document.querySelectorAll(arguments[0])].map(one => one.innerText)', selector)
@@ -81,8 +81,20 @@ class Page:
         self.run_async('requestAnimationFrame(() => requestAnimationFrame(arguments[0]))')
         self._driver.save_screenshot(str(self._pictures / (name + '.png')))
 
-    def expect_no_complaints(self):
-        faults = [entry['message'] for entry in self._driver.get_log('browser') if entry['level'] == 'SEVERE']
+    def expect_fit(self, name):
+        """Nothing may need horizontal scrolling on a phone. Takes a picture at that width and at the usual one."""
+        self.picture(name)
+        self.resize(390, 844)
+        self.picture(name + '-narrow')
+        wide = self.run('''return [document.documentElement, ...document.querySelectorAll(".rows")]
+            .filter(one => one.scrollWidth > one.clientWidth).map(one => one.id || one.tagName)''')
+        expect(not wide, '%s overflows a phone screen: %s', name, wide)
+        self.devtools('Emulation.clearDeviceMetricsOverride')
+
+    def expect_no_complaints(self, *refused):
+        """`refused`: API paths that may respond with an error."""
+        faults = [entry['message'] for entry in self._driver.get_log('browser') if entry['level'] == 'SEVERE'
+                  and not (entry['source'] == 'network' and any(path in entry['message'] for path in refused))]
         expect(not faults, 'the browser complains: %s', json.dumps(faults))
 
 

@@ -163,7 +163,7 @@ def web_ui_works_under_an_nginx_prefix(bench):
     with bench.daemon() as daemon, nginx(bench, daemon) as proxy, open_browser(bench) as page:
         add(daemon.api, [Entry('f', b'content')])
         page.open(f'{proxy.url}{PREFIX}/ui')
-        page.expect_text('#summary', '1 dataset')
+        page.expect_text('#summary', '1 pin')
         urls = page.run('return performance.getEntriesByType("resource").map(entry => entry.name)')
         expect(urls and all(url.startswith(proxy.url + PREFIX) for url in urls), 'URLs without the prefix: %s', urls)
         page.expect_no_complaints()

@@ -30,7 +30,7 @@ def expect_the_apis_figures(page, peer):
     placement = peer.api.get_json('/placement')
     shards = [shard for root in placement['roots'] for shard in root['shards']]
     page.expect_text(
-        '#summary', counted(len(placement['peers']), 'peer'), counted(len(placement['roots']), 'dataset'),
+        '#summary', counted(len(placement['peers']), 'peer'), counted(len(placement['roots']), 'pin'),
         counted(len(shards), 'shard'))
     for member in peer.api.get_lines('/peers'):
         eventually(
@@ -47,7 +47,7 @@ def shows_the_apis_figures(page, peer, member):
     if headroom := storage.get('headroom_bytes'):
         figures += ', %s headroom' % in_words(headroom)
     title, text, has_headroom = page.run('''
-        const tank = document.querySelector(`[data-peer="${arguments[0]}"]`);
+        const tank = document.querySelector(`#peers [data-peer="${arguments[0]}"]`);
         return [tank.title, tank.innerText, tank.querySelector(".headroom") != null];''', member)
     return (
         title == member + '\n' + figures and has_headroom == bool(headroom) and name in text
@@ -97,14 +97,16 @@ def the_page_says_where_each_shard_is_and_why(bench):
         before = first.api.get_json('/placement')['index']
         root = cluster.add(dataset('twice', 9 * MIB), name='two copies', **copies(2))
         table = first.api.get_json('/shards/' + root)
-        page.open(first.api.url + '/ui/')
+        page.open(first.api.url + '/ui/#page=peers')
         placement = expect_the_apis_figures(page, first)
         page.expect_text('#health', 'healthy')
         expect(page.texts('.zone h3') == ['north', 'south'], 'zones are %s', page.texts('.zone h3'))
+        page.click('[data-key="datasets"]')
         for order in (['one copy', 'two copies'], ['two copies', 'one copy']):
             page.click('[data-key="sort size"]')
-            expect_value(lambda: page.texts('#datasets td button'), order)
-        page.click('[data-key="%s"]' % root)
+            expect_value(lambda: page.texts('#datasets td a'), order)
+        page.click('#datasets td a')
+        page.click('[data-key="tab placement"]')
         expect_matrix(page, table['shards'])
         page.picture('three-peers')
 
@@ -124,18 +126,25 @@ def the_page_says_where_each_shard_is_and_why(bench):
         (holder,), victim = alone['shards'][0]['peers'], alone['shards'][0]['peers'][0]['id']
         lost = sum(any([one['id'] for one in shard['peers']] == [victim] for shard in one_root['shards'])
                    for one_root in placement['roots'])
-        page.click('[data-peer="%s"] input' % victim)
+        page.click('#placement [data-peer="%s"] input' % victim)
         expect(lost == 1, '%d roots are lost without %s', lost, holder)
-        page.expect_text('#loss', 'Without ' + holder['name'], '1 dataset unavailable')
+        page.expect_text('#loss', 'Without ' + holder['name'], '1 pin unavailable')
+        page.click('#loss a')
+        page.expect_text('#pins tbody tr', 'one copy@1', 'unavailable')
+        page.expect_fit('pins')
         page.click('[data-key="%s"]' % alone['root'])
         page.click('#unavailable button')
         page.expect_text('#unavailable', 'file-0')
         page.picture('what-if')
-        page.click('[data-peer="%s"] input' % victim)
+        page.click('#loss button')
 
         # The same as text.
+        page.click('[data-key="datasets"]')
+        page.press('#dataset-query', 'two cop')
+        expect_value(lambda: page.texts('#datasets td a'), ['two copies'])
+        page.click('#datasets td a')
+        page.click('[data-key="tab placement"]')
         page.click('#as-table')
-        page.press('#query', 'two copies')
         eventually(lambda: len(page.texts('#shards tbody tr')) == len(table['shards']), 'the table has other rows')
         rows = page.texts('#shards tbody tr')
         for row, shard in zip(rows, table['shards']):
@@ -146,20 +155,26 @@ def the_page_says_where_each_shard_is_and_why(bench):
 
         # A link leads to the same shard, and the slider back in the log.
         page.open(address)
-        page.expect_text('#summary', '2 datasets')
+        page.expect_text('#summary', '2 pins')
         page.run('''const at = document.querySelector("#at");
                     at.value = arguments[0];
                     at.dispatchEvent(new Event("change"));''', before)
-        page.expect_text('#summary', '1 dataset,')
+        page.expect_text('#summary', '1 pin,')
         page.expect_text('#time', 'log index')
-        page.open(first.api.url + '/ui/')
+        page.expect_text('#facts', 'not pinned at that time')
+        page.open(first.api.url + '/ui/#page=peers')
         page.expect_text('#time', 'now')
 
         others[1].kill()
         page.expect_text('#summary', '1 peer down')
-        page.expect_text('#issues', 'is down', 'under-replicated', '(two copies)')
+        page.expect_text('#issues', 'peer p2 is down', 'under-replicated: two copies')
+        expect(root not in page.text('#issues'), 'an alert has a complete CID: %s', page.text('#issues'))
         expect_the_apis_figures(page, first)
-        page.picture('a-peer-down')
+        page.click('#issues a[href*="peer="]')
+        page.expect_text('#peer', others[1].id, 'down')
+        page.expect_fit('a-peer-down')
+        page.click('#issues a[href*="%s"]' % root)
+        page.expect_text('#dataset-page', 'two copies', 'Version 1', 'degraded', 'peer offline')
         others[1].start()
         cluster.expect_up()
         page.expect_text('#health', 'healthy')
@@ -175,8 +190,9 @@ def the_page_asks_for_the_token(bench):
         page.open(daemon.api.url + '/ui/')
         eventually(lambda: not page.run('return document.querySelector("#login").hidden'), 'no token is asked for')
         page.press('#token', token, 'ENTER')
-        page.expect_text('#summary', '1 dataset')
-        content = page.download('#files td a', bench.directory / 'downloads' / 'secret.bin')
+        page.expect_text('#summary', '1 pin')
+        page.click('#datasets td a')
+        content = page.download('#files a[target]', bench.directory / 'downloads' / 'secret.bin')
         expect(content == random_bytes('token', 10), 'the download has other bytes')
 
 
@@ -198,17 +214,17 @@ def a_dropped_folder_is_uploaded_browsed_and_downloaded(bench):
         page.expect_text('#upload-content', '233 files')
         page.click('#upload-start')
         page.expect_text('#upload-status', root)
-        page.expect_text('#datasets', folder.name, '233')
+        page.expect_text('#dataset-page', folder.name, '233')
         page.expect_text('#files', awkward, 'empty/')
         page.click('[data-key^="entry %3Cb"]')
         page.expect_text('#selection', awkward + ' is in 1 shard')
         expect(not page.texts('main img, main b'), 'a name was interpreted as markup')
         page.picture('uploaded')
-        content = page.download('tr:has([data-key="entry a.bin"]) a', downloads / 'a.bin')
+        content = page.download('tr:has([data-key="entry a.bin"]) a[target]', downloads / 'a.bin')
         expect(content == files['a.bin'], 'the download has other bytes')
         page.click('[data-key="entry many"]')
         page.click('[data-key="more"]')
-        expect_value(lambda: page.texts('#files td button'), [str(number) for number in range(230)])
+        expect_value(lambda: page.texts('#files .path a'), [str(number) for number in range(230)])
         with tarfile.open(fileobj=io.BytesIO(page.download('#files th a', downloads / 'many.tar'))) as archive:
             expect(sum(member.isfile() for member in archive) == 230, 'the tar has %s', archive.getnames())
         page.expect_no_complaints()
@@ -260,8 +276,8 @@ def the_page_shows_fragments_and_previews_their_loss(bench):
         cluster.add(files, **options)
         root = cluster.add(files | {'README.md': b'Daily means'}, base='climate', **options)
         cluster.add(dataset('weights', 6 * MIB, MIB), name='model-weights', shard_size=MIB, **copies(3))
-        page.resize(1300, 1110)
-        page.open(api.url + '/ui/')
+        page.resize(1300, 1000)
+        page.open(api.url + '/ui/#dataset=climate&tab=placement')
         shards = api.get_json('/shards/' + root)['shards']
         expect_matrix(page, shards)
         page.expect_text('#facts', 'erasure 4+2', '2 host failures')
@@ -273,14 +289,11 @@ def the_page_shows_fragments_and_previews_their_loss(bench):
 
         holders = next(shard['peers'] for shard in shards if 'erasure' in shard)
         for holder, outcome in zip(holders, ('1 host failure', '0 host failures', 'unavailable'), strict=False):
-            page.click(f'[data-peer="{holder["id"]}"] input')
-            page.expect_text('#facts', outcome)
+            page.click(f'#placement [data-peer="{holder["id"]}"] input')
+            page.expect_text('#dataset-page .card', outcome)
         eventually(lambda: page.texts('.shard.unavailable'), 'the matrix marks no shard as unavailable')
         page.devtools('Emulation.setEmulatedMedia', features=[{'name': 'prefers-color-scheme', 'value': 'dark'}])
-        page.picture('erasure-preview')
-        page.resize(400, 1500)
-        page.picture('narrow')
-        expect(page.run('return document.documentElement.scrollWidth') <= 400, 'the page overflows a phone screen')
+        page.expect_fit('erasure-preview')
         page.expect_no_complaints()
 
 
@@ -290,7 +303,7 @@ def the_matrix_pages_through_many_shards_behind_a_proxy(bench):
     with bench.daemon() as daemon, nginx(bench, daemon) as proxy, open_browser(bench) as page:
         root = add(daemon.api, files, shard_size=40_000).root
         shards = daemon.api.get_json('/shards/' + root)['shards']
-        page.open(proxy.url + PREFIX + '/ui/')
+        page.open(proxy.url + PREFIX + f'/ui/#root={root}&tab=placement')
         expect_matrix(page, shards[:128])
         page.click('[data-key="entry 150"]')
         expect_highlight(page, daemon.api, root, '150')

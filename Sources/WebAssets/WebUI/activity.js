@@ -1,10 +1,15 @@
-// Open uploads, moves and repairs on all peers.
+// The activity page: open uploads, moves and repairs on all peers, and this peer's fetches and workers.
 import { get, list } from "./api.js";
-import { cell, fill, make, note, table } from "./dom.js";
+import { columnTable } from "./columns.js";
+import { element, link, make, note, renderLoaded } from "./dom.js";
 import { bytes, number, peerName, short } from "./format.js";
+import { use } from "./resources.js";
+import { address } from "./view.js";
 
+const UPLOAD_LIMIT = 200;
 /** Limits the requests per poll for uploads that other peers coordinate. */
 const DETAIL_LIMIT = 16;
+const FETCH_LIMIT = 50;
 
 /** The offsets at the previous poll, by upload ID. */
 let previous = { time: 0, offsets: new Map() };
@@ -12,28 +17,72 @@ let previous = { time: 0, offsets: new Map() };
 /** A single-request upload has no acknowledged offset. */
 const offsetOf = (upload) => upload.offset ?? upload.received;
 
-export async function updateActivity(peers) {
-  const uploads = await list("/uploads");
+const uploadColumns = (peers) => ({
+  name: { title: "Name", content: (upload) => upload.name || short(upload.id) },
+  coordinator: {
+    title: "Coordinator", isOptional: true,
+    content: (upload) => link(address({ page: "peers", peer: upload.coordinator }), peerName(peers, upload.coordinator), { "data-key": upload.id }),
+  },
+  received: {
+    title: "Received",
+    content: (upload) => [offsetOf(upload) == null ? "unknown" : bytes(offsetOf(upload)), upload.length != null && ` of ${bytes(upload.length)}`],
+  },
+  progress: {
+    title: "Progress", isOptional: true,
+    content: (upload) => offsetOf(upload) != null && upload.length > 0 && make("progress", { max: upload.length, value: offsetOf(upload) }),
+  },
+  rate: { title: "Rate", isNumber: true, content: (upload) => upload.rate >= 0 && `${bytes(upload.rate)}/s` },
+  shards: { title: "Shards", isNumber: true, isOptional: true, content: (upload) => number(upload.shards_sealed) },
+  reserved: { title: "Reserved", isNumber: true, isOptional: true, content: (upload) => bytes(upload.reserved_bytes) },
+});
+
+const FETCH_COLUMNS = {
+  name: {
+    title: "Name",
+    content: (job) => [
+      job.state === "pinned" ? link(address({ root: job.cid }), job.name || short(job.cid)) : job.name || short(job.cid),
+      job.error && make("div", { class: "note alarm" }, job.error),
+    ],
+  },
+  state: { title: "State", content: (job) => job.state },
+  size: { title: "Fetched", isNumber: true, content: (job) => bytes(job.bytes) },
+};
+
+const WORKER_COLUMNS = {
+  name: {
+    title: "Worker",
+    content: (worker) => [
+      worker.name, worker.progress && make("div", { class: "note" }, worker.progress),
+      worker.state === "failing" && make("div", { class: "note alarm" }, worker.last_error),
+    ],
+  },
+  state: { title: "State", content: (worker) => make("span", { class: `badge ${worker.state}` }, worker.state) },
+  backlog: { title: "Backlog", isNumber: true, content: (worker) => number(worker.backlog) },
+  completed: { title: "Completed", isNumber: true, isOptional: true, content: (worker) => number(worker.completed) },
+  errors: { title: "Errors", isNumber: true, content: (worker) => number(worker.errors) },
+};
+
+export function showActivity(peers) {
+  renderLoaded("uploads", use("uploads", loadUploads), (uploads) => [
+    uploads.length > 0 ? columnTable(uploadColumns(peers), uploads) : note("No uploads, moves or repairs in progress."),
+    uploads.length === UPLOAD_LIMIT && note(`Showing the first ${UPLOAD_LIMIT}.`),
+  ]);
+  const fetches = use("fetches", async () => (await list("/fetches")).slice(-FETCH_LIMIT).reverse());
+  element("fetches").parentElement.hidden = !fetches.value?.length && !fetches.error;
+  renderLoaded("fetches", fetches, (jobs) => columnTable(FETCH_COLUMNS, jobs));
+  const workers = use("workers", () => list("/workers"));
+  // A token that is restricted to datasets may not list them.
+  element("workers").parentElement.hidden = workers.error?.status === 403;
+  renderLoaded("workers", workers, (all) => columnTable(WORKER_COLUMNS, all));
+}
+
+async function loadUploads() {
+  const uploads = await list("/uploads", {}, UPLOAD_LIMIT);
   const remote = uploads.filter((upload) => offsetOf(upload) == null).slice(0, DETAIL_LIMIT);
   // If a coordinator is unreachable, its row shows "unknown".
   await Promise.allSettled(remote.map(async (upload) => Object.assign(upload, await get(`/uploads/${upload.id}`))));
   const time = performance.now();
-  fill("uploads", uploads.length === 0
-    ? note("No uploads, moves or repairs in progress.")
-    : table(["Name", "Coordinator", "Received", "Progress", "Rate", "Shards", "Reserved"],
-      uploads.map((upload) => row(upload, peers, (time - previous.time) / 1000))));
+  for (const upload of uploads) upload.rate = (offsetOf(upload) - previous.offsets.get(upload.id)) / (time - previous.time) * 1000;
   previous = { time, offsets: new Map(uploads.map((upload) => [upload.id, offsetOf(upload)])) };
-}
-
-function row(upload, peers, seconds) {
-  const offset = offsetOf(upload);
-  const rate = (offset - previous.offsets.get(upload.id)) / seconds;
-  return make("tr", {},
-    cell(upload.name || short(upload.id)),
-    cell(peerName(peers, upload.coordinator)),
-    cell(offset == null ? "unknown" : bytes(offset), upload.length != null && ` of ${bytes(upload.length)}`),
-    cell(offset != null && upload.length > 0 && make("progress", { max: upload.length, value: offset })),
-    cell(rate >= 0 && `${bytes(rate)}/s`),
-    cell(number(upload.shards_sealed)),
-    cell(bytes(upload.reserved_bytes)));
+  return uploads;
 }

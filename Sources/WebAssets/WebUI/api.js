@@ -8,8 +8,10 @@ const TOKEN_KEY = `token ${BASE.pathname}`;
 /** An error response. */
 export class APIError extends Error {
   constructor(status, body) {
-    super(messageIn(body) ?? `the server responded with status ${status}`);
+    const problem = problemIn(body);
+    super(problem?.message ?? `the server responded with status ${status}`);
     this.status = status;
+    this.code = problem?.type?.replace("urn:ingestd:error:", "");
   }
 
   /** A token without the read scope gets 403, and the user must be able to enter another one. */
@@ -18,9 +20,9 @@ export class APIError extends Error {
   }
 }
 
-function messageIn(body) {
+function problemIn(body) {
   try {
-    return JSON.parse(body).message;
+    return JSON.parse(body);
   } catch {
     return null; // A proxy's error page.
   }
@@ -51,6 +53,15 @@ export async function request(path, query, { headers, ...options } = {}) {
 }
 
 export const get = async (path, query, options) => (await request(path, query, options)).json();
+
+/** One page of JSON lines, and the cursor of the next page if there is one. */
+export async function getPage(path, query, options) {
+  const response = await request(path, query, options);
+  const items = (await response.text()).split("\n").filter(Boolean).map((line) => JSON.parse(line));
+  return { items, next: response.headers.get("X-Next-After") };
+}
+
+export const catalogPath = (name, ...rest) => `/catalog/${[name, ...rest].map(encodeURIComponent).join("/")}`;
 
 /** Reads up to `limit` JSON lines, then closes the stream. */
 export async function list(path, query, limit = Infinity) {

@@ -2,7 +2,7 @@
 
 export const element = (id) => document.getElementById(id);
 
-const present = (children) => children.flat(Infinity).filter((child) => child != null && child !== false);
+const present = (children) => children.flat(Infinity).filter((child) => child != null && child !== false && child !== "");
 
 /** An element with attributes, listeners (`onclick`) and children. Null and false are skipped. */
 export function make(name, attributes = {}, ...children) {
@@ -20,22 +20,24 @@ export function make(name, attributes = {}, ...children) {
 
 const rendered = new Map();
 
-/** Replaces an element's children. Focus and scroll positions stay with the same `data-key`. */
+/** Replaces an element's children. Focus, scroll positions and open details stay with the same `data-key`. */
 export function fill(id, ...children) {
   const parent = element(id);
   const find = (key) => parent.querySelector(`[data-key="${CSS.escape(key)}"]`);
   const focused = parent.contains(document.activeElement) && document.activeElement.dataset.key;
   const scrolled = [...parent.children].filter((child) => child.dataset.key)
     .map((child) => [child.dataset.key, child.scrollLeft, child.scrollTop]);
+  const opened = [...parent.querySelectorAll("details[open][data-key]")].map((details) => details.dataset.key);
   rendered.delete(id);
   parent.replaceChildren(...present(children));
+  for (const key of opened) find(key)?.setAttribute("open", "");
   for (const [key, left, top] of scrolled) find(key)?.scrollTo(left, top);
   if (focused) find(focused)?.focus({ preventScroll: true });
 }
 
-/** Fills an element unless its inputs are unchanged, so that polling does not clear a text selection. */
+/** Fills an element unless its inputs and the view are unchanged, so that polling does not clear a text selection. */
 export function render(id, inputs, build) {
-  const key = JSON.stringify(inputs);
+  const key = JSON.stringify([inputs, location.hash]);
   if (rendered.get(id) === key) return;
   fill(id, build());
   rendered.set(id, key);
@@ -48,9 +50,28 @@ export const note = (...content) => make("p", { class: "note" }, content);
 export const failure = (error) => make("p", { class: "alarm", role: "alert" }, error.message);
 export const badge = (health) => make("span", { class: `badge ${health}` }, health);
 
+export const tag = (text) => make("span", { class: "tag" }, text);
+export const empty = (...content) => make("p", { class: "empty" }, content);
+
+/** What to show for a resource: its error, and its content or a placeholder. */
+export const loaded = ({ value, error }, build) => [error && failure(error), value ? build(value) : !error && note("Loading…")];
+
+/** Fills an element with a resource. `inputs` is whatever else `build` depends on. */
+export const renderLoaded = (id, resource, build, inputs) =>
+  render(id, [resource.value, resource.error?.message, inputs], () => loaded(resource, build));
+
 /** A button that looks like text. */
-export const link = (key, text, attributes) =>
+export const textButton = (key, text, attributes) =>
   make("button", { type: "button", class: "link", "data-key": key, ...attributes }, text);
+
+export const link = (href, content, attributes) => make("a", { href, "data-key": href, ...attributes }, content);
+
+/** Puts a separator between items. */
+export const joined = (items, separator = ", ") => items.map((item, index) => [index > 0 && separator, item]);
+
+/** A list of names and values. Those without a value are omitted. */
+export const facts = (values) => make("dl", { class: "facts" }, Object.entries(values).filter(([, value]) => value)
+  .map(([name, value]) => make("div", {}, make("dt", { class: "note" }, name), make("dd", {}, value))));
 
 /** @param headers Titles or `th` elements. */
 export const table = (headers, rows) => make("table", {},

@@ -10,7 +10,6 @@ export function downloadLink(path, { name, type, size }, label, report) {
   const isTar = type === "directory";
   const query = { download: true, filename: isTar ? `${name}.tar` : name, format: isTar ? "tar" : null };
   async function onclick(event) {
-    event.stopPropagation();
     if (!hasToken()) return;
     if (size > BUFFER_LIMIT) {
       report("If the browser asks you to sign in, enter any user name and your token as the password.");
@@ -26,7 +25,8 @@ export function downloadLink(path, { name, type, size }, label, report) {
     }
   }
   // A new tab keeps this page, and an upload in it, alive if the response is an error.
-  return make("a", { href: url(`/ipfs/${path}`, query), target: "_blank", onclick }, label ?? (isTar ? "Download tar" : "Download"));
+  return make("a", { href: url(`/ipfs/${path}`, query), target: "_blank", "data-key": `download ${path}`, onclick },
+    label ?? (isTar ? "Download tar" : "Download"));
 }
 
 function save(blob, name) {

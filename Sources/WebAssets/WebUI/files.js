@@ -1,133 +1,106 @@
 // The file browser. `view.path` and `view.file` are percent-encoded, because names need not be UTF-8.
-import { get, list } from "./api.js";
-import { cell, failure, fill, link, make, note, numberCell, numberHeader, render, table } from "./dom.js";
+import { get } from "./api.js";
+import { element, failure, fill, joined, link, loaded, make, note, numberCell, numberHeader, render, table } from "./dom.js";
 import { downloadLink } from "./download.js";
-import { bytes, compareText, counted, datasetName, peerName } from "./format.js";
-import { goToShard } from "./matrix.js";
-import { setView, view } from "./view.js";
-
-const UNAVAILABLE_LIMIT = 100;
+import { bytes, compareText, counted, decodePath, joinPath, peerName, pinName } from "./format.js";
+import { redraw, use } from "./resources.js";
+import { changed, view } from "./view.js";
 
 let listing = { key: null };
-let selection = { key: null, shards: null };
 
-/** CIDs of the shards that hold the selected file or directory; null without a selection. */
-export const highlightedShards = () => selection.shards;
+const isDirectory = (entry) => entry.type === "directory";
+const selecting = (path, file = "") => changed({ path, file, from: "" });
 
-const join = (...parts) => parts.filter(Boolean).join("/");
-/** Unlike decodeURIComponent, this replaces invalid UTF-8 instead of throwing. */
-const decode = (encoded) => new URLSearchParams(`name=${encoded}`).get("name");
+/** The shards that hold a file or subtree. */
+export const useLocation = (root, path) =>
+  use(`location ${root} ${path}`, (signal) => get(`/pins/${root}/placement?path=${path}`, {}, { signal }), { isLive: false });
 
-export function showFiles(dataset, peers) {
-  const key = `${dataset.root} ${view.path} ${dataset.health === "unavailable"}`;
+/** @param isPlacement Also locate directories, for which the daemon walks the subtree. */
+export function showFiles({ entry, pin }, peers, isPlacement = false) {
+  const key = `${pin.root} ${view.path} ${pin.health === "unavailable"}`;
   if (listing.key !== key) {
-    listing = { key, dataset, path: view.path, entries: [] };
+    listing = { key, pin, path: view.path, entries: [] };
+    fill("download-status");
     loadPage(listing);
   }
-  showBreadcrumbs(dataset);
+  element("upload-here").hidden = !entry || isPlacement || listing.node?.type === "file";
+  showBreadcrumbs(pin);
   showListing();
-  locate(dataset, peers);
-  showUnavailable(dataset);
+  showSelection(pin, peers, isPlacement);
 }
 
-function showBreadcrumbs(dataset) {
+function showBreadcrumbs(pin) {
   const parts = view.path.split("/").filter(Boolean);
-  const names = [datasetName(dataset), ...parts.map(decode)];
-  render("breadcrumbs", names, () => names.map((name, depth) => [
-    depth > 0 && " / ",
-    link(`depth ${depth}`, name, { onclick: () => setView({ path: join(...parts.slice(0, depth)), file: "" }, true) }),
-  ]));
+  const names = [pinName(pin), ...parts.map(decodePath)];
+  render("breadcrumbs", names, () => joined(names.map((name, depth) =>
+    link(selecting(joinPath(...parts.slice(0, depth))), name, { "data-key": `depth ${depth}` })), " / "));
 }
 
 async function loadPage(target) {
+  if (target.isLoading) return;
   Object.assign(target, { isLoading: true, error: null });
+  // The link that opened this directory is about to disappear.
+  const hadFocus = !target.node && element("files").contains(document.activeElement);
   showListing();
   try {
-    const page = await get(`/entries/${join(target.dataset.root, target.path)}`, { offset: target.entries.length });
+    const page = await get(`/entries/${joinPath(target.pin.root, target.path)}`, { offset: target.entries.length });
     Object.assign(target, { node: page.node, hasMore: page.truncated, entries: [...target.entries, ...page.entries] });
   } catch (error) {
     target.error = error;
   }
   target.isLoading = false;
-  showListing();
+  redraw();
+  if (hadFocus && document.activeElement === document.body) element("breadcrumbs").lastElementChild.focus();
 }
 
 function showListing() {
   const { key, node, entries, hasMore, isLoading, error } = listing;
-  const isDirectory = (entry) => entry.type === "directory";
-  render("files", [key, entries.length, isLoading, view.file], () => [
-    node && table(["Name", "Type", numberHeader("Size"), numberHeader(isDirectory(node) && download(node))],
+  render("files", [key, entries.length, isLoading], () => [
+    node && table(
+      ["Name", make("th", { scope: "col", class: "optional" }, "Type"), numberHeader("Size"), numberHeader(isDirectory(node) && download(node))],
       (isDirectory(node) ? entries : [node])
         .toSorted((a, b) => isDirectory(b) - isDirectory(a) || compareText(a.name, b.name)).map(row)),
     node && isDirectory(node) && entries.length === 0 && note("This directory is empty."),
     error && failure(error),
-    isLoading
-      ? note("Loading…")
-      : (hasMore || error) && make("button", { "data-key": "more", onclick: () => loadPage(listing) }, error ? "Retry" : "Show more"),
+    (hasMore || error) && make("button", { "data-key": "more", onclick: () => loadPage(listing) }, error ? "Retry" : "Show more"),
+    isLoading && note("Loading…"),
   ]);
 }
 
 /** The node that the listing describes has no name of its own. */
-const nameOf = (entry) => entry.name || decode(listing.path.split("/").pop()) || listing.dataset.name || listing.dataset.root;
+const nameOf = (entry) => entry.name || decodePath(listing.path.split("/").pop()) || listing.pin.name || listing.pin.root;
 
 function download(entry) {
-  const path = join(listing.dataset.root, listing.path, entry.segment);
-  const label = entry === listing.node && entry.type === "directory" ? "Download all as tar" : null;
-  return downloadLink(path, { ...entry, name: nameOf(entry) }, label, (content) => fill("selection", content));
+  const path = joinPath(listing.pin.root, listing.path, entry.segment);
+  const label = entry === listing.node && isDirectory(entry) ? "Download all" : null;
+  return downloadLink(path, { ...entry, name: nameOf(entry) }, label, (content) => fill("download-status", content));
 }
 
 function row(entry) {
-  const isDirectory = entry.type === "directory";
   const isSelected = Boolean(view.file) && view.file === entry.segment;
-  const open = () => (isDirectory
-    ? setView({ path: join(listing.path, entry.segment), file: "" }, true)
-    : setView({ file: isSelected ? "" : entry.segment }));
-  return make("tr", { "aria-current": String(isSelected), onclick: open },
-    cell(link(`entry ${entry.segment}`, nameOf(entry) + (isDirectory ? "/" : ""), { class: `link ${entry.type}`, title: entry.name })),
-    cell(make("span", { class: entry.error ? "alarm" : "note", title: entry.error }, entry.error ? "unreadable" : entry.type)),
+  const target = isDirectory(entry)
+    ? selecting(joinPath(listing.path, entry.segment))
+    : selecting(listing.path, isSelected ? "" : entry.segment);
+  return make("tr", { "aria-current": String(isSelected) },
+    make("td", { class: "path" },
+      link(target, nameOf(entry) + (isDirectory(entry) ? "/" : ""), { class: entry.type, "data-key": `entry ${entry.segment}` })),
+    make("td", { class: "optional note" }, entry.type),
     numberCell(bytes(entry.size)),
-    numberCell(entry.type !== "symlink" && !entry.error && download(entry)));
+    numberCell(entry.error
+      ? make("span", { class: "alarm", title: entry.error }, "unreadable")
+      : entry.type !== "symlink" && download(entry)));
 }
 
-/** Finds the shards of the selection and moves the matrix to the first of them. */
-async function locate(dataset, peers) {
-  const path = join(view.path, view.file);
-  const key = `${dataset.root} ${path}`;
-  if (selection.key === key) return;
-  selection.controller?.abort();
-  selection = { key, shards: null, controller: new AbortController() };
-  const { signal } = selection.controller;
-  fill("selection", path ? "Locating…" : "Select a file or open a directory to highlight its shards.");
-  if (!path) return;
-  try {
-    const { shards, complete } = await get(`/pins/${dataset.root}/placement?path=${path}`, {}, { signal });
+function showSelection(pin, peers, isPlacement) {
+  const path = joinPath(view.path, view.file);
+  if (!(isPlacement ? path : view.file)) {
+    return render("selection", isPlacement, () => isPlacement && note("Select a file or open a directory to highlight its shards."));
+  }
+  const found = useLocation(pin.root, path);
+  render("selection", [found.value, found.error?.message], () => loaded(found, ({ shards, complete }) => {
     const names = [...new Set(shards.flatMap((shard) => shard.peers))].map((id) => peerName(peers, id));
-    selection.shards = new Set(shards.map((shard) => shard.cid));
-    fill("selection", make("strong", {}, decode(path)), ` is in ${complete ? "" : "at least "}`,
-      `${counted(shards.length, "shard")} on ${names.sort(compareText).join(", ") || "no peer"}.`);
-    goToShard(shards[0]?.number ?? 0);
-  } catch (error) {
-    if (!signal.aborted) fill("selection", failure(error));
-  }
-}
-
-/** Lists files only on request, because the daemon walks the whole dataset for it. */
-function showUnavailable({ root, health, shards }) {
-  const { without } = view;
-  async function load({ target: button }) {
-    button.disabled = true;
-    const files = list(`/pins/${root}/unavailable`, { without }, UNAVAILABLE_LIMIT + 1);
-    button.replaceWith(await files.then(unavailableList, failure));
-  }
-  render("unavailable", [root, shards.unavailable, without, view.at], () => health === "unavailable" && !view.at
-    && make("button", { onclick: load }, `List the files that ${without.length ? "would be" : "are"} unavailable`));
-}
-
-function unavailableList(files) {
-  if (files.length === 0) return note("Every file is readable.");
-  return make("div", {},
-    make("p", {}, make("strong", { class: "alarm" }, "Unavailable files")),
-    make("ul", { class: "scroll" }, files.slice(0, UNAVAILABLE_LIMIT).map((file) => make("li", {}, file.path || "(the root)"))),
-    files.length > UNAVAILABLE_LIMIT
-      && note("The list is truncated. ", make("code", {}, "ingest-cli status ROOT --files"), " prints all of it."));
+    return note(make("strong", {}, decodePath(path)), ` is in ${complete ? "" : "at least "}`,
+      `${counted(shards.length, "shard")} on ${names.sort(compareText).join(", ") || "no peer"}. `,
+      !isPlacement && joined([link(changed({ tab: "placement" }), "Show its shards"), link(changed({ tab: "read" }), "Read it")], " · "));
+  }));
 }

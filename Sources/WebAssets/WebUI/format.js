@@ -24,7 +24,12 @@ export const date = (text) => DATE.format(new Date(text));
 
 export const compareText = new Intl.Collator(undefined, { numeric: true }).compare;
 
-export const datasetName = (dataset) => dataset.name || short(dataset.root);
+/** Joins percent-encoded path segments. They stay encoded, because names need not be UTF-8. */
+export const joinPath = (...parts) => parts.filter(Boolean).join("/");
+/** Unlike decodeURIComponent, this replaces invalid UTF-8 instead of throwing. */
+export const decodePath = (encoded) => new URLSearchParams(`name=${encoded}`).get("name");
+
+export const pinName = (pin) => pin.name || short(pin.root);
 export const peerName = (peers, id) => peers.find((peer) => peer.id === id)?.peername || short(id);
 
 export function redundancy({ erasure, replicas_min: min, replicas_max: max }) {

@@ -1,5 +1,5 @@
 // One page of a dataset's shards, as a peers-by-shards matrix or as a table.
-import { cell, link, make, render, table } from "./dom.js";
+import { cell, make, render, table, textButton } from "./dom.js";
 import { bytes, holder, holderKind, number, short } from "./format.js";
 import { peerKeys } from "./peers.js";
 import { setView, view } from "./view.js";
@@ -16,22 +16,19 @@ const CELLS = {
   replica: "replica", data: "data fragment", parity: "parity fragment", lost: "peer offline", damaged: "corrupt or missing",
 };
 
-/** Shows the page that contains a shard. */
-export function goToShard(position) {
-  setView({ from: String(position - position % PAGE_SIZE || "") });
-}
+/** The first shard of the page that contains a shard. */
+export const pageStart = (position) => position - position % PAGE_SIZE;
 
 /** @param highlighted CIDs of the selected file's shards, or null. */
-export function showShards({ shards, shard_count: total }, peers, highlighted) {
-  const from = Number(view.from) || 0;
+export function showShards({ shards, shard_count: total, from }, peers, highlighted) {
   render("pager", [from, total], () => (total > PAGE_SIZE || from > 0) && pager(from, total));
   const rows = shards.map((shard) => ({ ...shard, isHighlighted: highlighted?.has(shard.cid) }));
-  render("shards", [rows, peerKeys(peers), view.table, view.shard], () =>
+  render("shards", [rows, peerKeys(peers), Boolean(highlighted)], () =>
     (view.table ? shardTable(rows) : [matrix(rows, peers, highlighted), legend(rows)]));
 }
 
 function pager(from, total) {
-  const go = (position) => goToShard(Math.max(0, Math.min(total - 1, Math.floor(position))));
+  const go = (position) => setView({ from: pageStart(Math.max(0, Math.min(total - 1, Math.floor(position)))) });
   const step = (text, target, disabled) => make("button", { "data-key": text, disabled, onclick: () => go(target) }, text);
   return [
     step("Previous", from - PAGE_SIZE, from === 0),
@@ -99,6 +96,6 @@ function shardTable(shards) {
   return make("div", { class: "scroll", "data-key": "table" },
     table(["Shard", "State", "Size", "Peers"], shards.map((shard) =>
       make("tr", { class: shard.isHighlighted && "highlighted" },
-        cell(link(shard.cid, `${shard.number} ${short(shard.cid)}`, { onclick: () => setView({ shard: shard.cid }) })),
+        cell(textButton(shard.cid, `${shard.number} ${short(shard.cid)}`, { onclick: () => setView({ shard: shard.cid }) })),
         cell(STATES[shard.state].label), cell(bytes(shard.file_bytes)), cell(holders(shard))))));
 }

@@ -1,124 +1,81 @@
-// Loads what the current view needs, polls for changes, and passes the results to the sections.
-import { updateActivity } from "./activity.js";
+// The frame around all pages: sign-in, navigation, and the choice of the page.
+import { showActivity } from "./activity.js";
 import { get, hasToken, useToken } from "./api.js";
-import { arrange, showDatasets, showFacts } from "./datasets.js";
-import { element, failure, fill, make, note, render } from "./dom.js";
-import { highlightedShards, showFiles } from "./files.js";
-import { date } from "./format.js";
+import { showTime, useCluster } from "./cluster.js";
+import { showDataset } from "./dataset.js";
+import { showDatasets } from "./datasets.js";
+import { element, failure, link, make, render } from "./dom.js";
+import { short } from "./format.js";
 import { showHealth, showSummary } from "./health.js";
-import { PAGE_SIZE, showShards } from "./matrix.js";
 import { describePeers, showPeers, showPreview } from "./peers.js";
+import { showPins } from "./pins.js";
+import { redraw, use, watchResources } from "./resources.js";
 import { watchUploads } from "./upload.js";
-import { resetView, selectDataset, setView, view, watchView } from "./view.js";
+import { address, scenario, view, watchView } from "./view.js";
 import { showWhy } from "./why.js";
 
-const POLL_INTERVAL = 2000;
+/** The pages in the navigation. */
+const PAGES = {
+  datasets: { title: "Datasets", show: showDatasets },
+  pins: { title: "Pins", show: showPins, hasScenario: true },
+  peers: { title: "Peers", show: showPeers, hasScenario: true },
+  activity: { title: "Activity", show: showActivity },
+};
 
-/** The latest responses. `overview` and `shards` also hold the query that produced them. */
-let overview = null, shards = null, report = null;
-/** Loads run one at a time, because the daemon replays only one past state at a time. */
-let loading = Promise.resolve();
+let shownPage = null;
 
-const overviewQuery = () => ({ at: view.at, without: view.without, search: view.find.trim() });
-const shardQuery = () => ({ at: view.at, without: view.without, from: view.from, limit: PAGE_SIZE });
-const isFor = (response, query) => JSON.stringify(response?.query) === JSON.stringify(query);
-const selectedDataset = () => overview?.datasets.find((dataset) => dataset.root === view.root);
-
-/** @param isPoll Also reload what is already loaded, unless it is a past state. */
-function refresh(isPoll) {
-  loading = loading.then(() => load(isPoll && !view.at)).catch(showFailure);
-  return loading;
-}
-
-async function load(isStale) {
-  const query = overviewQuery();
-  const { root } = view;
-  if (isStale || !isFor(overview, query) || (root && !selectedDataset())) {
-    overview = { ...await get("/overview", { ...query, include: root }), query };
-    showTime();
-  }
-  element("login").hidden = true;
-  element("main").hidden = false;
-  showSummary(overview);
-  show();
-  if (root !== view.root) return; // That change has queued its own load.
-  if (selectedDataset()) return loadShards(root, isStale);
-  const first = arrange(overview.datasets)[0]?.root ?? "";
-  if (root) selectDataset(first, false);
-  else if (first) setView({ root: first });
-}
-
-async function loadShards(root, isStale) {
-  const query = shardQuery();
-  if (!isStale && shards?.root === root && isFor(shards, query)) return;
-  shards = { ...await get(`/shards/${root}`, query), query };
-  show();
+function currentPage() {
+  if (view.dataset || view.root) return "dataset";
+  return Object.hasOwn(PAGES, view.page) ? view.page : "datasets";
 }
 
 function show() {
-  if (element("query").value !== view.find) element("query").value = view.find;
-  element("as-table").checked = Boolean(view.table);
+  const { value: overview, error } = useCluster();
+  const page = currentPage();
+  element("login").hidden = !error?.needsToken;
+  element("main").hidden = !overview;
+  showNavigation(page === "dataset" ? (view.dataset ? "datasets" : "pins") : page);
+  if (error) showFailure(error);
+  // The report also works without quorum, when it may be all that explains a failure.
+  const health = use("health", (signal) => get("/health/report", {}, { signal }));
+  const peers = describePeers(overview?.peers ?? [], view.at ? null : health.value);
+  showHealth(health, peers);
   if (!overview) return;
-  const peers = describePeers(overview.peers, view.at ? null : report);
-  showPeers(peers);
-  showPreview(peers, overview.preview, overview.query.without);
-  showDatasets(overview, peers);
+  if (!error) showSummary(overview, health);
+  showPreview(peers, overview);
+  showTime(overview);
+  element("past").hidden = !(PAGES[page]?.hasScenario || view.tab === "placement" || view.at);
+  for (const section of document.querySelectorAll(".page")) section.hidden = section.id !== `${page}-page`;
+  (PAGES[page]?.show ?? showDataset)(peers);
   showWhy(peers);
-  const dataset = selectedDataset();
-  element("dataset").hidden = !dataset;
-  if (!dataset) return;
-  showFacts(dataset);
-  showFiles(dataset, peers);
-  if (shards?.root === dataset.root) showShards(shards, peers, highlightedShards());
-  else fill("shards", note("Loading…"));
+  announce(page);
 }
 
-/** The slider selects a log index; its right end is the present. */
-function showTime() {
-  const slider = element("at");
-  if (slider.matches(":active")) return;
-  const isPast = Boolean(overview.query.at);
-  slider.min = overview.first_index;
-  slider.max = isPast ? Math.max(slider.max, overview.index + 1) : overview.index;
-  slider.value = overview.index;
-  const text = isPast ? `${date(overview.time)} (log index ${overview.index})` : "now";
-  render("time", text, () => text);
+function showNavigation(current) {
+  render("navigation", current, () => Object.entries(PAGES).map(([page, { title, hasScenario }]) =>
+    link(address({ page, ...(hasScenario && scenario()) }), title,
+      { "data-key": page, "aria-current": page === current && "page" })));
+}
+
+/** Does for a new page what a browser does for a new document. */
+function announce(page) {
+  const title = PAGES[page]?.title ?? (view.dataset || short(view.root));
+  if (shownPage === `${page} ${title}`) return;
+  document.title = `${title} · ingestd`;
+  if (shownPage) {
+    scrollTo(0, 0);
+    element(`${page}-page`).querySelector("h2").focus({ preventScroll: true });
+  }
+  shownPage = `${page} ${title}`;
 }
 
 function showFailure(error) {
-  if (error.needsToken) {
-    element("login").hidden = false;
-    element("main").hidden = true;
-    fill("summary", hasToken() ? failure(error) : "Sign in to continue.");
-    return;
-  }
-  // A link can name a peer or a log index that no longer exists.
-  const canReset = error.status === 400 || error.status === 404;
-  render("summary", error.message, () => [
-    make("strong", { class: "alarm" }, `Request failed: ${error.message} `),
-    canReset && make("button", { onclick: resetView }, "Reset view"),
-  ]);
-}
-
-async function updateHealth() {
-  try {
-    const previous = report;
-    report = await get("/health/report");
-    showHealth(report);
-    // The datasets must not contradict the report until their next poll.
-    if (previous && previous.health !== report.health) refresh(true);
-  } catch (error) {
-    report = null;
-    showHealth(null, error.needsToken ? null : error);
-  }
-  show();
-}
-
-/** Repeats a task while the tab is visible. Slow tasks run less often. */
-async function poll(task) {
-  const start = performance.now();
-  if (!document.hidden) await task();
-  setTimeout(poll, Math.min(5 * POLL_INTERVAL, POLL_INTERVAL + 3 * (performance.now() - start)), task);
+  render("summary", error.message, () => {
+    if (error.needsToken) return hasToken() ? failure(error) : "Sign in to continue.";
+    // A link can name a peer or a log index that no longer exists.
+    const canReset = error.status === 400 || error.status === 404;
+    return [make("strong", { class: "alarm" }, `Request failed: ${error.message} `), canReset && link("#", "Reset view")];
+  });
 }
 
 function signIn(token) {
@@ -132,16 +89,7 @@ element("login").addEventListener("submit", (event) => {
 });
 element("sign-out").hidden = !hasToken();
 element("sign-out").addEventListener("click", () => signIn(""));
-element("query").addEventListener("input", ({ target }) => setView({ find: target.value }));
-element("as-table").addEventListener("change", ({ target }) => setView({ table: target.checked ? "1" : "" }));
-element("at").addEventListener("change", ({ target }) => setView({ at: target.value === target.max ? "" : target.value }));
 
-watchView(() => {
-  show();
-  refresh(false);
-});
-watchUploads(() => overview);
-// Separate loops, so that a slow probe or an unreachable coordinator delays nothing else.
-poll(() => refresh(true));
-poll(updateHealth);
-poll(() => updateActivity(overview?.peers ?? []).catch((error) => fill("uploads", failure(error))));
+watchView(redraw);
+watchResources(show);
+watchUploads(() => useCluster().value?.peers ?? []);

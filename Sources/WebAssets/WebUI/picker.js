@@ -5,7 +5,7 @@ import { element } from "./dom.js";
 export function watchPickers(onPick) {
   for (const kind of ["files", "folder"]) {
     const input = element(`pick-${kind}`);
-    element(`choose-${kind}`).addEventListener("click", () => input.click());
+    for (const button of document.querySelectorAll(`.choose-${kind}`)) button.addEventListener("click", () => input.click());
     input.addEventListener("change", () => {
       const entries = [...input.files].map((file) => ({ path: file.webkitRelativePath || file.name, file }));
       input.value = "";

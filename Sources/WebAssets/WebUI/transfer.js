@@ -6,7 +6,7 @@ const SMALLEST_REQUEST = 256 << 10;
 const RETRY_LIMIT = 10;
 
 /**
- * Uploads entries and returns the root CID. A failed or cancelled upload is aborted.
+ * Uploads entries and returns the final status. A failed or cancelled upload is aborted.
  *
  * @param entries `{path, file}` in depth-first order; a directory has no file.
  * @param query Parameters of `POST /uploads`.
@@ -21,7 +21,7 @@ export async function upload(entries, query, signal, onProgress) {
   addEventListener("pagehide", abort);
   try {
     await send(path, body, signal, onProgress);
-    return (await get(path)).root;
+    return await get(path);
   } catch (error) {
     await abort();
     throw error;

@@ -1,30 +1,39 @@
 // The upload form: options, progress and outcome.
+import { catalogPath, get, getPage } from "./api.js";
 import { element, failure, fill, make } from "./dom.js";
-import { bytes, counted } from "./format.js";
+import { bytes, counted, decodePath } from "./format.js";
 import { watchPickers } from "./picker.js";
+import { reload } from "./resources.js";
 import { upload } from "./transfer.js";
-import { selectDataset, setView } from "./view.js";
+import { address, navigate, view } from "./view.js";
 
 /** The default of `ingest-cli add`, so that both produce the same root. */
 const PROFILE = "unixfs-v1-2025";
 const ERASURE_CODES = [[2, 1], [3, 2], [4, 2], [6, 3], [8, 4]];
 
 let entries = [];
+/** The catalog entry of the dataset that gets the files; null for an upload of a whole dataset or pin. */
+let destination = null;
 /** Cancels the upload in progress; null if there is none. */
 let controller = null;
+/** The view in which a completed upload is reported; leaving it closes the form. */
+let resultLink = null;
 
 const topNames = () => [...new Set(entries.map((entry) => entry.path.split("/")[0]))];
 
-/** @param overview Returns the latest response of `GET /overview`. */
-export function watchUploads(overview) {
-  watchPickers((picked) => prepare(picked, overview()?.peers ?? []));
+/** @param peers Returns the members of the cluster. */
+export function watchUploads(peers) {
+  watchPickers((picked) => prepare(picked, peers()));
   element("upload").addEventListener("submit", (event) => {
     event.preventDefault();
-    start(parameters(overview().datasets));
+    start();
   });
   element("upload-cancel").addEventListener("click", () => {
     if (controller) controller.abort(new Error("it was cancelled"));
     else element("upload").hidden = true;
+  });
+  addEventListener("hashchange", () => {
+    if (resultLink != null && location.hash !== resultLink) element("upload").hidden = true;
   });
   addEventListener("beforeunload", (event) => {
     if (controller) event.preventDefault();
@@ -38,12 +47,19 @@ async function prepare(picked, peers) {
     fill("upload-content", "Wait for this upload to complete, or cancel it, before adding more files.");
     return;
   }
-  element("upload-options").disabled = element("upload-progress").hidden = true;
+  resultLink = null;
+  Object.assign(element("upload-options"), { disabled: true, hidden: false });
+  element("upload-progress").hidden = true;
   fill("upload-cancel", "Cancel");
+  fill("upload-title", view.dataset ? `Upload into ${view.dataset}` : "New upload");
   fill("upload-content");
+  fill("upload-effect");
+  element("upload-whole").hidden = Boolean(view.dataset);
+  element("upload-part").hidden = !view.dataset;
+  element("upload-folder").value = `/${decodePath(view.path)}`;
   fill("upload-status", "Reading…");
   try {
-    entries = await picked;
+    [entries, destination] = await Promise.all([picked, view.dataset ? ownDataset(view.dataset, view.owner) : null]);
     if (entries.length === 0) throw new Error("The selection contains no files.");
   } catch (error) {
     fill("upload-status", failure(error));
@@ -53,10 +69,24 @@ async function prepare(picked, peers) {
   const size = files.reduce((sum, entry) => sum + entry.file.size, 0);
   fill("upload-content", `${counted(files.length, "file")}, ${bytes(size)}. Hidden files are included.`);
   fill("upload-redundancy", redundancyOptions(peers));
+  fill("upload-effect", destination
+    ? "The next version is the newest one plus these files, which replace files at the same paths."
+    : "If you have a dataset with this name, its next version contains only these files.");
   fill("upload-status");
+  element("upload-message").value = "";
   element("upload-name").value = topNames().length === 1 ? topNames()[0] : "";
   element("upload-options").disabled = false;
   element("upload-start").focus();
+}
+
+/** An upload always goes to the caller's dataset of a name, which need not be the one on the page. */
+async function ownDataset(name, owner) {
+  const shown = await get(catalogPath(name), { owner });
+  const own = await get(catalogPath(name), { own: true }).catch((error) => {
+    if (error.status !== 404) throw error;
+  });
+  if (own && own.owner === shown.owner) return own;
+  throw new Error(`Only the owner of ${name} can upload into it. To make a dataset of your own, upload on the Datasets page.`);
 }
 
 /** Each value is a query string. */
@@ -71,26 +101,39 @@ function redundancyOptions(peers) {
   ];
 }
 
-function parameters(datasets) {
+async function parameters() {
+  if (destination) {
+    // The dataset's policy and CID options apply. Below a final slash, each item keeps its name.
+    const target = element("upload-folder").value.replace(/\/*$/, "/");
+    return { name: destination.name, target, message: element("upload-message").value.trim() };
+  }
   const name = element("upload-name").value.trim();
-  const isNewVersion = datasets.some((dataset) => dataset.name === name);
+  const isNewVersion = name !== "" && (await getPage("/datasets", { name, limit: 1 })).items.length > 0;
   return {
     name, profile: PROFILE, base: isNewVersion ? name : null, "wrap-with-directory": topNames().length > 1,
     ...Object.fromEntries(new URLSearchParams(element("upload-redundancy").value)),
   };
 }
 
-async function start(query) {
+async function start() {
+  const origin = location.hash;
   controller = new AbortController();
   element("upload-options").disabled = true;
   Object.assign(element("upload-progress"), { hidden: false, value: 0 });
   fill("upload-status", "Starting…");
   try {
-    const root = await upload(entries, query, controller.signal, showProgress.bind(null, performance.now()));
-    fill("upload-status", "Stored as ", make("code", {}, root));
+    const query = await parameters();
+    const { root, dataset } = await upload(entries, query, controller.signal, showProgress.bind(null, performance.now()));
+    fill("upload-status", "Stored as ", dataset && `version ${dataset.version}, `, make("code", {}, root),
+      dataset?.created === false && ". Nothing has changed.");
     fill("upload-cancel", "Close");
-    setView({ find: "", peer: "", at: "" });
-    selectDataset(root);
+    fill("upload-effect");
+    element("upload-options").hidden = element("upload-progress").hidden = true;
+    const path = query.target?.split("/").filter((part) => part && part !== ".").map(encodeURIComponent).join("/");
+    // A user who has moved to another page stays there.
+    if (location.hash === origin) navigate(address(dataset ? { dataset: dataset.name, path } : { root }));
+    resultLink = location.hash;
+    reload();
   } catch (error) {
     fill("upload-status", failure(new Error(`The upload did not complete: ${error.message}`)));
     element("upload-progress").hidden = true;

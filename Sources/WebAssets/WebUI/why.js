@@ -10,6 +10,8 @@ export async function showWhy(peers) {
   const cid = view.shard;
   element("why").hidden = !cid;
   if (cid === shown) return;
+  // The focus moves into the panel, and back to the shard when it closes.
+  (cid ? element("close") : element("shards").querySelector(`[data-key="${CSS.escape(shown)}"]`))?.focus({ preventScroll: true });
   shown = cid;
   if (!cid) return;
   const heading = make("p", {}, make("code", {}, cid));

@@ -1,0 +1,35 @@
+// The policy of a dataset: what new versions inherit, and which versions are kept.
+import { cell, facts, make, note, render, table } from "./dom.js";
+import { bytes, counted, number, peerName, redundancy } from "./format.js";
+import { peerKeys } from "./peers.js";
+
+const DEFAULT = "the daemon's default";
+
+export function showPolicy({ entry: { policy, latest } }, peers) {
+  const metadata = Object.entries(policy.metadata);
+  render("policy", [policy, latest?.cid_options, peerKeys(peers)], () => [
+    facts({
+      "Redundancy": policy.redundancy ? redundancy(policy.redundancy) : DEFAULT,
+      "Peers": policy.allocations.map((id) => peerName(peers, id)).join(", ") || "any",
+      "Shard size": policy.shard_size == null ? DEFAULT : policy.shard_size === 0 ? "a single shard" : bytes(policy.shard_size),
+      "Retention": retention(policy.retention),
+      "Automatic commit": policy.auto_commit_seconds ? `after ${duration(policy.auto_commit_seconds)} without a write` : "off",
+      "CID options": latest?.cid_options && make("code", {}, latest.cid_options),
+    }),
+    metadata.length > 0 && table(["Metadata", "Value"], metadata.map(([key, value]) =>
+      make("tr", {}, cell(key), make("td", { class: "path" }, value)))),
+    note("Change the policy with ", make("code", {}, "ingest-cli dataset set"), "."),
+  ]);
+}
+
+function retention(rules) {
+  if (!rules) return "keep all versions";
+  const kept = ["last", "daily", "weekly", "monthly"].filter((rule) => rules[`keep_${rule}`] > 0)
+    .map((rule) => (rule === "last" ? `the last ${number(rules.keep_last)}` : `${number(rules[`keep_${rule}`])} ${rule}`));
+  return `keep ${kept.join(", ")} and all tagged versions`;
+}
+
+function duration(seconds) {
+  const [unit, length] = [["hour", 3600], ["minute", 60]].find(([, size]) => seconds % size === 0) ?? ["second", 1];
+  return counted(seconds / length, unit);
+}
