@@ -47,8 +47,11 @@ def rclone_gives_kubos_root_with_aligned_and_unaligned_parts(bench):
             {example.replace('archive', bucket)}
             ingest-cli commit -Q {bucket}
             {program} check --download dataset ingestd:{bucket}
-            {program} sync --error-on-no-transfer dataset ingestd:{bucket} || [ $? = 9 ]''')
+            {program} sync --error-on-no-transfer dataset ingestd:{bucket} || status=$?
+            [ "$status" = 9 ]  # nothing was transferred''')
         expect(root == wanted, 'with %s parts the root is %s, not %s', bucket, root, wanted)
+        expect(service.daemon.api.request('DELETE', f'/catalog/{bucket}').status == 200, 'cannot remove %s', bucket)
+    eventually(lambda: not service.daemon.names('shards') + service.daemon.names('roots'), 'files are left')
     service.daemon.stop()
 
 

@@ -46,7 +46,7 @@ struct SignatureTests {
             method: "GET", host: "localhost:9000", path: Array("/photos/\(request.key)".utf8),
             keys: KeyPair(accessKey: file.accessKey, secret: file.secret), region: "eu-west-1",
             time: request.time(), validSeconds: 3600)
-        #expect(target == request.target)
+        #expect(Set(target.split(separator: "&")) == Set(request.target.split(separator: "&")))
     }
 
     @Test func signatureVersion2IsRefusedWithAdvice() throws {

@@ -50,7 +50,11 @@ package struct EditPath: Hashable, Comparable, Sendable, CustomStringConvertible
     }
 
     package func appending(_ name: [UInt8]) throws(EditError) -> EditPath {
-        try EditPath(components: components + [name])
+        // A path this short is within every limit, so the earlier names need no second check.
+        if key.count + name.count < ImportPath.maximumDepth, DirectoryEntry.isPathComponent(name) {
+            return child(name)
+        }
+        return try EditPath(components: components + [name])
     }
 
     /// Whether `other` is this path or below it.

@@ -17,6 +17,8 @@ package struct AttributeTable: Sendable {
         package var version: Int
         /// The time of the files that have no row.
         package let since: Int64
+        /// Whether any time of a change is recorded. If not, listings save a lookup for each key.
+        package var hasChanges = false
 
         package init(version: Int, since: Int64) {
             self.version = version
@@ -26,7 +28,8 @@ package struct AttributeTable: Sendable {
         package var row: PathChange {
             get throws {
                 try Row.progress.change(
-                    at: .root, time: since, attributes: ["version": "\(version)"])
+                    at: .root, time: since,
+                    attributes: ["version": "\(version)", "changes": "\(hasChanges)"])
             }
         }
     }
@@ -84,10 +87,12 @@ package struct AttributeTable: Sendable {
     }
 
     package func progress() async throws -> Progress? {
-        guard let row = try await row(.progress, below: .root) else { return nil }
-        return row.attributes["version"].flatMap { Int($0) }.map {
-            Progress(version: $0, since: row.time)
-        }
+        guard let row = try await row(.progress, below: .root),
+            let version = row.attributes["version"].flatMap({ Int($0) })
+        else { return nil }
+        var progress = Progress(version: version, since: row.time)
+        progress.hasChanges = row.attributes["changes"] == "true"
+        return progress
     }
 
     /// - Returns: `nil` for a path that cannot be a key.
@@ -114,7 +119,9 @@ package struct AttributeTable: Sendable {
 
     /// Whether a path can have rows: it is no longer than a key, and has no name like a row's.
     package static func isKey(_ path: EditPath) -> Bool {
-        path.joined.count <= 1024 && !path.components.contains { $0.first == 1 }
+        let key = path.joined
+        return key.count <= 1024
+            && !(key.contains(1) && path.components.contains { $0.first == 1 })
     }
 
     private func row(_ row: Row, below path: EditPath) async throws -> PathChange? {

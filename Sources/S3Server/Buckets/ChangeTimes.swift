@@ -10,6 +10,7 @@ struct ChangeTimes: Sendable {
     private var since: Int64
     /// A fixed version has no later time, although its content may have been written again.
     private var limit = Int64.max
+    /// `nil` unless it has times of changes.
     private var table: AttributeTable?
     /// Newest first, each with a reader of its previous root.
     private var steps: [(step: VersionStep, reader: TreeReader?)] = []
@@ -23,7 +24,6 @@ struct ChangeTimes: Sendable {
     init(upTo root: CID?, of dataset: Dataset, table: AttributeTable, store: BucketStore)
         async throws
     {
-        self.table = table
         since = dataset.createdAt.milliseconds
         guard let root else { return }
         var progress = try await table.progress()
@@ -33,6 +33,7 @@ struct ChangeTimes: Sendable {
         }
         guard let progress else { return }
         since = progress.since
+        if progress.hasChanges { self.table = table }
         let all = try await VersionStep.all(of: dataset.id, after: progress.version, in: store)
         for step in all.reversed().drop(while: { $0.version.root != root }) {
             if try await table.describes(step.version.root, after: step.previousNumber) { continue }
@@ -48,7 +49,7 @@ struct ChangeTimes: Sendable {
     ///   - file: `nil` for a directory.
     ///   - written: The time of the last write of this content through the draft.
     func time(of file: CID?, at path: EditPath, written: Int64?) async throws -> Int64 {
-        guard let file, let table else { return min(written ?? since, limit) }
+        guard let file else { return min(written ?? since, limit) }
         var changed: Int64?
         for (step, reader) in steps where changed == nil {
             if let previous = step.previous, let reader {
@@ -58,8 +59,8 @@ struct ChangeTimes: Sendable {
             }
             changed = step.version.createdAt.milliseconds
         }
-        if changed == nil { changed = try await table.timeOfChange(at: path) }
-        return [changed, written].compactMap(\.self).max() ?? since
+        if changed == nil { changed = try await table?.timeOfChange(at: path) }
+        return min([changed, written].compactMap(\.self).max() ?? since, limit)
     }
 }
 

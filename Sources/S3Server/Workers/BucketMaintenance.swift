@@ -47,7 +47,11 @@ struct BucketMaintenance: BackgroundWorker {
         let idle = Duration.milliseconds(now.milliseconds - draft.updatedAt.milliseconds)
         switch draft.id.name {
         case AttributeTable.objectDraft:
-            return dataset.policy.autoCommitDelay.map { idle >= .milliseconds($0) } ?? false
+            guard let delay = dataset.policy.autoCommitDelay, idle >= .milliseconds(delay) else {
+                return false
+            }
+            // Committing an unavailable draft would make the newest version unavailable.
+            return state.census(of: draft, offline: state.downPeers).unreadable == 0
         case AttributeTable.draft:
             return state.versionCount(of: dataset.id) == (0, 0)
                 && state.draft(DraftID(dataset: dataset.id, name: AttributeTable.objectDraft))

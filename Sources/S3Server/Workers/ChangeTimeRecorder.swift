@@ -57,6 +57,7 @@ struct ChangeTimeRecorder: BackgroundWorker {
             if !isDescribed { try await recordChanges(of: step, in: dataset) }
             let before = progress
             progress.version = step.version.number
+            if !isDescribed { progress.hasChanges = true }
             try await advance(dataset, from: before, to: progress)
             monitor.recordSuccess()
         }
