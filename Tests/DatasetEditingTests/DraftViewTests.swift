@@ -118,6 +118,19 @@ struct DraftViewTests {
             found == ["removed d", "added d/a", "changed edited", "removed gone", "removed gone/f"])
     }
 
+    @Test func differencesIncludeAFileThatAnImpliedDirectoryReplaces() async throws {
+        let root = try store.importing(["w": .file("x")])
+        let put = PathChange.Action.put(try store.file("x"))
+        let run = try await store.run([change("w/f", put), change("w/g", put)])
+        let view = DraftView(root: root.cid, runs: [run], reader: store.reader)
+        let first = try await view.differences(after: nil, limit: 1)
+        let rest = try await view.differences(after: first.last?.path, limit: 10)
+        #expect(
+            (first + rest).map { "\($0.status) \($0.path)" } == [
+                "removed w", "added w/f", "added w/g",
+            ])
+    }
+
     @Test func aFlattenedDirectoryKeepsItsModesAndEmptyDirectories() async throws {
         let options = ImportOptions.with { ($0.preserveMode, $0.maxDirectoryLinks) = (true, 2) }
         var tree = Tree(fileCount: 5, prefix: "d/")

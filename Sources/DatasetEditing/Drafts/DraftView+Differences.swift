@@ -28,9 +28,30 @@ extension DraftView {
             if let after, change.path <= after { continue }
             var old: TreeEntry?
             if let root, !isHidden { old = try await reader.entry(at: change.path, in: root) }
+            if old == nil, !isHidden, let file = try await file(replacedByParentOf: change) {
+                cleared = file.path
+                if after.map(file.path.contains) != true, found.last?.path != file.path {
+                    found.append(file)
+                }
+            }
             found += try await differences(of: change, from: old)
         }
         return found
+    }
+
+    /// A file or symlink of the version that is in the place of a directory that a change needs.
+    private func file(replacedByParentOf change: PathChange) async throws -> Difference? {
+        switch change.action {
+        case .remove, .removeIfEmpty, .prune: return nil
+        case .put, .directory: break
+        }
+        for path in change.path.ancestors {
+            guard let root, let old = try await reader.entry(at: path, in: root) else { break }
+            guard old.isDirectory else {
+                return Difference(path: path, status: .removed, kind: old.kind, entry: old)
+            }
+        }
+        return nil
     }
 
     /// The changes from a path on, preceded by those of its ancestors.
