@@ -38,6 +38,25 @@ import Testing
         }
     }
 
+    @Test func aDraftWithOtherCIDOptionsThanTheNewestVersionIsNamed() async throws {
+        try await StandalonePeer.run { peer in
+            var (drafted, direct) = (try Self.destination(on: peer), try Self.destination(on: peer))
+            let other = direct.options.request?.cidOptions.map { $0 + "&chunker=size-1024" }
+            drafted.options.request?.draft = "d"
+            direct.options.request?.cidOptions = other
+            try await Self.put("a", in: drafted, on: peer)
+            try await Self.put("b", in: direct, on: peer)
+            let editor = DatasetEditor(
+                peer: peer.peer.commits, reader: peer.reader, drafts: peer.drafts)
+            let expected = DatasetEditError.outdatedDraft(
+                "d", cidOptions: "profile=unixfs-v1-2025", newest: try #require(other))
+            let (name, owner) = (drafted.name, drafted.owner)
+            await #expect(throws: expected) {
+                _ = try await editor.cidOptions(ofDataset: name, owner: owner, draft: "d")
+            }
+        }
+    }
+
     @Test func competingEditsAllSucceed() async throws {
         try await StandalonePeer.run { peer in
             let destination = try Self.destination(on: peer)

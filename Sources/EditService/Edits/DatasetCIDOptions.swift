@@ -49,6 +49,7 @@ extension DatasetEditor {
     /// The options of the newest version, or else those of a draft.
     ///
     /// - Parameter draft: The draft to prefer.
+    /// - Throws: If that draft cannot be combined with the newest version.
     package func cidOptions(ofDataset name: String, owner: String?, draft: String?) async throws
         -> DatasetCIDOptions
     {
@@ -56,10 +57,16 @@ extension DatasetEditor {
             let id = state.dataset(named: name, owner: owner)?.id
             let version = id.flatMap { state.version(.latest, of: $0) }
             let drafts = id.map(state.drafts(of:))?.filter { !$0.isInternal } ?? []
-            let written = drafts.first { $0.id.name == draft } ?? drafts.first
+            let (own, newest) = (drafts.first { $0.id.name == draft }, version?.version?.cidOptions)
+            if let draft, let written = own?.cidOptions, let newest,
+                try AddParameters(cidOptions: written).importOptions()
+                    != AddParameters(cidOptions: newest).importOptions()
+            {
+                throw DatasetEditError.outdatedDraft(draft, cidOptions: written, newest: newest)
+            }
             return DatasetCIDOptions(
                 dataset: name, root: version?.root,
-                recorded: version?.version?.cidOptions ?? written?.cidOptions)
+                recorded: own?.cidOptions ?? newest ?? drafts.first?.cidOptions)
         }
         if options.recorded == nil, let root = options.root {
             options.inferred = try await inferCIDOptions(of: root, in: reader.open(root))
