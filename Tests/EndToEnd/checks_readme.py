@@ -1,4 +1,5 @@
 """Runs the examples in the README and the manual. Those with fixed ports run in a network namespace."""
+import pathlib
 import re
 
 from catalog import mark
@@ -6,6 +7,7 @@ from daemon import expect
 from machines import Namespace
 from manual import Shell, examples
 from packages import install
+from s3_clients import DATA_TOOLS
 
 WAIT_FOR = '''
 wait_for() {
@@ -86,7 +88,7 @@ def the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer(bench):
         step.replace('three', 'peer3') for step in examples('docs/operations/recovery.md', 'Replace a dead peer'))
     steps = [
         WAIT_FOR, "trap 'kill $(jobs -pr); wait' EXIT",
-        *examples('docs/operations/cluster.md', 'Three peers on one machine'),
+        *examples('docs/tutorial.md', 'Start three peers')[:-1],
         'wait_for "ingest-cli health"', check_cluster, add,
         *examples('docs/guides/pins.md', 'Change a pin'),
         *examples('docs/operations/security.md', 'Cluster-wide tokens'),
@@ -99,7 +101,18 @@ def the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer(bench):
         shell.run('\n'.join(steps))
 
 
+@mark('full')
+def the_tutorial_leads_from_one_machine_to_a_cluster(bench):
+    python = pathlib.Path(install(*DATA_TOOLS))
+    steps = [
+        f'PATH={python.parent}:$PATH', "trap 'kill $(jobs -pr) || true; wait' EXIT", *examples('docs/tutorial.md')]
+    with Namespace().entered():
+        output = Shell(bench).run('exec 2>&1\n' + '\n'.join(steps))
+    for line in 'version sales@1', '+ february.csv', 'total 100', '3 roots, all complete':
+        expect(line in output.splitlines(), 'the tutorial does not print %r:\n%s', line, output)
+
+
 CHECKS = [
     the_first_command_of_the_readme_reads_back_what_it_added, the_readme_tour_prints_the_output_it_shows,
     the_upload_and_download_examples_run, the_python_examples_upload_their_input,
-    the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer]
+    the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer, the_tutorial_leads_from_one_machine_to_a_cluster]
