@@ -225,8 +225,8 @@ def the_examples_on_versions_and_downloads_run(bench):
     with bench.daemon() as daemon:
         shell = Shell(bench, daemon)
         shell.write_sample_files()
-        shell.run(''.join(examples('docs/guides/versions.md') + examples('docs/guides/downloading.md')))
-        shell.run("diff -r -x '.*' dataset restored; diff -r restored rescued")
+        shell.run(''.join(examples('docs/guides/versions.md') + examples('docs/guides/reading.md', 'Download')))
+        shell.run("diff -r -x '.*' dataset restored")
 
 
 CHECKS = [

@@ -61,9 +61,11 @@ def the_upload_and_download_examples_run(bench):
         shell = Shell(bench, daemon)
         shell.write_sample_files()
         for page, section in (
-                ('uploading', 'ingest-cli'), ('uploading', 'curl'), ('reading', None), ('pins', 'Find a pin'),
-                ('pins', 'Remove and restore')):
-            shell.run(''.join(examples(f'docs/guides/{page}.md', section)))
+                ('guides/uploading', 'ingest-cli'), ('guides/uploading', 'curl'), ('guides/reading', None),
+                ('guides/sharing', 'Receipts'), ('operations/monitoring', 'Find a shard'),
+                ('guides/pins', 'Find a pin'), ('guides/pins', 'Remove and restore')):
+            shell.run(''.join(examples(f'docs/{page}.md', section)))
+        shell.run('diff -r dataset rescued')
         shell.run('diff -r dataset restored; cmp photos.car export.car; ingest-cli cat archive | cmp - big.tar')
 
 
