@@ -81,13 +81,20 @@ def a_dataset_page_shows_versions_changes_drafts_and_policy(bench):
         expect_value(lambda: page.texts('#files .path a'), ['rain.csv', 'sun.csv'])
         expect(api.get('/ipfs/climate/2026/rain.csv').body == b'4', 'the upload lost another directory')
 
+        change(api, 'DELETE', '/catalog/climate/versions/2?keep-for=1h')
+        page.open(api.url + '/ui/#dataset=climate&version=9')
+        page.expect_text('#facts', 'no version')
+        page.click('[data-key="tab versions"]')
+        page.click('[data-key="removed"]')
+        page.expect_text('#versions', 'Restorable until', 'Correct the rain gauge')
+
         page.click('[data-key="pins"]')
         page.click(f'[data-key="{plain}"]')
         expect_value(lambda: page.texts('#tabs a'), ['Files', 'Read', 'Placement'])
         page.click('[data-key="activity"]')
         page.expect_text('#activity-page', 'No uploads', 'root-records')
         page.expect_fit('activity')
-        page.expect_no_complaints()
+        page.expect_no_complaints('/versions/9')
 
 
 @mark('ci')
@@ -132,6 +139,7 @@ def a_restricted_token_browses_its_datasets_and_cannot_upload_into_others(bench)
     (extra := bench.directory / 'extra').write_bytes(b'extra')
     with bench.daemon('--token-file', str(tokens), headers=[('Authorization', 'Bearer ' + admin)]) as daemon, \
             open_browser(bench) as page:
+        lab_api = daemon.make_api('127.0.0.1', daemon.api.port, [('Authorization', 'Bearer ' + lab)])
         add_version(daemon.api, 'private', {'a': b'private'})
         for content in (b'1', b'2'):
             add_version(daemon.api, 'lab/raw', {'a': content})
@@ -146,6 +154,13 @@ def a_restricted_token_browses_its_datasets_and_cannot_upload_into_others(bench)
         expect(not page.texts('main [role=alert], .alert'), 'the page reports %s', page.texts('[role=alert], .alert'))
         page.drop(extra)
         page.expect_text('#upload-status', 'Only the owner')
+        add_version(lab_api, 'lab/own', {'a': b'own'})
+        page.open(daemon.api.url + '/ui/#dataset=lab/own')
+        page.expect_text('#files', 'Download')
+        page.drop(extra)
+        page.expect_text('#upload-effect', 'newest')
+        page.click('#upload-start')
+        expect_value(lambda: page.texts('#files .path a'), ['a', 'extra'])
         page.expect_no_complaints('/overview', '/health/report', '/s3/credentials', 'own=true')
 
 
@@ -158,6 +173,16 @@ def a_nearly_full_peer_stands_out(bench):
         page.click('#issues a')
         page.expect_text('#peers .full', 'Nearly full: 92%')
         page.expect_fit('nearly-full')
+
+
+@mark('full')
+def the_web_ui_lists_pins_before_cluster_version_3(bench):
+    with bench.daemon(environment={'INGESTD_CLUSTER_MAX_VERSION': '2'}) as daemon, open_browser(bench) as page:
+        add_version(daemon.api, 'photos', {'a.jpg': b'a'})
+        page.open(daemon.api.url + '/ui/')
+        page.click('#pins td a')
+        page.expect_text('#dataset-page', 'photos', 'a.jpg')
+        page.expect_no_complaints('/catalog')
 
 
 @mark('full')
@@ -189,4 +214,4 @@ def long_lists_and_comparisons_come_in_pages(bench):
 CHECKS = [
     a_dataset_page_shows_versions_changes_drafts_and_policy, snippets_read_the_selected_version,
     a_restricted_token_browses_its_datasets_and_cannot_upload_into_others, a_nearly_full_peer_stands_out,
-    long_lists_and_comparisons_come_in_pages]
+    the_web_ui_lists_pins_before_cluster_version_3, long_lists_and_comparisons_come_in_pages]
