@@ -139,6 +139,14 @@ struct StackTests {
         #expect(cluster.state.charge(ofOwner: "alice") == before)
     }
 
+    @Test mutating func aShardThatAnEditTakesFromItsPayloadCountsOnce() throws {
+        let payload = try cluster.payload(["p"])
+        let before = cluster.state.charge(ofOwner: "alice").blockByteCount
+        let id = try cluster.open(sources: [payload.upload])
+        try cluster.fill(id, [], reusing: ["p"])
+        #expect(cluster.state.charge(ofOwner: "alice").blockByteCount == before)
+    }
+
     @Test mutating func theClusterDAGOfAStackSpansSeveralLeaves() throws {
         let names = (0...ListNode.maximumLinks).map { "shard \($0)" }
         let id = try cluster.open()

@@ -9,10 +9,11 @@ extension CommitMachine {
 
     mutating func reuse(_ reused: [CID], in state: PinsetState) throws(CommitError) -> [Action] {
         guard !reused.isEmpty else { return [] }
-        if plan.quotaByteCount != nil, let owner = plan.options.owner {
+        if plan.quotaByteCount != nil {
             // An earlier session may have listed some of them already.
             let added = Set(reused).subtracting(state.shardCIDs(ofUpload: plan.upload))
-            try checkQuota(adding: state.charge(ofShards: Array(added), for: owner), in: state)
+            try checkQuota(
+                adding: state.charge(ofShards: Array(added), addedWith: plan.options), in: state)
         }
         let commands = Command.reusing(reused, in: plan.upload, from: shards.count)
         shards += reused

@@ -27,11 +27,28 @@ extension PinsetState {
         let isNew = { (placement: Placement) in
             placement.kind != .fragment && !placement.chargedTokens.contains(owner)
         }
-        guard manifests[id]?.entries.count ?? 0 > placements.groupCount else {
-            return own + charge(ofShards: shardCIDs(ofUpload: id), for: owner)
+        guard manifests[id]?.entries.count ?? 0 > placements.groupCount,
+            !options.sources.contains(where: openUploads.contains)
+        else {
+            return own + charge(ofShards: shardCIDs(ofUpload: id), addedWith: options)
         }
         return placements.groups(where: isNew).compactMap { $0.uses[id] }
             .reduce(own) { $0 + Charge($1) }
+    }
+
+    /// What these shards add to the charge of an upload. Those of its open sources count with them.
+    package func charge(ofShards cids: [CID], addedWith options: UploadOptions) -> Charge {
+        guard let owner = options.owner else { return Charge() }
+        let open = options.sources.filter {
+            openUploads.contains($0) && uploads[$0]?.options.owner == owner
+        }
+        let counted = Set(open.flatMap(shardCIDs(ofUpload:)))
+        return charge(ofShards: cids.filter { !counted.contains($0) }, for: owner)
+    }
+
+    /// The owners whose quotas a shard counts against.
+    package func chargedOwners(of shard: ShardRecord) -> Set<String> {
+        (placements.placement(of: shard) ?? placement(of: shard)).chargedTokens
     }
 
     /// What a pin that uses these shards adds to an owner's pins.
