@@ -195,6 +195,8 @@ package struct CompactionMachine: Sendable {
     }
 
     /// Narrows a round to sparse and small shards of equal redundancy. Others follow later.
+    ///
+    /// They also have the same owners, each of whom is charged for a new shard in full.
     private mutating func select(
         _ round: inout Round, by usages: [Usage], in state: PinsetState
     ) -> Action {
@@ -221,6 +223,7 @@ package struct CompactionMachine: Sendable {
                 && named <= Self.roundStackLimit
             let fits =
                 shard.redundancy == selected.first?.redundancy
+                && state.chargedOwners(of: shard) == selected.first.map(state.chargedOwners)
                 && round.copiedByteCount + usage.liveByteCount <= limit
                 && (added.isEmpty || fitsSwitch)
             if selected.isEmpty || fits || request.isDryRun {

@@ -40,6 +40,25 @@ import Testing
         }
     }
 
+    @Test func aSharedShardGainsNoBlocksThatOnlyOneOwnerHas() async throws {
+        try await StandalonePeer.run { host in
+            let alice = StackedDataset(host: host, owner: "alice")
+            let bob = StackedDataset(host: host, owner: "bob")
+            let first = try await alice.add("abcdefgh", storing: "abcdefgh")
+            let other = try await bob.add("abcdz", storing: "abcdz")
+            let second = try await alice.add("bcdfghx", storing: "x")
+            try await bob.add("bcdzy", storing: "y")
+            try await alice.delete(first, other)
+            #expect(try await alice.compact().failure == nil)
+            let own = try "fghx".map { try StackedDataset.file($0).cid }
+            let state = try await host.state()
+            for block in try await host.reader.open(second).locate(own) {
+                let shard = try #require(block.flatMap { state.shard($0.location.shard) })
+                #expect(state.chargedOwners(of: shard) == ["alice"])
+            }
+        }
+    }
+
     @Test func aPinnedFlatBaseKeepsAllItsShards() async throws {
         try await StandalonePeer.run { host in
             let dataset = StackedDataset(host: host)

@@ -16,6 +16,7 @@ import Testing
 struct StackedDataset {
     let host: StandalonePeer
     var shardLimitByteCount = 4001
+    var owner: String?
 
     static func file(_ name: Character) throws -> (cid: CID, bytes: [UInt8]) {
         let bytes = Array(String(repeating: name, count: 1000).utf8)
@@ -32,9 +33,10 @@ struct StackedDataset {
         let root = try Self.cid(.dagPB, directory)
         var options = try host.destination(draft: nil, shardLimitByteCount: shardLimitByteCount)
             .options
+        options.owner = owner
         let state = try await host.state()
         options.base =
-            state.dataset(named: options.name, owner: nil)
+            state.dataset(named: options.name, owner: owner)
             .flatMap { state.version(.latest, of: $0.id) }.flatMap { state.root($0.root) }?.upload
         var plan = CommitMachine.Plan(upload: .random(), options: options)
         plan.intent = AddIntent(isAdmin: true, setsReplicationMin: true, setsReplicationMax: true)
