@@ -41,11 +41,12 @@ extension CompactionMachine {
     mutating func candidates(of seed: Seed, in state: PinsetState) -> [ShardRecord] {
         let shards = Self.shards(of: seed, in: state).filter { !examined.contains($0) }
             .compactMap(state.shard).filter { shard in
-                let users = shard.uses.map(\.upload)
+                let users = state.users(of: [shard])
+                if users.isEmpty { return false }
                 return dense[shard.description.cid] == nil || users.contains(where: state.isInStack)
             }
         let users = Dictionary(
-            uniqueKeysWithValues: Self.users(of: shards).map { ($0, User($0, in: state)) })
+            uniqueKeysWithValues: state.users(of: shards).map { ($0, User($0, in: state)) })
         let offline = Set(state.members.filter { $0.status != .up }.map(\.peer))
         var candidates: [ShardRecord] = []
         for shard in shards {
@@ -76,9 +77,13 @@ extension CompactionMachine {
         case .rest(let shards), .leftovers(let shards): return shards
         }
     }
+}
 
-    static func users(of shards: [ShardRecord]) -> [UploadID] {
-        Set(shards.flatMap { $0.uses.map(\.upload) }).sorted()
+extension PinsetState {
+    /// The uploads, flat layouts and layers that use some shards, ascending. This omits deleted
+    /// ones, whose references are released in slices.
+    func users(of shards: [ShardRecord]) -> [UploadID] {
+        Set(shards.flatMap { $0.uses.map(\.upload) }).filter { layer($0) != nil }.sorted()
     }
 }
 

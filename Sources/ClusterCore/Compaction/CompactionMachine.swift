@@ -99,7 +99,7 @@ package struct CompactionMachine: Sendable {
         while let seed = seeds.popLast() {
             let shards = candidates(of: seed, in: state)
             guard !shards.isEmpty else { continue }
-            let layouts = Self.users(of: shards).compactMap {
+            let layouts = state.users(of: shards).compactMap {
                 Layout(flat: $0, in: state) ?? Layout(layer: $0, in: state)
             }
             let begun = Round(seed: seed, shards: shards, layouts: layouts)
@@ -128,7 +128,7 @@ package struct CompactionMachine: Sendable {
             round.written = shards
             examined.formUnion(shards)
             // Versions that were added or merged during the copying use the shards too.
-            let users = Self.users(of: round.cids.compactMap(state.shard))
+            let users = state.users(of: round.cids.compactMap(state.shard))
             let flat = round.layouts.filter(\.stacks.isEmpty)
             round.layouts = flat + users.compactMap { Layout(layer: $0, in: state) }
             guard let first = round.layouts.first else { return fail(round) }
@@ -203,13 +203,13 @@ package struct CompactionMachine: Sendable {
         // Old and new shards coexist until the switch, and uploads need free space meanwhile.
         let free = state.members.reduce(0) { $0 + min($1.freeByteCount, 1 << 50) }
         let limit = min(roundByteLimit, free / 8)
-        let small = shardsToJoin(in: round)
+        let small = shardsToJoin(of: round, in: state)
         let stackCounts = Dictionary(
             uniqueKeysWithValues: round.layouts.map { ($0.upload, $0.stacks.count) })
         var (selected, replaced, namedCount) = ([ShardRecord](), Set<UploadID>(), 0)
         for (shard, usage) in zip(round.shards, usages) {
             let (cid, size) = (shard.description.cid, shard.description.payloadByteCount)
-            let users = shard.uses.map(\.upload)
+            let users = state.users(of: [shard])
             let layers = users.filter { stackCounts[$0, default: 0] > 0 }
             guard usage.liveByteCount * (request.purgesAll ? 1 : 2) < size || small.contains(cid)
             else {
@@ -237,7 +237,7 @@ package struct CompactionMachine: Sendable {
                 round.remaining.append(cid)
             }
         }
-        let users = Set(Self.users(of: selected))
+        let users = Set(state.users(of: selected))
         round.shards = selected
         round.layouts.removeAll { !users.contains($0.upload) }
         guard let redundancy = selected.first?.redundancy, !request.isDryRun else {
@@ -250,7 +250,7 @@ package struct CompactionMachine: Sendable {
 
     /// Small shards that share all their users with enough others. Joining them replaces only these
     /// few layers, and makes no version depend on the blocks of another.
-    private func shardsToJoin(in round: Round) -> Set<CID> {
+    private func shardsToJoin(of round: Round, in state: PinsetState) -> Set<CID> {
         var limits: [UploadID: Int] = [:]
         for layer in round.layouts where !layer.stacks.isEmpty {
             let largest = ShardPacker.defaultLimitByteCount
@@ -258,7 +258,7 @@ package struct CompactionMachine: Sendable {
         }
         var groups: [[UploadID]: [CID]] = [:]
         for shard in round.shards {
-            let users = shard.uses.map(\.upload).sorted()
+            let users = state.users(of: [shard])
             guard users.allSatisfy({ shard.description.payloadByteCount < limits[$0] ?? 0 })
             else { continue }
             groups[users, default: []].append(shard.description.cid)
