@@ -24,6 +24,17 @@ struct S3ObjectTests {
         }
     }
 
+    @Test func objectsOutliveADiscardedAttributeTable() async throws {
+        try await InProcessAPI.run { api in
+            try await api.signed("PUT /data")
+            try await api.signed("PUT /data/a", "abc", headers: ["x-amz-meta-k": "v"])
+            try await api.edit("/drafts/commit?name=data")
+            try await api.perform(.delete, "/drafts?name=data&draft=.table-s3")
+            let reply = try await api.signed("GET /data/a")
+            #expect(reply.body.lossyText == "abc" && reply.header("x-amz-meta-k") == nil)
+        }
+    }
+
     @Test func theTimeOfAnAddedFileChangesOnlyWithItsContent() async throws {
         try await InProcessAPI.run { api in
             func times() async throws -> [WallTime] {

@@ -168,7 +168,8 @@ package struct DraftParameters: Equatable, Sendable {
         var reader = try ParameterReader(items, accepting: ["name", "owner"] + names)
         name = kind == .list ? try reader.text("name") : try reader.datasetName()
         owner = try reader.text("owner")
-        draft = try reader.draftName()
+        // An internal draft that has lost data blocks its bucket until it is discarded.
+        draft = try reader.draftName(allowingInternal: kind == .discard)
         after = try reader.text("after")
         limit = try reader.number("limit", in: 1...Self.pageLimit) ?? Self.pageLimit
     }
@@ -193,12 +194,12 @@ extension ParameterReader {
         return try PinParameters(parsing: [name], now: .zero).name
     }
 
-    /// The daemon checks the name against the rules of its state. Internal drafts are never named.
-    mutating func draftName() throws(ParameterError) -> String? {
+    /// The daemon checks the name against the rules of its state.
+    mutating func draftName(allowingInternal: Bool = false) throws(ParameterError) -> String? {
         // A write that was meant for a draft must not create a version.
         if isEmpty("draft") { throw .invalid(name: "draft", value: "", expected: "a name") }
         guard let name = try text("draft") else { return nil }
-        guard name.utf8.first != UInt8(ascii: ".") else {
+        guard allowingInternal || name.utf8.first != UInt8(ascii: ".") else {
             throw .invalid(name: "draft", value: name, expected: "a name without a leading dot")
         }
         return name

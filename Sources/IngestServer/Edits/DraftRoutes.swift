@@ -81,7 +81,7 @@ extension CatalogRoutes {
     func draft(named name: String?, of dataset: Dataset) async throws -> Draft {
         let drafts = try await driver.read { state in
             state.drafts(of: dataset.id).filter {
-                !$0.isInternal && (name ?? $0.id.name) == $0.id.name
+                name == nil ? !$0.isInternal : $0.id.name == name
             }
         }
         guard drafts.count <= 1 else {
