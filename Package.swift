@@ -377,7 +377,8 @@ let package = Package(
             dependencies: [
                 "ClusterCore", "EditService", "EtcdClient", "EtcdSupervisor", "Importer",
                 "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset",
-                "ShardPlanner", "S3Protocol", "S3Server", "ShardReading", "Spill", "UploadService", "ingestd",
+                "ShardPlanner", "S3Protocol", "S3Server", "ShardReading", "Spill", "UploadService",
+                "ingestd",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
