@@ -127,7 +127,9 @@ def every_kind_of_damage_is_found_and_made_good(bench):
         done = damage_everything([path for path in victim.shard_paths if path.stat().st_size > MIB], control)
         count = sum(map(len, done.values()))
         found = scrub(clients[cluster.peers.index(victim)], status=VERIFICATION_FAILED)
-        expect(' %d corrupt' % count in found, 'of %s it found: %s', done, found)
+        # The periodic check for missing files can report the deleted one before the scrub gets to it.
+        counts = (count, count - len(done['a deleted file']))
+        expect(any(' %d corrupt' % number in found for number in counts), 'of %s it found: %s', done, found)
 
         def find():
             told = states(victim.api)
