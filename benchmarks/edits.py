@@ -249,7 +249,7 @@ SIZES = {
     put: {"files": 1_000_000, "baseline": 10_000, "runs": 5},
     memory: {"files": 1_000_000},
     versions: {"shards": 20_000, "versions": 1_000, "kib": 8, "runs": 3},
-    writers: {"mib": 256, "writers": 8, "limit-kib": 4096, "replicas": 2},
+    writers: {"mib": 2048, "writers": 8, "limit-kib": 12288, "replicas": 2},
 }
 
 
