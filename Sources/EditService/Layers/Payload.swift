@@ -15,7 +15,7 @@ package struct Block: Sendable {
 package enum Payload: Sendable {
     /// They go into the shard of the edit, or into one that concurrent draft writes share.
     case blocks([Block])
-    /// Whoever opened the upload calls `completeAbsorbed` after a success, and otherwise aborts or
+    /// The owner of the upload calls `completeAbsorbed` after a success, and otherwise aborts or
     /// suspends it.
     case upload(SealedUpload)
 
