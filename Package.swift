@@ -402,6 +402,12 @@ let package = Package(
     swiftLanguageModes: [.v6]
 )
 
+// `Scripts/build` compiles both programs in one invocation, and `--product` accepts only one name.
+// The targets with a path of their own are test helpers and benchmarks.
+if Context.environment["INGEST_PROGRAMS_ONLY"] != nil {
+    package.targets.removeAll { $0.isTest || $0.path != nil }
+}
+
 // `Tests/Fuzzing/run` links instrumented modules. Other builds must not have unsafe flags.
 if Context.environment["INGEST_FUZZING"] != nil {
     package.targets.append(
