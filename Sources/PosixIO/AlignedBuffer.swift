@@ -1,9 +1,7 @@
-import Glibc
-
-/// Memory at an address that is a multiple of 4096, as direct I/O asks for; zeros at first.
+/// Memory at an address that is a multiple of 4096, as direct I/O asks for.
 ///
-/// Its pages come from the system at their first use and go back when it is released. That first
-/// use is costly, so whoever needs buffers again and again keeps them.
+/// The first use of a page is costly, so the data path uses `pooled(byteCount:)`. Such memory
+/// returns to the pool with the last reference, and no user has to give it back.
 ///
 /// `@unchecked Sendable`: raw memory that is handed from one owner to the next. Whoever holds the
 /// buffer sees to it that nobody else writes to it meanwhile.
@@ -12,36 +10,31 @@ package final class AlignedBuffer: @unchecked Sendable {
     package let base: UnsafeMutableRawPointer
     package let byteCount: Int
 
-    private static let hugePageByteCount = 2 << 20
+    private let mapping: Mapping
+    private let pool: MappingPool?
 
+    /// Zeroed memory that goes back to the system when it is released.
+    ///
     /// - Parameter byteCount: At least 1.
-    package init(byteCount: Int) {
-        precondition(byteCount > 0, "an empty buffer has no address")
-        // Linux aligns a mapping to huge pages only if its length is a multiple of their size.
-        let usedByteCount = Self.round(byteCount, upTo: Int(getpagesize()))
-        let mappedByteCount =
-            byteCount > Self.hugePageByteCount
-            ? Self.round(byteCount, upTo: Self.hugePageByteCount) : usedByteCount
-        let memory = mmap(
-            nil, mappedByteCount, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
-        guard let memory, memory != MAP_FAILED else {
-            fatalError("cannot allocate a buffer of \(byteCount) bytes")
-        }
-        if mappedByteCount > usedByteCount {
-            munmap(memory + usedByteCount, mappedByteCount - usedByteCount)
-        }
-        // Fewer, larger pages are cheaper to make, to look up and to pin for direct I/O. Where the
-        // system has none to give, ordinary ones serve as well.
-        if byteCount >= Self.hugePageByteCount { madvise(memory, byteCount, MADV_HUGEPAGE) }
-        base = memory
+    package convenience init(byteCount: Int) {
+        self.init(Mapping(byteCount: byteCount), byteCount: byteCount, pool: nil)
+    }
+
+    /// Memory with undefined content, reused if the pool has some of about this size.
+    ///
+    /// - Parameter byteCount: At least 1.
+    package static func pooled(byteCount: Int, from pool: MappingPool = .shared) -> AlignedBuffer {
+        AlignedBuffer(pool.take(atLeast: byteCount), byteCount: byteCount, pool: pool)
+    }
+
+    private init(_ mapping: Mapping, byteCount: Int, pool: MappingPool?) {
+        base = mapping.base
         self.byteCount = byteCount
+        self.mapping = mapping
+        self.pool = pool
     }
 
-    private static func round(_ count: Int, upTo unit: Int) -> Int {
-        (count + unit - 1) / unit * unit
-    }
-
-    deinit { munmap(base, byteCount) }
+    deinit { pool?.keep(mapping) }
 
     package var bytes: UnsafeMutableRawBufferPointer {
         UnsafeMutableRawBufferPointer(start: base, count: byteCount)

@@ -1,0 +1,100 @@
+import Glibc
+import Synchronization
+
+/// Anonymous memory that is unmapped with the last reference.
+///
+/// `@unchecked Sendable`: it has one `AlignedBuffer` or the pool as its owner.
+final class Mapping: @unchecked Sendable {
+    let base: UnsafeMutableRawPointer
+    let byteCount: Int
+
+    private static let hugePageByteCount = 2 << 20
+
+    init(byteCount: Int) {
+        precondition(byteCount > 0, "an empty buffer has no address")
+        // Linux aligns a mapping to huge pages only if its length is a multiple of their size.
+        let usedByteCount = Self.round(byteCount, upTo: Int(getpagesize()))
+        let mappedByteCount =
+            byteCount > Self.hugePageByteCount
+            ? Self.round(byteCount, upTo: Self.hugePageByteCount) : usedByteCount
+        let memory = mmap(
+            nil, mappedByteCount, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
+        guard let memory, memory != MAP_FAILED else {
+            fatalError("cannot allocate a buffer of \(byteCount) bytes")
+        }
+        if mappedByteCount > usedByteCount {
+            munmap(memory + usedByteCount, mappedByteCount - usedByteCount)
+        }
+        // Huge pages are cheaper to fault in, to look up and to pin for direct I/O. This is a hint.
+        if byteCount >= Self.hugePageByteCount { madvise(memory, byteCount, MADV_HUGEPAGE) }
+        base = memory
+        self.byteCount = byteCount
+    }
+
+    deinit { munmap(base, byteCount) }
+
+    private static func round(_ count: Int, upTo unit: Int) -> Int {
+        (count + unit - 1) / unit * unit
+    }
+}
+
+/// The idle memory behind `AlignedBuffer.pooled`. It does not limit the memory in use.
+package final class MappingPool: Sendable {
+    package static let shared = MappingPool(idleByteLimit: MemoryBudget.current.idleBufferByteCount)
+
+    /// Room for alignment and block headers around a payload whose size is a power of two.
+    private static let marginByteCount = 16 << 10
+    private static let smallestByteCount = 64 << 10
+
+    private struct Idle {
+        /// The most recently used is last.
+        var mappings: [Mapping] = []
+        var byteCount = 0
+    }
+
+    private let idleByteLimit: Int
+    private let idle = Mutex(Idle())
+
+    package init(idleByteLimit: Int) { self.idleByteLimit = idleByteLimit }
+
+    package var idleByteCount: Int { idle.withLock { $0.byteCount } }
+
+    /// The memory that a pooled buffer of this size may occupy.
+    package static func capacity(for byteCount: Int) -> Int {
+        var payload = smallestByteCount
+        while payload + marginByteCount < byteCount { payload *= 2 }
+        return payload + marginByteCount
+    }
+
+    /// Returns all idle memory to the system.
+    package func trim() {
+        _ = idle.withLock { exchange(&$0, with: Idle()) }
+    }
+
+    func take(atLeast byteCount: Int) -> Mapping {
+        let capacity = Self.capacity(for: byteCount)
+        let reused = idle.withLock { idle -> Mapping? in
+            guard let index = idle.mappings.lastIndex(where: { $0.byteCount == capacity }) else {
+                return nil
+            }
+            idle.byteCount -= capacity
+            return idle.mappings.remove(at: index)
+        }
+        return reused ?? Mapping(byteCount: capacity)
+    }
+
+    /// Evicts the least recently used mappings, which are unmapped outside the lock.
+    func keep(_ mapping: Mapping) {
+        _ = idle.withLock { idle in
+            idle.mappings.append(mapping)
+            idle.byteCount += mapping.byteCount
+            var evicted: [Mapping] = []
+            while idle.byteCount > idleByteLimit {
+                let oldest = idle.mappings.removeFirst()
+                idle.byteCount -= oldest.byteCount
+                evicted.append(oldest)
+            }
+            return evicted
+        }
+    }
+}
