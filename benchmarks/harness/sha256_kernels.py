@@ -1,22 +1,15 @@
-#!/usr/bin/env python3
-"""Measures the CPU time of the SHA-256 kernels against libcrypto, alternating them on one thread.
+"""Compiles the SHA-256 kernels and compares their CPU time with libcrypto."""
 
-Compiles the kernels with `clang -O2`, so it needs no release build. Exits with 1 if a target is missed.
-"""
-
-import argparse
 import ctypes
-import os
 import pathlib
 import random
-import sys
 import tempfile
 import time
 
-from results import Series, Table
-from service import GIB, describe_commit, describe_machine, output, positive_integer
+from harness.results import Series, Table
+from harness.service import GIB, output
 
-SOURCES = pathlib.Path(__file__).resolve().parent.parent / "Sources/CSHA256"
+SOURCES = pathlib.Path(__file__).resolve().parents[2] / "Sources/CSHA256"
 # The feature bits of CSHA256.h.
 LIBCRYPTO, SHA_NI, AVX512 = 0, 1, 2
 # Larger than the processor's caches.
@@ -70,19 +63,3 @@ def measure(table: Table, runs: int) -> None:
         ours, theirs = costs[features], costs[LIBCRYPTO]
         ratio = ours.median / theirs.median
         table.add_bounded(label, f"{ratio:.2f} = {ours.text('s/GiB')} / {theirs.text('s/GiB')}", ratio, target)
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--runs", type=positive_integer, default=5, help="runs of each kernel (default: 5)")
-    parser.add_argument("--json", action="store_true", help="print the table as JSON")
-    options = parser.parse_args()
-    table = Table()
-    heading = f"Machine: {describe_machine('.')}. Commit: {describe_commit()}. Load: {os.getloadavg()[0]:.1f}."
-    measure(table, options.runs)
-    print(table.text(heading, options.json))
-    sys.exit(1 if table.is_missed else 0)
-
-
-if __name__ == "__main__":
-    main()

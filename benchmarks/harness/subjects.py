@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable
 from typing import NamedTuple
 
-from rig import Rig, Server, free_port, http, wait_for
+from harness.rig import Rig, Server, free_port, http, wait_for
 
 TEST_HOST = "10.77.0.1"  # this namespace's own address: distributed MinIO rejects 127.0.0.1 in a container
 

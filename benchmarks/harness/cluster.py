@@ -9,9 +9,9 @@ import time
 import urllib.error
 import urllib.request
 
-from service import Daemon, output
+from harness.service import Daemon, output
 
-sys.path.append(str(pathlib.Path(__file__).parent.parent / "Tests/EndToEnd"))
+sys.path.append(str(pathlib.Path(__file__).parents[2] / "Tests/EndToEnd"))
 from ports import free_port
 
 

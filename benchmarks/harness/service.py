@@ -139,4 +139,4 @@ def output(*command, **options):
 def release_program(name):
     """Where `swift build -c release` puts a program of the service."""
     here = os.path.dirname(os.path.abspath(__file__))
-    return os.path.join(here, "..", ".build", "release", name)
+    return os.path.join(here, "..", "..", ".build", "release", name)

@@ -13,10 +13,10 @@ import threading
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-BIN = Path(__file__).resolve().parent.parent / ".build/release"
+BIN = Path(__file__).resolve().parents[2] / ".build/release"
 MIB, GIB = 1 << 20, 1 << 30
 _ports = iter(random.sample(range(24000, 32000), 8000))
 
@@ -198,3 +198,11 @@ def make_tree(directory: Path, files: int, smallest: int, largest: int, seed: in
         path.parent.mkdir(parents=True, exist_ok=True)
         total += path.write_bytes(generator.randbytes(generator.randint(smallest, largest)))
     return total
+
+
+def tiny_files_form(files: int) -> Iterator[bytes]:
+    """A multipart body with boundary "b": files of 100 bytes, 500 to a directory."""
+    part = '--b\r\nContent-Disposition: form-data; name="file"; filename="data%2Fd{0:05}%2Ff{1:07}"\r\n\r\n{1:0100}\r\n'
+    for first in range(0, files, 500):
+        yield "".join(part.format(first // 500, number) for number in range(first, min(first + 500, files))).encode()
+    yield b"--b--\r\n"
