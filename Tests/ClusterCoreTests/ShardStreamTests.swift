@@ -13,7 +13,7 @@ import Testing
 /// Writers, taps, streams and receivers, connected without a network.
 struct ShardStreamTests {
     private let fixture: StoreFixture
-    private let budget = StreamBudget(byteCount: 8 << 20)
+    private let budget = Quota(8 << 20)
     private let upload = UploadID(high: 1, low: 2)
 
     init() throws { fixture = try StoreFixture() }
@@ -53,7 +53,7 @@ struct ShardStreamTests {
 
     @Test(arguments: [ShardStream.Interruption.slow, .idle, .overBudget])
     func anInterruptedStreamReleasesItsProducer(reason: ShardStream.Interruption) async throws {
-        let budget = StreamBudget(byteCount: reason == .overBudget ? 0 : 1 << 20)
+        let budget = Quota(reason == .overBudget ? 0 : 1 << 20)
         let exited = OneShot<Void, Never>()
         let stream = ShardStream(
             queueByteCount: 1 << 20, budget: budget, interval: .milliseconds(5)

@@ -1,5 +1,6 @@
 import AsyncSupport
 import ErasureCoding
+import NIOCore
 import Pinset
 import PosixIO
 import ShardPlanner
@@ -33,10 +34,11 @@ final class FragmentTap: ShardTap {
             try ErasureCodec(dataCount: scheme.dataCount, parityCount: scheme.parityCount))
     }
 
-    func append(_ bytes: UnsafeRawBufferPointer) async throws {
+    func append(_ segment: ByteBuffer) async throws {
         try await forwardRows()
-        byteCount += bytes.count
-        for row in encoder.append(bytes) { rows.append(hashers.start { row.encode() }) }
+        byteCount += segment.readableBytes
+        let filled = segment.withUnsafeReadableBytes { encoder.append($0) }
+        for row in filled { rows.append(hashers.start { row.encode() }) }
     }
 
     /// Fragments cover the whole file, including its list nodes and index.

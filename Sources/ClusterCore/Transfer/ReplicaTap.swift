@@ -9,17 +9,17 @@ final class ReplicaTap: ShardTap {
 
     init(streams: [ShardStream]) { self.streams = streams }
 
-    func append(_ bytes: UnsafeRawBufferPointer) async {
+    func append(_ segment: ByteBuffer) async {
         let start = position
-        position += bytes.count
-        var rest = (start..<position).clamped(to: sections)
-        while !rest.isEmpty, streams.contains(where: \.isOpen) {
-            let count = min(rest.count, ShardStream.pieceByteCount)
-            let run = bytes[(rest.lowerBound - start)...].prefix(count)
-            var piece = ByteBufferAllocator().buffer(capacity: count)
-            piece.writeBytes(UnsafeRawBufferPointer(rebasing: run))
+        position += segment.readableBytes
+        let wanted = (start..<position).clamped(to: sections)
+        var rest = segment
+        rest.moveReaderIndex(forwardBy: wanted.isEmpty ? 0 : wanted.lowerBound - start)
+        rest.moveWriterIndex(to: rest.readerIndex + wanted.count)
+        while rest.readableBytes > 0,
+            let piece = rest.readSlice(length: min(rest.readableBytes, ShardStream.pieceByteCount))
+        {
             for stream in streams { await stream.write(piece) }
-            rest = rest.dropFirst(count)
         }
     }
 

@@ -1,6 +1,7 @@
 import Multiformats
 import NIOCore
 import PeerRuntime
+import PosixIO
 import ShardStorage
 import Synchronization
 
@@ -28,7 +29,7 @@ final class ShardStream: Sendable {
     private static let idleIntervalLimit = 5
 
     private let queue: PieceQueue
-    private let budget: StreamBudget
+    private let budget: Quota
     private let interval: Duration
     private let request: Request
     /// Unstructured, because it spans many calls of the writer. `finish` awaits it; `cancel` ends it.
@@ -36,7 +37,7 @@ final class ShardStream: Sendable {
 
     /// - Parameter interval: The time in which the peer must receive half of `queueByteCount`.
     init(
-        queueByteCount: Int, budget: StreamBudget, interval: Duration = .seconds(3),
+        queueByteCount: Int, budget: Quota, interval: Duration = .seconds(3),
         request: @escaping Request
     ) {
         queue = PieceQueue(capacity: queueByteCount)

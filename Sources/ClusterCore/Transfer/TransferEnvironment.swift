@@ -2,6 +2,7 @@ import Logging
 import Multiformats
 import PeerRuntime
 import Pinset
+import PosixIO
 import ShardStorage
 
 /// The parts of a peer that delivery and intake use. Create one per peer: copies share the registry
@@ -18,7 +19,8 @@ package struct TransferEnvironment: Sendable {
     let reconciler: Reconciler
     let log: Logger
     let attempts = TransferAttempts()
-    let streamBudget = StreamBudget(byteCount: 48 << 20)
+    /// Bytes for the queues of all outgoing streams. A stream that gets no share uses the spool.
+    let streamBudget = Quota(MemoryBudget.current.scaled(48 << 20))
 
     package init(
         identity: PeerIdentity, storageID: StorageID, driver: any ReplicatedState,

@@ -1,16 +1,16 @@
 import PosixIO
 
-/// The write buffers of all open shards. A writer owns one; more let it fill one segment while
-/// others are written.
-package typealias SegmentPool = BufferPool<AlignedBuffer>
-
-extension SegmentPool {
+/// The write buffers of all open shards. A writer always gets one segment. Each spare lets it keep
+/// another that is being written or verified while it fills the next.
+package struct SegmentPool: Sendable {
     /// Large enough that the file system sees few, long writes. The margin lets the largest block, or
     /// two blocks of 1 MiB, stay contiguous after an unaligned start, so that they are hashed in place.
-    static var segmentByteCount: Int { (2 << 20) + 2 * SegmentWriter.alignment }
+    package static let segmentByteCount = (2 << 20) + 2 * SegmentWriter.alignment
+
+    let spares: Quota
 
     /// - Parameter spareCount: Segments beyond the one that each writer owns.
-    package convenience init(spareCount: Int) {
-        self.init(spareCount: spareCount) { AlignedBuffer(byteCount: Self.segmentByteCount) }
-    }
+    package init(spareCount: Int) { spares = Quota(spareCount) }
+
+    func makeSegment() -> AlignedBuffer { .pooled(byteCount: Self.segmentByteCount) }
 }

@@ -1,3 +1,4 @@
+import NIOCore
 import PosixIO
 
 /// Appends bytes to a new file in long, aligned writes that workers perform while the next segment
@@ -15,25 +16,20 @@ final class SegmentWriter {
     /// Writes of one file under way at once.
     private static let inFlightLimit = 3
 
-    private struct Write {
-        let segment: AlignedBuffer
-        let completion: Completion<Void>
-    }
-
     /// `nil` while what is in the file is counted.
     private var file: FileDescriptor?
-    private let pool: SegmentPool
+    let pool: SegmentPool
     private let workers: WorkerPool
-    private var current: AlignedBuffer
-    /// The successor of `current`, if `reserveNextSegment` has chosen it.
-    private var next: AlignedBuffer?
+    /// The open segment. Once it is handed to a worker it is shared and never written to again.
+    private(set) var current: AlignedBuffer
     private var filledByteCount = 0
     /// Length of the file up to the start of `current`.
     private var writtenByteCount = 0
     private var preallocatedByteCount = 0
     /// Length of the file beyond which no disk space is asked for ahead of the writes.
     var preallocationLimit = 0
-    private var inFlight: [Write] = []
+    private var inFlight: [Completion<Void>] = []
+    /// Acquired from the pool; one for each write that may overlap with filling `current`.
     private var spareCount = 0
     /// The file's first bytes, kept so that they can be written again with what is known only at the end.
     private var head: AlignedBuffer?
@@ -46,13 +42,10 @@ final class SegmentWriter {
         self.file = file
         self.pool = pool
         self.workers = workers
-        current = pool.takeOwned()
+        current = pool.makeSegment()
     }
 
-    deinit {
-        pool.returnSpares(spareCount)
-        if inFlight.isEmpty { pool.reuse(current) }
-    }
+    deinit { pool.spares.release(spareCount) }
 
     private var openFile: FileDescriptor {
         guard let file else { preconditionFailure("what was skipped is not gone on with yet") }
@@ -100,24 +93,12 @@ final class SegmentWriter {
         return rest
     }
 
-    /// Takes the next segment early, so that the open one stays unchanged until the next is full too.
-    ///
-    /// - Returns: `false` if the open segment is the only one available.
-    func reserveNextSegment() async throws -> Bool {
-        guard next == nil else { return true }
-        if inFlight.count < Self.inFlightLimit { next = takeSpareUnlessOneIsWritten() }
-        if next == nil, !inFlight.isEmpty { next = try await settleOldest() }
-        return next != nil
-    }
-
     /// Makes all durable that fills whole units of the alignment.
     ///
     /// - Returns: The bytes behind them.
     func flush() async throws -> [UInt8] {
         let rest = try await startNewSegment()
-        while !inFlight.isEmpty { pool.reuse(try await settleOldest()) }
-        pool.returnSpares(spareCount)
-        spareCount = 0
+        try await settleAll()
         let file = openFile
         try await workers.run { try file.synchronizeData() }
         return rest
@@ -178,8 +159,7 @@ final class SegmentWriter {
         }
         try await writeCurrent()
         try await tap?.finish(header: header)
-        for write in inFlight { try await write.completion.value() }
-        releaseFinishedWrites()
+        try await settleAll()
         let file = openFile
         let head = head
         try await workers.run { [isDurable] in
@@ -193,28 +173,21 @@ final class SegmentWriter {
     func abandon() async {
         tap?.cancel()
         // The file is about to be removed; whether its last writes failed does not matter.
-        for write in inFlight { try? await write.completion.value() }
+        for write in inFlight { try? await write.value() }
         inFlight = []
     }
 
     private func turnSegment() async throws {
         try await writeCurrent()
-        if next == nil, inFlight.count <= Self.inFlightLimit {
-            next = takeSpareUnlessOneIsWritten()
+        while inFlight.first?.isDone == true { try await inFlight.removeFirst().value() }
+        if inFlight.count > spareCount {
+            if spareCount < Self.inFlightLimit, pool.spares.acquire() {
+                spareCount += 1
+            } else {
+                try await inFlight.removeFirst().value()
+            }
         }
-        if let segment = next.take() {
-            current = segment
-        } else {
-            current = try await settleOldest()
-        }
-    }
-
-    private func takeSpareUnlessOneIsWritten() -> AlignedBuffer? {
-        guard inFlight.first?.completion.isDone != true, let spare = pool.takeSpare() else {
-            return nil
-        }
-        spareCount += 1
-        return spare
+        current = pool.makeSegment()
     }
 
     /// Hands the open segment to a worker. `current` must be replaced before more is appended.
@@ -235,11 +208,10 @@ final class SegmentWriter {
             let bytes = UnsafeRawBufferPointer(start: segment.base, count: padded)
             try file.writeAll(bytes, at: offset)
         }
-        inFlight.append(Write(segment: segment, completion: completion))
-        let filled = UnsafeRawBufferPointer(start: segment.base, count: filledByteCount)
-        writtenByteCount += filledByteCount
-        filledByteCount = 0
-        try await tap?.append(filled)
+        inFlight.append(completion)
+        let byteCount = exchange(&filledByteCount, with: 0)
+        writtenByteCount += byteCount
+        try await tap?.append(ByteBuffer(sharing: segment, byteCount: byteCount))
     }
 
     /// The run of disk space to ask for before writing up to `end`, unless it is there. A file of
@@ -252,14 +224,9 @@ final class SegmentWriter {
         return start..<preallocatedByteCount
     }
 
-    private func settleOldest() async throws -> AlignedBuffer {
-        try await inFlight[0].completion.value()
-        return inFlight.removeFirst().segment
-    }
-
-    private func releaseFinishedWrites() {
-        for write in inFlight where write.segment !== current { pool.reuse(write.segment) }
-        inFlight = []
+    private func settleAll() async throws {
+        while !inFlight.isEmpty { try await inFlight.removeFirst().value() }
+        pool.spares.release(exchange(&spareCount, with: 0))
     }
 }
 

@@ -5,7 +5,7 @@ import ShardPlanner
 
 /// Verifies an incoming shard and writes the same file that the sender has. One task uses it.
 ///
-/// Each block is copied once, into the writer's segment, and hashed there before the segment is reused.
+/// Each block is copied once, into the writer's segment, and hashed there while later blocks arrive.
 package final class ShardReceiver {
     /// Returns the current reservation, given the number of bytes that the file needs.
     package typealias ReservationLookup = @Sendable (_ neededByteCount: Int) async throws -> Int
@@ -17,19 +17,13 @@ package final class ShardReceiver {
         case finalFrame
     }
 
-    private typealias Batch = BlockBatch<BorrowedSection>
-
     private let framing: ShardFraming
     private let writer: ShardWriter
-    private let hashers: WorkerPool
-    private let laneCount: Int
+    private let verifier: SectionVerifier
     private let reservation: ReservationLookup?
     private var phase: Phase
     private var headerReader = CARReader()
     private var order: ShardOrder
-    private var unverified: Batch
-    /// Whether `unverified` begins in the previous segment.
-    private var spansTwoSegments = false
     /// The received part of a section head or of the final frame.
     private var partial: [UInt8] = []
 
@@ -40,10 +34,8 @@ package final class ShardReceiver {
     ) {
         self.framing = framing
         self.writer = writer
-        self.hashers = hashers
-        self.laneCount = laneCount
         self.reservation = reservation
-        unverified = Batch(laneCount: laneCount)
+        verifier = SectionVerifier(pool: writer.pool, hashers: hashers, laneCount: laneCount)
         switch framing {
         case .archive(let shard, let blockCount):
             phase = .header(shard)
@@ -75,7 +67,7 @@ package final class ShardReceiver {
     /// Makes the file durable in staging.
     package func finish() async throws -> StagedShard {
         let shard = try announcedShard()
-        try await verify()
+        try await verifier.finish()
         let listNodes = try order.finish(as: shard)
         try await reserve(
             listNodes.reduce(0) {
@@ -163,31 +155,13 @@ package final class ShardReceiver {
     private func beginSection(_ head: ShardSectionHead) async throws {
         let kind = try order.take(head.cid)
         try await reserve(ShardFormat.byteCount(of: head.cid, blockByteCount: head.blockByteCount))
-        if unverified.blocks.count >= Batch.maximumBlockCount { try await verify() }
-        if !writer.segmentFits(head) { try await leaveSegment() }
+        try await verifier.prepareForSection(inNewSegment: !writer.segmentFits(head))
         let start = offset
-        let space = try await writer.allocateSection(head, isListNode: kind == .listNode)
-        unverified.append(
-            BorrowedSection(cid: head.cid, block: UnsafeRawBufferPointer(space), offset: start))
+        let (space, segment) = try await writer.allocateSection(head, isListNode: kind == .listNode)
+        verifier.append(
+            BorrowedSection(cid: head.cid, block: UnsafeRawBufferPointer(space), offset: start),
+            in: segment)
         if !space.isEmpty { phase = .block(head, unfilled: space) }
-    }
-
-    /// Verifies the batch, unless it needs the blocks of one more segment to fill the lanes.
-    private func leaveSegment() async throws {
-        if !spansTwoSegments, unverified.preferredByteCount > SegmentPool.segmentByteCount,
-            try await writer.retainSegment()
-        {
-            spansTwoSegments = true
-        } else {
-            try await verify()
-        }
-    }
-
-    private func verify() async throws {
-        let sections = unverified
-        unverified = Batch(laneCount: laneCount)
-        spansTwoSegments = false
-        try await hashers.run { try sections.verify() }
     }
 
     /// Rejects growth beyond the reservation.

@@ -145,16 +145,13 @@ package final class ShardWriter {
         section.byteCount + section.blockByteCount <= segments.room
     }
 
-    /// Keeps the sections of the open segment valid until the next segment is full too.
-    ///
-    /// - Returns: `false` if no second segment is available.
-    func retainSegment() async throws -> Bool { try await segments.reserveNextSegment() }
+    var pool: SegmentPool { segments.pool }
 
     /// Appends a section head and returns contiguous space for its block, which the caller must fill
-    /// before the next call. The space stays valid until a section does not fit into the segment.
+    /// before the next call. The space is valid as long as the segment is referenced.
     func allocateSection(
         _ section: ShardSectionHead, isListNode: Bool
-    ) async throws -> UnsafeMutableRawBufferPointer {
+    ) async throws -> (space: UnsafeMutableRawBufferPointer, segment: AlignedBuffer) {
         if !segmentFits(section) { try await segments.startNewSegment() }
         try index.add(section.cid, offset: segments.byteCount - ShardFormat.payloadOffset)
         head.removeAll(keepingCapacity: true)
@@ -167,7 +164,8 @@ package final class ShardWriter {
             blockCount += 1
             payloadByteCount += section.blockByteCount
         }
-        return UnsafeMutableRawBufferPointer(start: start, count: section.blockByteCount)
+        let space = UnsafeMutableRawBufferPointer(start: start, count: section.blockByteCount)
+        return (space, segments.current)
     }
 
     private func appendListNode(_ node: ListNodeBlock) async throws {

@@ -1,0 +1,72 @@
+import Multiformats
+import PosixIO
+
+/// Verifies received blocks in their segments, on workers, while the next segments fill. One task
+/// uses it.
+///
+/// Each full segment that waits for its verification counts as a spare of the pool. Without a
+/// spare, the caller waits instead.
+final class SectionVerifier {
+    private typealias Batch = BlockBatch<BorrowedSection>
+
+    private let spares: Quota
+    private let hashers: WorkerPool
+    private let laneCount: Int
+    /// Four workers hash faster than one connection delivers.
+    private let inFlightLimit = min(4, MemoryBudget.current.processorCount)
+    private var batch: Batch
+    /// The memory of `batch`.
+    private var segments: [AlignedBuffer] = []
+    /// The spares acquired for `segments`.
+    private var spareCount = 0
+    /// In the order of the file, so that the first corrupt block is the one reported.
+    private var inFlight: [Completion<Void>] = []
+
+    init(pool: SegmentPool, hashers: WorkerPool, laneCount: Int) {
+        spares = pool.spares
+        self.hashers = hashers
+        self.laneCount = laneCount
+        batch = Batch(laneCount: laneCount)
+    }
+
+    deinit { spares.release(spareCount) }
+
+    /// Adds a section, whose block the caller must fill before the next call.
+    func append(_ section: BorrowedSection, in segment: AlignedBuffer) {
+        batch.append(section)
+        if segments.last !== segment { segments.append(segment) }
+    }
+
+    /// Starts the batch if it is complete. Call it before each `append`.
+    ///
+    /// - Throws: The error of an earlier batch.
+    func prepareForSection(inNewSegment: Bool) async throws {
+        if inNewSegment, !batch.isEmpty {
+            guard spares.acquire() else { return try await finish() }
+            spareCount += 1
+            let fillsLanes = batch.preferredByteCount <= spareCount * SegmentPool.segmentByteCount
+            if fillsLanes { try await startBatch() }
+        }
+        if batch.blocks.count >= Batch.maximumBlockCount { try await startBatch() }
+    }
+
+    /// Returns when every section so far has matched its CID.
+    func finish() async throws {
+        if !batch.isEmpty { try await startBatch() }
+        while !inFlight.isEmpty { try await inFlight.removeFirst().value() }
+    }
+
+    private func startBatch() async throws {
+        while let oldest = inFlight.first, oldest.isDone || inFlight.count >= inFlightLimit {
+            try await inFlight.removeFirst().value()
+        }
+        inFlight.append(
+            hashers.start { [batch, segments, spares, spareCount] in
+                defer { spares.release(spareCount) }
+                try withExtendedLifetime(segments) { try batch.verify() }
+            })
+        batch = Batch(laneCount: laneCount)
+        segments = []
+        spareCount = 0
+    }
+}
