@@ -233,6 +233,8 @@ package final class EtcdLog: ClusterLog {
 
     package func use(clusterVersion: Int) { head.use(clusterVersion: clusterVersion) }
 
+    package var isDurable: Bool { true }
+
     package var newestKnownIndex: LogIndex { newestKnown.withLock { $0 } }
 
     /// Seconds without a sign of a peer after which others say that it is gone.

@@ -7,8 +7,8 @@ import Synchronization
 
 /// Owns a peer's copy of the state and applies the log to it, a batch at a time.
 ///
-/// An actor on a queue of its own, so that its blocking transactions stay off the cooperative pool
-/// and a read never sees a state that is not on disk: reads run between batches.
+/// An actor on a queue of its own, so that its blocking transactions stay off the cooperative pool.
+/// Plain reads run on it between batches. Look-ups on the data path use the `PublishedState`.
 package actor PinsetDriver: ReplicatedState {
     /// The largest command any engine takes, in encoded bytes; wider work is split.
     package static let commandByteLimit = 512 << 10
@@ -24,12 +24,13 @@ package actor PinsetDriver: ReplicatedState {
     private let pending: PendingAnswers
     /// Read without entering the actor.
     private let logResponded = Atomic(true)
-    private var state: PinsetState
+    private let published: PublishedState
     private var inboxes: [EffectInbox] = []
     /// Uploads that ended since this process began, by coordinator.
     private var endings: [PeerID: [UploadRecord.Ending: Int]] = [:]
-    /// Set once, when the state in memory may differ from the one on disk or nobody applies any more.
-    private var closed: LogError?
+
+    private var state: PinsetState { published.contents.state }
+    private var closed: LogError? { published.contents.closed }
 
     package nonisolated var unownedExecutor: UnownedSerialExecutor {
         executor.asUnownedSerialExecutor()
@@ -58,7 +59,7 @@ package actor PinsetDriver: ReplicatedState {
     ) {
         self.executor = executor
         self.store = store
-        self.state = state
+        published = PublishedState(state)
         self.log = log
         self.logger = logger
         self.clock = clock
@@ -118,13 +119,18 @@ package actor PinsetDriver: ReplicatedState {
         guard let last = entries.last else { return }
         var outcomes: [(RequestID, Outcome)] = []
         var effects: [Effect] = []
-        for entry in entries {
-            let (outcome, entryEffects) = state.apply(entry)
-            outcomes.append((entry.proposal.requestID, outcome))
-            effects += entryEffects
+        let changes = published.update { contents in
+            contents.isTentative = !log.isDurable
+            for entry in entries {
+                let (outcome, entryEffects) = contents.state.apply(entry)
+                outcomes.append((entry.proposal.requestID, outcome))
+                effects += entryEffects
+            }
+            return contents.state.drainChanges()
         }
         count(effects)
-        try store.save(state.drainChanges(), entries: entries.map(ArchivedEntry.init))
+        try store.save(changes, entries: entries.map(ArchivedEntry.init))
+        published.update { $0.isTentative = false }
         pending.answer(outcomes, applied: last.index)
         for inbox in inboxes { inbox.wake(for: effects) }
     }
@@ -140,7 +146,7 @@ package actor PinsetDriver: ReplicatedState {
     private func adopt(_ snapshot: PinsetState) throws {
         guard snapshot.appliedIndex > state.appliedIndex else { return }
         try store.replace(with: snapshot)
-        state = snapshot
+        _ = published.update { exchange(&$0.state, with: snapshot) }
         logger.notice(
             "installed a state snapshot from another peer",
             metadata: ["index": "\(snapshot.appliedIndex)"])
@@ -150,7 +156,7 @@ package actor PinsetDriver: ReplicatedState {
 
     private func stop(cause: String) {
         guard closed == nil else { return }
-        closed = .closed(cause: cause)
+        published.update { $0.closed = .closed(cause: cause) }
         logger.notice("stopped applying the log", metadata: ["cause": "\(cause)"])
         pending.close(cause)
         log.close()
@@ -269,12 +275,23 @@ extension PinsetDriver {
     ///
     /// - Throws: `LogError.closed` after a failure, since the state in memory may then be ahead of
     ///   the disk; or what `body` throws.
-    package func read<Result: Sendable>(
+    package nonisolated func read<Result: Sendable>(
         _ level: ReadLevel, _ body: @Sendable (PinsetState) throws -> Result
     ) async throws -> Result {
-        if level == .linearizable {
-            try await waitUntilApplied(log.newestIndex())
+        switch level {
+        case .applied, .committed:
+            if let result = try published.read(acceptingTentative: level == .applied, body) {
+                return result
+            }
+        case .plain: break
+        case .linearizable: try await waitUntilApplied(log.newestIndex())
         }
+        return try await readSaved(body)
+    }
+
+    private func readSaved<Result: Sendable>(
+        _ body: @Sendable (PinsetState) throws -> Result
+    ) throws -> Result {
         if let closed { throw closed }
         return try body(state)
     }

@@ -94,6 +94,8 @@ final class SimulatedLog: ClusterLog {
 
     init(engine: SimulatedEngine) { self.engine = engine }
 
+    var isDurable: Bool { true }
+
     func history() -> LogHistory { engine.history }
 
     func propose(_ proposal: Proposal) async throws(LogError) -> LogIndex? {

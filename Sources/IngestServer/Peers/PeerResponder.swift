@@ -189,7 +189,7 @@ package struct PeerResponder: HTTPResponder {
     }
 
     private func checkMembership(of caller: PeerID) async throws {
-        var isMember = try await peer.driver.read { $0.peer(caller) != nil }
+        var isMember = try await peer.driver.read(.committed) { $0.peer(caller) != nil }
         if !isMember {
             // It may have joined a moment ago.
             isMember = try await peer.driver.read(.linearizable) { $0.peer(caller) != nil }

@@ -40,6 +40,9 @@ package protocol ClusterLog: Sendable {
     /// agreement where there are several machines.
     func newestIndex() async throws(LogError) -> LogIndex
 
+    /// Whether entries survive a crash of this peer before it has saved them.
+    var isDurable: Bool { get }
+
     /// The newest index seen so far, without asking anyone: tells how far a plain read is behind.
     var newestKnownIndex: LogIndex { get }
 
@@ -70,6 +73,8 @@ package protocol ClusterLog: Sendable {
 }
 
 extension ClusterLog {
+    package var isDurable: Bool { false }
+
     /// For engines that work alike at every version.
     package func use(clusterVersion: Int) {}
 
@@ -142,7 +147,15 @@ package struct LogHistory: Equatable, Sendable {
 }
 
 /// What a read may cost and what it promises.
+///
+/// Every level includes the commands whose outcomes this peer has returned. `applied` and
+/// `committed` run on the caller's thread, concurrently, and are meant for look-ups by key.
 package enum ReadLevel: Sendable {
+    /// Also the batch that is being saved, which a standalone daemon loses in a crash. Never waits
+    /// for the disk. For facts that no client sees, such as the location of a shard.
+    case applied
+    /// Only commands that survive a crash. Waits for the disk only while a standalone daemon saves.
+    case committed
     /// What this peer has applied and saved. Never waits for another machine; may be behind.
     case plain
     /// Every command that was answered anywhere before the read began.

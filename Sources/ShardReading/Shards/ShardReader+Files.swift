@@ -30,7 +30,7 @@ extension ShardReader {
     }
 
     private func locate(_ file: CID, on holder: PeerID) async throws -> (StoredFile, PeerRecord) {
-        try await environment.driver.read { state in
+        try await environment.driver.read(.applied) { state in
             guard let copy = state.shard(file)?.copy(on: holder), let member = state.peer(holder)
             else {
                 throw BlockReadError.notFound(file)

@@ -48,7 +48,7 @@ package struct ShardReader: Sendable {
     var files: FileRangeReader { FileRangeReader(environment: environment, latencies: latencies) }
 
     func placement(of shards: Set<CID>) async throws -> Placement {
-        try await environment.driver.read { state in
+        try await environment.driver.read(.applied) { state in
             var placement = Placement()
             for record in shards.compactMap({ state.shard($0) }) {
                 let sources = ShardSources(record, in: state, localPeer: environment.peer)
