@@ -7,8 +7,8 @@ struct PromiseTests {
         let names = promises.matches(of: /`([a-z]+(?:_[a-z]+){2,})`/).map { String($0.1) }
         #expect(names.count > 30)
         let folder = Sources.repository.appendingPathComponent("Tests/EndToEnd")
-        let checks = try FileManager.default.contentsOfDirectory(atPath: folder.path)
-            .filter { $0.hasPrefix("checks_") }
+        let checks = try FileManager.default.subpathsOfDirectory(atPath: folder.path)
+            .filter { $0.contains("/checks_") && $0.hasSuffix(".py") }
             .map { try Sources.text(of: "Tests/EndToEnd/\($0)") }.joined()
         for name in names {
             #expect(checks.contains("\ndef \(name)(bench):"), "no check has the name \(name)")

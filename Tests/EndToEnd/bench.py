@@ -11,7 +11,7 @@ class Bench:
 
     def __init__(self, options, directory, is_reduced=False):
         self.options, self.directory = options, pathlib.Path(directory)
-        # Whether the check runs in its reduced form; see tiers.REDUCED.
+        # Whether the check runs in its reduced form; see catalog.mark.
         self.is_reduced = is_reduced
         self.random = random.Random(options.seed)
         # Shown beside the outcome.

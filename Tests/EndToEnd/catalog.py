@@ -1,11 +1,9 @@
-"""Finds the checks: the functions listed in `CHECKS` of each `checks_*.py`."""
+"""Finds the checks: the functions listed in `CHECKS` of each `AREA/checks_*.py`."""
 import dataclasses
 import importlib
 import pathlib
 import re
 from collections.abc import Callable
-
-import tiers
 
 # Each tier includes those before it.
 TIERS = ('default', 'ci', 'full')
@@ -18,6 +16,7 @@ class Check:
     tier: str = 'default'
     exclusive: bool = False
     timeout: float = TIMEOUT_SECONDS['default']
+    has_reduced_form: bool = False
     is_reduced: bool = False
 
     @property
@@ -25,26 +24,33 @@ class Check:
         return self.function.__name__
 
 
-def mark(tier='default', *, exclusive=False, timeout=None):
-    """Sets the tier of a check, whether it must run without other checks, and its timeout in seconds."""
+def mark(tier='default', *, exclusive=False, reduced=False, timeout=None):
+    """Sets the tier of a check and its timeout in seconds. A check without a mark is in the default tier.
+
+    exclusive: The check measures time or uses every core, so nothing may run beside it.
+    reduced: The ci tier also runs this check of the full tier, with `bench.is_reduced` set. In that form it shares
+        the machine with others, uses the test timers, and must not assert an upper bound on time.
+    """
     if tier not in TIERS:
         raise ValueError(f'unknown tier {tier!r}; use one of {TIERS}')
 
     def decorate(function):
-        function.check = Check(function, tier, exclusive, timeout or TIMEOUT_SECONDS[tier])
+        function.check = Check(function, tier, exclusive, timeout or TIMEOUT_SECONDS[tier], has_reduced_form=reduced)
         return function
     return decorate
 
 
 def discover():
-    paths = sorted(pathlib.Path(__file__).parent.glob('checks_*.py'))
-    return [_describe(function) for path in paths for function in importlib.import_module(path.stem).CHECKS]
+    root = pathlib.Path(__file__).parent
+    names = sorted('.'.join(path.relative_to(root).with_suffix('').parts) for path in root.rglob('checks_*.py'))
+    functions = [function for name in names for function in importlib.import_module(name).CHECKS]
+    return [getattr(function, 'check', Check(function)) for function in functions]
 
 
 def select(checks, tier, pattern):
-    """The checks up to `tier` whose name or module name matches `pattern`."""
+    """The checks up to `tier` whose name or module name (`AREA.checks_NAME`) matches `pattern`."""
     if tier == 'ci':
-        checks = [_reduce(check) if check.name in tiers.REDUCED else check for check in checks]
+        checks = [_reduce(check) if check.has_reduced_form else check for check in checks]
     return [
         check for check in checks if TIERS.index(check.tier) <= TIERS.index(tier)
         and any(re.search(pattern, text) for text in (check.name, check.function.__module__))]
@@ -52,11 +58,3 @@ def select(checks, tier, pattern):
 
 def _reduce(check):
     return Check(check.function, 'ci', exclusive=False, timeout=TIMEOUT_SECONDS['ci'], is_reduced=True)
-
-
-def _describe(function):
-    if hasattr(function, 'check'):
-        return function.check
-    name, module = function.__name__, function.__module__
-    tier = tiers.BY_CHECK.get(name) or tiers.BY_MODULE.get(module, 'default')
-    return Check(function, tier, bool({name, module} & tiers.EXCLUSIVE), TIMEOUT_SECONDS[tier])

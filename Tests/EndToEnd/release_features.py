@@ -5,8 +5,8 @@
 import hashlib
 
 from archives import DAG_CBOR, RAW, block_of, text_of_cid
-from checks_reuse import blocks_of, edited, first_version, upload
-from checks_upload_tools import add_cars, car, links
+from datasets.checks_reuse import blocks_of, edited, first_version, upload
+from uploads.checks_upload_tools import add_cars, car, links
 from client import Client
 from cluster import copies
 from daemon import eventually, expect

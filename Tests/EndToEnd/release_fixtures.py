@@ -17,7 +17,7 @@ import types
 
 import release_features
 from bench import Bench
-from checks_resume import Resumable
+from uploads.checks_resume import Resumable
 from client import Client
 from cluster import Cluster, copies, dataset, entries
 from daemon import expect

@@ -42,7 +42,7 @@ def read_options():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add, path = parser.add_argument, lambda text: pathlib.Path(text).absolute()
     add('--tier', choices=catalog.TIERS, help='run this tier and the lower ones')
-    add('--only', default='', metavar='REGEX', help='select checks by function or module name')
+    add('--only', default='', metavar='REGEX', help='select checks by function, module or folder name')
     add('--list', action='store_true', help='list the selected checks with their tiers')
     add('--jobs', type=int, default=len(os.sched_getaffinity(0)) + 1, help='concurrent checks; default: cores + 1')
     add('--timeout', type=float, metavar='SECONDS', help='override the timeout of each check')

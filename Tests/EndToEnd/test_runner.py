@@ -13,7 +13,6 @@ from unittest import mock
 
 import catalog
 import scheduler
-import tiers
 from catalog import Check
 from daemon import CheckSkipped, expect
 from ports import free_port
@@ -90,17 +89,16 @@ class CatalogTests(unittest.TestCase):
         counts = collections.Counter(check.name for check in catalog.discover())
         self.assertEqual([name for name, count in counts.items() if count > 1], [])
 
-    def test_tier_lists_name_existing_checks(self):
-        known = {name for check in catalog.discover() for name in (check.name, check.function.__module__)}
-        self.assertEqual({*tiers.BY_CHECK, *tiers.BY_MODULE, *tiers.EXCLUSIVE} - known, set())
-
     def test_reduced_checks_are_complete_in_the_full_tier(self):
+        reduced = {check.name for check in catalog.discover() if check.has_reduced_form}
+        self.assertTrue(reduced)
+
         def forms(tier):
             checks = catalog.select(catalog.discover(), tier, '')
-            return {check.name: (check.tier, check.is_reduced) for check in checks if check.name in tiers.REDUCED}
+            return {check.name: (check.tier, check.is_reduced) for check in checks if check.name in reduced}
         self.assertEqual(forms('default'), {})
-        self.assertEqual(forms('ci'), dict.fromkeys(tiers.REDUCED, ('ci', True)))
-        self.assertEqual(forms('full'), dict.fromkeys(tiers.REDUCED, ('full', False)))
+        self.assertEqual(forms('ci'), dict.fromkeys(reduced, ('ci', True)))
+        self.assertEqual(forms('full'), dict.fromkeys(reduced, ('full', False)))
 
 
 class GuaranteeTests(unittest.TestCase):
@@ -118,4 +116,4 @@ class GuaranteeTests(unittest.TestCase):
             with self.subTest(heading):
                 names = guarantees()[heading]
                 self.assertTrue(names, 'the guarantee lists no checks')
-                self.assertEqual(names - in_ci, set(), 'add these checks to tiers.REDUCED or to a lower tier')
+                self.assertEqual(names - in_ci, set(), 'mark these checks with reduced=True or a lower tier')

@@ -1,0 +1,1 @@
+"""Checks of datasets and pins: versions, edits, drafts, owners and removal."""

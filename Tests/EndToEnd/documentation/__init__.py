@@ -1,0 +1,1 @@
+"""Checks that the manual and its examples match the programs."""

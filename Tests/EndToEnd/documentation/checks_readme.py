@@ -1,0 +1,118 @@
+"""Runs the examples in the README and the manual. Those with fixed ports run in a network namespace."""
+import pathlib
+import re
+
+from catalog import mark
+from daemon import expect
+from machines import Namespace
+from manual import Shell, examples
+from packages import install
+from s3_clients import DATA_TOOLS
+
+WAIT_FOR = '''
+wait_for() {
+    local deadline=$((SECONDS + 120))
+    until eval "$1" > wait.log 2>&1; do
+        [ $SECONDS -lt $deadline ] || { echo "timed out: $1"; tail ./*.log; return 1; }
+        sleep 1
+    done
+}
+'''
+
+
+def without_peer_identities(output):
+    """Peer IDs are random, and so is the placement among equally full peers."""
+    return re.sub(r'12D3Koo\w+|…\w+|peer\d', 'PEER', output).split()
+
+
+def the_first_command_of_the_readme_reads_back_what_it_added(bench):
+    shell = Shell(bench)
+    shell.write_sample_files()
+    command = examples('README.md')[0].splitlines()[0]
+    output = shell.run(command.replace('/usr/share/doc', 'dataset'))
+    expect(output.endswith(f'identical to {shell.directory.resolve()}/dataset\n'), 'unexpected output: %s', output)
+
+
+@mark('ci')
+def the_readme_tour_prints_the_output_it_shows(bench):
+    shell = Shell(bench)
+    start, finish = examples('README.md', 'Try it')
+    with Namespace().entered():
+        try:
+            shell.run(start)
+            for transcript in examples('README.md', 'Try it', ['console']):
+                output = shell.run('exec 2>&1\n' + '\n'.join(re.findall(r'(?m)^\$ (.*)', transcript)))
+                shown = re.sub(r'(?m)^\$ .*', '', transcript)
+                expect(without_peer_identities(output) == without_peer_identities(shown),
+                       'the README shows:\n%s\nbut the output is:\n%s', transcript, output)
+            rows = re.findall(r'(?m)^ *\d+ +baf.*', output)
+            expect([len(set(re.findall(r'peer\d', row))) for row in rows] == [2, 2, 2],
+                   'expected three shards on two peers each:\n%s', output)
+            shell.run(finish)
+            shell.run(start + 'ingest-cli verify numbers')
+        finally:
+            shell.run('[ ! -d cluster/peer0 ] || Scripts/cluster --stop cluster')
+
+
+def the_upload_and_download_examples_run(bench):
+    with bench.daemon() as daemon:
+        shell = Shell(bench, daemon)
+        shell.write_sample_files()
+        for page, section in (
+                ('guides/uploading', 'ingest-cli'), ('guides/uploading', 'curl'), ('guides/reading', None),
+                ('guides/sharing', 'Receipts'), ('operations/monitoring', 'Find a shard'),
+                ('guides/pins', 'Find a pin'), ('guides/pins', 'Remove and restore')):
+            shell.run(''.join(examples(f'docs/{page}.md', section)))
+        shell.run('diff -r dataset rescued')
+        shell.run('diff -r dataset restored; cmp photos.car export.car; ingest-cli cat archive | cmp - big.tar')
+
+
+@mark('ci')
+def the_python_examples_upload_their_input(bench):
+    python = install('tuspy==1.1.0')  # Depends on requests.
+    with bench.daemon() as daemon:
+        shell = Shell(bench, daemon)
+        shell.write_sample_files()
+        programs = examples('docs/guides/uploading.md', languages=['python'])
+        for program, source in zip(programs, ('dataset', 'big.tar', 'big.tar'), strict=True):
+            root = shell.run(program, interpreter=[python]).strip()
+            shell.run(f'ingest-cli get {root} -o copy; diff -r {source} copy; rm -r copy')
+
+
+@mark('full')
+def the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer(bench):
+    shell = Shell(bench)
+    shell.write_sample_files()
+    *_, check_cluster, add = examples('docs/operations/cluster.md', 'Set up three peers with TLS')
+    list_peers, _, drain, remove, verify = (
+        step.replace('three', 'peer3') for step in examples('docs/operations/recovery.md', 'Replace a dead peer'))
+    steps = [
+        WAIT_FOR, "trap 'kill $(jobs -pr); wait' EXIT",
+        *examples('docs/tutorial.md', 'Start three peers')[:-1],
+        'wait_for "ingest-cli health"', check_cluster, add,
+        *examples('docs/guides/pins.md', 'Change a pin'),
+        *examples('docs/operations/security.md', 'Cluster-wide tokens'),
+        'kill -9 $(cat peer3.pid)', 'wait_for "ingest-cli peers | grep -w down"', list_peers,
+        'ingestd init --data peer4 --join 127.0.0.1:9196 --secret-file peer1/cluster.secret --tls localhost:9494',
+        'start_peer 4', drain, remove, 'wait_for "ingest-cli health"', verify,
+        'ingest-cli shards photos | grep peer4',
+        'ingest-cli get photos -o copy --api https://localhost:9494', 'diff -r dataset copy']
+    with Namespace().entered():
+        shell.run('\n'.join(steps))
+
+
+@mark('full')
+def the_tutorial_leads_from_one_machine_to_a_cluster(bench):
+    python = pathlib.Path(install(*DATA_TOOLS))
+    steps = [
+        f'PATH={python.parent}:$PATH', "trap 'kill $(jobs -pr) || true; wait' EXIT", *examples('docs/tutorial.md')]
+    with Namespace().entered():
+        output = Shell(bench).run('exec 2>&1\n' + '\n'.join(steps))
+    for line in 'version sales@1', '+ february.csv', 'total 100', '3 roots, all complete':
+        expect(line in output.splitlines(), 'the tutorial does not print %r:\n%s', line, output)
+
+
+CHECKS = [
+    the_first_command_of_the_readme_reads_back_what_it_added, the_readme_tour_prints_the_output_it_shows,
+    the_upload_and_download_examples_run, the_python_examples_upload_their_input,
+    the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer, the_tutorial_leads_from_one_machine_to_a_cluster]

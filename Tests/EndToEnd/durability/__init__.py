@@ -1,0 +1,1 @@
+"""Checks of disk faults, corruption, erasure coding, repair and recovery."""

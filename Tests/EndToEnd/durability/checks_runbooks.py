@@ -1,0 +1,201 @@
+"""Follows the runbooks of docs/operations/recovery.md after the loss of disks, peers and states."""
+import itertools
+import re
+import shutil
+
+from catalog import mark
+from durability.checks_damage import flip, forget_state
+from durability.checks_erasure import SETTINGS, expect_form, fragment_path, shards
+from durability.checks_restore import expect_report, run
+from client import VERIFICATION_FAILED, Client
+from cluster import MIB, Cluster, VotingCluster, copies, dataset, entries
+from daemon import eventually, expect
+from forms import add
+from manual import Shell, examples
+
+SHARD_BYTES = 700_000
+
+
+class Runbook:
+    """The command blocks of one section."""
+
+    def __init__(self, shell, section):
+        self._shell, self._steps = shell, examples('docs/operations/recovery.md', section)
+
+    def follow(self, number, peer=None, replacing=None):
+        """Runs a block with `peer` as DIR and as the API, and returns its output. The check starts daemons itself."""
+        script, starts = re.subn(r'(?m)^ingestd --data DIR$', '', self._steps[number])
+        for old, new in {'DIR': peer and peer.directory, '--wait 1h': '--wait 90s', **(replacing or {})}.items():
+            script = script.replace(old, str(new))
+        variables = peer.environment | {'INGEST_API': peer.api.url} if peer else {}
+        # All peers are on this machine.
+        lines = ['rsync() { cp "$@"; }', *(f'export {name}={value}' for name, value in variables.items()), script]
+        output = self._shell.run('\n'.join(lines))
+        if starts:
+            peer.start()
+        return output
+
+
+def collecting(cluster, peers, rescue):
+    """Makes a runbook collect the files of these peers."""
+    return {
+        './rescue': rescue, 'one two three four': ' '.join(peer.directory.name for peer in peers),
+        '$peer:data': f'{cluster.directory}/$peer'}
+
+
+def expect_files(daemon, roots):
+    for root, files in roots.items():
+        for name, content in files.items():
+            daemon.expect_reads(f'{root}/{name}', content)
+
+
+def expect_records(peers, count):
+    eventually(lambda: all(len(list(peer.directory.glob('roots/*.car'))) == count for peer in peers),
+               f'not every peer has {count} root records')
+
+
+def retire(bench, cluster, peer):
+    cluster.peers.remove(peer)
+    client = Client(bench, cluster.peers[0].api)
+    client.run('peers', 'drain', peer.id)
+    client.run('status', '--wait', '90s')
+    client.run('peers', 'rm', peer.id)
+    peer.kill()
+
+
+@mark('ci')
+def any_disks_but_one_rebuild_all_roots_after_every_peer_was_replaced(bench):
+    arguments = ['--grace-period', '2s']
+    with Cluster(bench, arguments=arguments, environment=SETTINGS) as cluster:
+        roots = {}
+        for number, (name, policy) in enumerate({'replicated': copies(2), 'coded': {'erasure': '2+1'}}.items()):
+            first = dataset(name, 600_000, 600_000)
+            second = first | dataset(name + ' changed', 600_000)
+            base = cluster.add(first, number, SHARD_BYTES, name=name, **policy)
+            version = cluster.add(second, number + 1, SHARD_BYTES, name=name, base=base, **policy)
+            shared = {shard['cid'] for shard in shards(cluster, base)} & {s['cid'] for s in shards(cluster, version)}
+            expect(shared, 'the version of %s reuses no shard', name)
+            roots |= {base: first, version: second}
+        for number, original in enumerate(list(cluster.peers)):
+            cluster.peers.append(cluster.make_peer(f'new{number}', *arguments, environment=SETTINGS))
+            cluster.start()
+            if number != 1:
+                original.kill()
+            retire(bench, cluster, original)
+        expect_records(cluster.peers, len(roots))
+        pins = cluster.peers[0].pins()
+    runbook = Runbook(Shell(bench), 'Recover roots from the disks of a cluster')
+    for survivors in itertools.combinations(cluster.peers, 2):
+        rescue = bench.make_daemon()
+        runbook.follow(0, replacing=collecting(cluster, survivors, rescue.directory))
+        report = runbook.follow(1, replacing={'./rescue': rescue.directory})
+        expect('missing' not in report, 'the rebuild is incomplete:\n%s', report)
+        names = {root: pin['name'] for root, pin in rescue.start().pins().items()}
+        expect(names == {root: pin['name'] for root, pin in pins.items()}, 'the pins are %s', names)
+        expect_files(rescue, roots)
+        rescue.stop()
+
+
+@mark('ci')
+def one_backup_restores_a_cluster_that_lost_all_state(bench):
+    shell, backup = Shell(bench), bench.directory / 'backup'
+    files, later_files = dataset('moved', *[600_000] * 3), dataset('later', 600_000)
+    with VotingCluster(bench, arguments=['--grace-period', '2s'], environment=SETTINGS) as cluster:
+        gone, first, second = cluster.peers
+        root = cluster.add(files, shard_size=SHARD_BYTES, name='moved', **copies(1))
+        expect(gone.shard_paths, 'the peer that leaves has no shard')
+        cluster.expect_voters(3)
+        cluster.expect_agreement()
+        run(second, 'backup', backup)
+        # The backup knows neither where these shards go nor the later root.
+        retire(bench, cluster, gone)
+        later = cluster.add(later_files, name='later', **copies(2))
+        expect_records(cluster.peers, 2)
+        for peer in cluster.peers:
+            peer.kill()
+            forget_state(peer)
+            for name in 'etcd', 'snapshots':
+                shutil.rmtree(peer.directory / name, ignore_errors=True)
+        for flags in [], ['--from-state']:
+            status, output = first.command('recover', '--force-new-cluster', *flags)
+            expect(status == 1 and '--from-backup' in output, 'an empty state was not refused: %s', output)
+
+        runbook = Runbook(shell, 'Recover a cluster from one backup')
+        expect_report(runbook.follow(0, first, {'/backups/monday': backup}), 'roots pinned: 1')
+        runbook.follow(1, second, {'one:9096': first.address})
+        unknown = Runbook(shell, 'Recover unknown shards')
+        eventually(lambda: first.states()[gone.id] == 'down', 'the removed peer is still listed as up')
+        for peer in cluster.peers:
+            peer.stop()
+            unknown.follow(0, peer)
+        expect_report(runbook.follow(2, first), '1 roots, all complete')
+
+        rescue = bench.make_daemon()
+        unknown.follow(1, replacing=collecting(cluster, cluster.peers, rescue.directory))
+        unknown.follow(2, first, {'http://127.0.0.1:9994': rescue.start().api.url, 'ROOT': later, 'NAME': 'later'})
+        rescue.stop()
+        expect_files(second, {root: files, later: later_files})
+
+
+@mark('ci')
+def deleted_files_and_a_replaced_disk_are_refilled(bench):
+    backup, files = bench.directory / 'backup', dataset('refilled', MIB)
+    with Cluster(bench, environment=SETTINGS | {'INGESTD_STORAGE_SCRUB_RATE': '0'}) as cluster:
+        observer, peer, _ = cluster.peers
+        client = Client(bench, observer.api)
+        run(peer, 'backup', backup)
+        root = cluster.add(files, erasure='2+1')
+        expect_records(cluster.peers, 1)
+
+        def expect_refilled():
+            eventually(lambda: peer.shard_paths, 'the fragment is not rebuilt')
+            expect_form(cluster, root, fragments=3)
+            expect_records(cluster.peers, 1)
+            # Three cells, the trailer and the list node.
+            expect_report(client.run('verify', root, '--from', peer.id)[0], 'intact (partial check): 5 blocks')
+        expect_refilled()
+        for path in [*peer.shard_paths, *peer.directory.glob('roots/*')]:
+            path.unlink()
+        expect_refilled()
+
+        peer.stop()
+        shutil.rmtree(peer.directory)
+        runbook = Runbook(Shell(bench), 'Replace a disk')
+        runbook.follow(0, peer, {
+            '/backups/monday': f'{backup} --etcd {cluster.etcd.url} --cluster-secret {cluster.secret_file}'})
+        runbook.follow(1, observer)
+        expect_refilled()
+
+        shard, = shards(cluster, root)
+        parity = next(holder for holder in shard['peers'] if holder['fragment'] == 2)
+        flip(fragment_path(cluster, shard, 2), 100_000)
+        output, _ = client.run('verify', root, '--from', parity['id'], status=VERIFICATION_FAILED)
+        expect_report(output, 'damaged ')
+
+
+def a_start_sets_aside_the_shards_that_a_restored_state_does_not_know(bench):
+    daemon, backup, files = bench.make_daemon().start(), bench.directory / 'backup', dataset('newer', 1000)
+    run(daemon, 'backup', backup)
+    root = add(daemon.api, entries(files)).root
+    daemon.stop()
+    old = daemon.directory.rename(bench.directory / 'old')
+    run(daemon, 'restore', backup)
+    shutil.copytree(old / 'shards', daemon.directory / 'shards', dirs_exist_ok=True)
+    client = Client(bench, daemon.start().api)
+    eventually(lambda: 'has set aside 1 shard file' in client.run('health')[1], 'health does not mention the file')
+    daemon.stop()
+    shutil.copytree(daemon.directory / 'unknown', daemon.directory / 'collected/unknown')
+    shutil.copytree(old / 'roots', daemon.directory / 'collected/old/roots')
+    run(daemon, 'rebuild')
+    expect_files(daemon.start(), {root: files})
+    daemon.stop()
+
+    (daemon.directory / 'storage.id').unlink()
+    daemon.spawn()
+    expect(daemon.wait() != 0 and '--replace-storage' in daemon.log_text, 'no remedy is named: %s', daemon.log_text)
+
+
+CHECKS = [
+    any_disks_but_one_rebuild_all_roots_after_every_peer_was_replaced,
+    one_backup_restores_a_cluster_that_lost_all_state, deleted_files_and_a_replaced_disk_are_refilled,
+    a_start_sets_aside_the_shards_that_a_restored_state_does_not_know]

@@ -1,0 +1,1 @@
+"""Checks of interoperation with Kubo, ipfs-cluster and their APIs."""

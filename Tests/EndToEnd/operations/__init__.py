@@ -1,0 +1,1 @@
+"""Checks of the daemon's lifecycle, monitoring, secrets and web UI."""

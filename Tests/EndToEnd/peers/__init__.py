@@ -1,0 +1,1 @@
+"""Checks of clusters: membership, quorum, failover and load."""

@@ -1,0 +1,1 @@
+"""Checks of reads through the gateway, the dataset index and S3."""

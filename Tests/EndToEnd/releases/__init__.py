@@ -1,0 +1,1 @@
+"""Checks of packages, containers and upgrades from earlier releases."""

@@ -1,0 +1,309 @@
+"""Compatibility with earlier releases: their data directories, and their daemons beside this one."""
+import datetime
+import os
+import pathlib
+import re
+import subprocess
+import urllib.parse
+
+import archives
+from catalog import mark
+from durability.checks_damage import forget_state
+from cli.checks_mirror import mirror
+from durability.checks_restore import run
+from client import Client
+from cluster import Cluster, VotingCluster, copies, dataset, entries, expect_in_time
+from cluster_version import NEWEST_VERSION, active_version, expect_newest_version
+from daemon import CheckSkipped, eventually, expect
+from forms import add
+from release_fixtures import call, expect_listings, expect_usable, files_of, populate, require_tokens, unpack
+
+HOLD_BACK = 'INGESTD_CLUSTER_MAX_VERSION'
+# The highest cluster version of each release.
+RELEASES = {'0.1.0': 1, '0.2.0': 2}
+# The format of the root records at each cluster version.
+RECORD_FORMATS = {1: 2, 2: 3, 3: 4}
+
+
+def record_formats(daemons):
+    paths = [path for daemon in daemons for path in daemon.directory.glob('roots/*.car')]
+    try:
+        return {archives.read_cbor(archives.read_carv1(path.read_bytes())[1][-1][2])[0]['version'] for path in paths}
+    except FileNotFoundError:
+        # The daemon deleted a superseded record meanwhile.
+        return record_formats(daemons)
+
+
+def expect_activated(daemons):
+    for daemon in daemons:
+        expect_newest_version(daemon)
+    eventually(lambda: record_formats(daemons) == {RECORD_FORMATS[NEWEST_VERSION]}, 'the root records are not upgraded')
+
+
+def migrated_versions(manifest):
+    """For each (owner, name) that the release listed: the root, time, expiry and undo window of each version."""
+    live, removed = (manifest['listings'][path] for path in ('/allocations', '/allocations?filter=unpinning'))
+    datasets = {}
+    for pin in sorted(live + removed, key=lambda pin: datetime.datetime.fromisoformat(pin['timestamp'])):
+        if pin['type'] == 'meta-pin' and pin['name']:
+            end = None if pin['expire_at'].startswith('0001') else pin['expire_at']
+            deadlines = (None, end) if pin in removed else (end, None)
+            versions = datasets.setdefault((pin['metadata']['token'], pin['name']), [])
+            versions.append((pin['cid'], pin['timestamp'], *deadlines))
+    return datasets
+
+
+def expect_migrated(daemon, manifest):
+    """Every named pin of the release must be a version, numbered from 1 in the order of the adds."""
+    expect_newest_version(daemon)
+    found = {}
+    for entry in daemon.api.get_lines('/catalog') + daemon.api.get_lines('/catalog?removed=true'):
+        path = f'/catalog/{urllib.parse.quote(entry["name"], safe="")}/versions?owner={entry["owner"]}'
+        versions = daemon.api.get_lines(path) + daemon.api.get_lines(path + '&removed=true')
+        versions.sort(key=lambda version: version['version'])
+        expect([version['version'] for version in versions] == [*range(1, len(versions) + 1)], 'numbers: %s', versions)
+        found[entry['owner'], entry['name']] = [
+            (*map(version['pin'].get, ('root', 'created', 'expire_at')), version.get('removed_until'))
+            for version in versions]
+    wanted = migrated_versions(manifest)
+    expect(found == wanted, 'the datasets are %s, expected %s', found, wanted)
+
+
+def expect_upgraded(daemons, manifest):
+    """Waits for the newest cluster version, then adds and updates a root that the release pinned."""
+    expect_activated(daemons)
+    daemon, root = daemons[0], manifest['roots']['named']
+    before = daemon.pins()[root]
+    added = add(daemon.api, entries(files_of('named')), chunker='size-2000')
+    expect(added.root == root, 'adding again returned %s', added)
+    after = call(daemon.api, 'POST', '/pins/' + root, update=True, name='updated').json
+    expect(after['name'] == 'updated', 'the update returned %s', after)
+    for field in ('metadata', 'replication_factor_min'):
+        expect(after[field] == before[field], '%s changed from %s to %s', field, before[field], after[field])
+
+
+def recorded_pins(daemon):
+    """The pins without exact times: a version 1 record is written shortly before the commit that sets them."""
+    return {root: pin | {'timestamp': None, 'expire_at': pin['expire_at'][:16]} for root, pin in daemon.pins().items()}
+
+
+def standalone_fixture(bench, release):
+    daemon = bench.make_daemon()
+    require_tokens(bench, [daemon])
+    return daemon, unpack(f'{release}-standalone', daemon.directory)
+
+
+def a_released_standalone_directory_opens_verifies_and_resumes(bench):
+    for release in RELEASES:
+        daemon, manifest = standalone_fixture(bench, release)
+        expect_migrated(daemon.start(), manifest)
+        expect_usable(bench, [daemon], manifest)
+        daemon.expect_agreement()
+        expect_upgraded([daemon], manifest)
+        daemon.stop()
+        run(daemon, 'state', 'check')
+
+
+def a_released_standalone_directory_is_restored_and_rebuilt(bench):
+    for release in RELEASES:
+        restore_and_rebuild(bench, release)
+
+
+def restore_and_rebuild(bench, release):
+    daemon, manifest = standalone_fixture(bench, release)
+    version, backup = RELEASES[release], bench.directory / f'backup-{release}'
+    daemon.environment[HOLD_BACK] = str(version)
+    run(daemon, 'backup', backup)
+    forget_state(daemon)
+    run(daemon, 'restore', backup)
+    expect_usable(bench, [daemon.start()], manifest)
+    before = recorded_pins(daemon)
+    daemon.stop()
+    forget_state(daemon)
+    run(daemon, 'rebuild')
+    after = recorded_pins(daemon.start())
+    expect(after == before, 'the pins are %s, expected %s', after, before)
+    daemon.stop()
+    expect(record_formats([daemon]) == {RECORD_FORMATS[version]}, 'version %d wrote a new record format', version)
+
+
+def released_cluster_directories_open_verify_and_resume(bench):
+    open_cluster_fixture(bench, '0.1.0')
+
+
+def released_cluster_directories_keep_their_fragments_and_versions(bench):
+    open_cluster_fixture(bench, '0.2.0')
+
+
+def open_cluster_fixture(bench, release):
+    cluster = Cluster(bench)
+    require_tokens(bench, cluster.peers)
+    manifest = unpack(f'{release}-cluster', cluster.directory)
+    with cluster:
+        expect_migrated(cluster.peers[0], manifest)
+        expect_usable(bench, cluster.peers, manifest)
+        cluster.expect_agreement()
+        expect_upgraded(cluster.peers, manifest)
+        cluster.checked_states()
+
+
+def released_daemon():
+    if not (directory := os.environ.get('INGEST_RELEASED_BIN')):
+        raise CheckSkipped('INGEST_RELEASED_BIN does not name a directory with the programs of a release')
+    return str(pathlib.Path(directory) / 'ingestd')
+
+
+def released_version():
+    """The highest cluster version of the released daemon."""
+    release = subprocess.check_output([released_daemon(), '--version'], text=True).split()[-1]
+    expect(release in RELEASES, 'INGEST_RELEASED_BIN has release %s, expected one of %s', release, list(RELEASES))
+    return RELEASES[release]
+
+
+def switch(daemon, program, hold_back=False):
+    """Stops a daemon and selects the program for its next start. `hold_back` keeps the version of the release."""
+    daemon.stop()
+    daemon.program = str(program)
+    daemon.environment.pop(HOLD_BACK, None)
+    if hold_back:
+        daemon.environment[HOLD_BACK] = str(released_version())
+
+
+def expect_release_refuses(daemon):
+    shards = daemon.names('shards')
+    switch(daemon, released_daemon())
+    daemon.spawn()
+    expect(daemon.wait() != 0, 'the release accepted the state of a newer cluster version')
+    expect(daemon.names('shards') == shards, 'the refused start changed the shards')
+
+
+@mark('full')
+def a_held_back_standalone_peer_can_be_downgraded(bench):
+    released = released_daemon()
+    daemon = bench.make_daemon()
+    require_tokens(bench, [daemon])
+    daemon.program = released
+    switch(daemon.start(), bench.options.daemon, hold_back=True)
+    manifest = populate([daemon.start()])
+    switch(daemon, released)
+    daemon.start()
+    for path, saved in manifest['listings'].items():
+        # Compare only the fields that the release has.
+        saved[:] = [{key: new[key] for key in old} for new, old in zip(saved, daemon.api.get_lines(path), strict=True)]
+    expect_usable(bench, [daemon], manifest)
+    daemon.stop()
+    run(daemon, 'state', 'check')
+    run(daemon, 'rebuild')
+    daemon.program = str(bench.options.daemon)
+    expect_upgraded([daemon.start()], manifest)
+    expect_release_refuses(daemon)
+
+
+@mark('full')
+def a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer(bench):
+    released, current, version = released_daemon(), bench.options.daemon, released_version()
+    cluster = VotingCluster(bench)
+    require_tokens(bench, cluster.peers)
+    for peer in cluster.peers:
+        peer.program = released
+    first, second, third = cluster.peers
+
+    def restart(peer, program, hold_back=False):
+        switch(peer, program, hold_back)
+        cluster.start()
+
+    def expect_held_back(stage):
+        for number in range(3):
+            files = dataset(f'{stage} {number}', 5000)
+            root = cluster.add(files, through=number, **copies(2))
+            cluster.expect_reads(root, files)
+        expect(active_version(first) == version, '%s: the cluster version is %d', stage, active_version(first))
+        if version == 1:
+            answer = first.api.request('POST', f'/pins/{root}?update=true&name=early')
+            expect(answer.status >= 400 and b'p2' in answer.body, '%s: an update returned %s', stage, answer)
+        expect_in_time(cluster.digest_disagreement)
+        expect(record_formats(cluster.peers) == {RECORD_FORMATS[version]}, '%s: a new record format was written', stage)
+
+    with cluster:
+        cluster.expect_voters(3)
+        manifest = populate(cluster.peers)
+        restart(first, current)
+        expect_listings(first, manifest)
+        restart(second, current)
+        expect_usable(bench, cluster.peers, manifest)
+        expect_held_back('mixed')
+        restart(third, current, hold_back=True)
+        expect_held_back('held back')
+        restart(second, released)
+        expect_held_back('downgraded')
+        restart(second, current)
+        restart(third, current)
+        expect_upgraded(cluster.peers, manifest)
+        expect_release_refuses(third)
+        third.program = str(current)
+        third.start()
+        cluster.expect_up()
+        cluster.expect_sound()
+        cluster.checked_states()
+
+
+def add_version(client, tree, content):
+    tree.mkdir(exist_ok=True)
+    (tree / 'f').write_text(content)
+    return client.add('--name', 'data', tree)
+
+
+def roots_of(daemon):
+    return [version['root'] for version in daemon.api.get_lines('/datasets?name=data')]
+
+
+def skip_before_release_0_2():
+    if released_version() < 2:
+        raise CheckSkipped('this release has no versions')
+
+
+@mark('full')
+def the_released_client_adds_lists_gets_prunes_and_mirrors(bench):
+    skip_before_release_0_2()
+    with bench.daemon() as daemon, bench.daemon() as copy:
+        client, urls = Client(bench, daemon.api), (daemon.api.url, copy.api.url)
+        client.program = pathlib.Path(released_daemon()).with_name('ingest-cli')
+        first, tagged, old, _ = (add_version(client, bench.directory / 'tree', text) for text in ('a', 'b', 'c', 'a'))
+        call(daemon.api, 'PUT', '/catalog/data/tags/paper', version=2)
+        listing = client.run('versions', 'data')[0]
+        expect(re.findall(f'{first}|{tagged}|{old}', listing) == [first, old, tagged], 'the versions are:\n%s', listing)
+        expect('f' in client.run('ls', 'data')[0].split(), 'the file is not listed')
+        client.run('get', 'data', '-o', bench.directory / 'copy')
+        expect((bench.directory / 'copy/f').read_text() == 'a', 'get returned another version')
+        client.run('receipt', 'get', 'data')
+        for action in ('copied', 'unchanged'):
+            found = mirror(client, *urls)
+            expect(found == dict.fromkeys((first, tagged, old), action), 'expected %s, got %s', action, found)
+        expect(roots_of(copy) == roots_of(daemon), 'the mirror has %s', roots_of(copy))
+        client.run('prune', 'data', '--keep-last', 1)
+        expect(roots_of(daemon) == [first, tagged], 'the versions after pruning are %s', roots_of(daemon))
+
+
+@mark('full')
+def a_mirror_follows_a_rollback_from_and_to_the_release(bench):
+    skip_before_release_0_2()
+    for side in (0, 1):
+        daemons = [bench.make_daemon(), bench.make_daemon()]
+        daemons[side].program = released_daemon()
+        source, destination = (daemon.start() for daemon in daemons)
+        client, urls = Client(bench, source.api), (source.api.url, destination.api.url)
+        for text in 'aba':
+            add_version(client, bench.directory / 'tree', text)
+            mirror(client, *urls, 'data')
+            expect(roots_of(destination) == roots_of(source), 'side %d: the mirror has %s', side, roots_of(destination))
+        found = mirror(client, *urls)
+        expect(set(found.values()) == {'unchanged'}, 'side %d: a second run reports %s', side, found)
+        for daemon in daemons:
+            daemon.stop()
+
+
+CHECKS = [
+    a_released_standalone_directory_opens_verifies_and_resumes, a_released_standalone_directory_is_restored_and_rebuilt,
+    released_cluster_directories_open_verify_and_resume, released_cluster_directories_keep_their_fragments_and_versions,
+    a_held_back_standalone_peer_can_be_downgraded, a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer,
+    the_released_client_adds_lists_gets_prunes_and_mirrors, a_mirror_follows_a_rollback_from_and_to_the_release]

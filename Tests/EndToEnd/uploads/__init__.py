@@ -1,0 +1,1 @@
+"""Checks of uploads over HTTP: formats, resumption, capacity and receipts."""
