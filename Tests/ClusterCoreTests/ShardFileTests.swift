@@ -54,6 +54,8 @@ struct ShardFileTests {
         for range in ranges {
             #expect(Array(try reader.read(range)) == Array(contents[range]), "\(range)")
         }
+        let buffers = try ranges.map(reader.readBuffer)
+        #expect(buffers.map { Array($0.readableBytesView) } == ranges.map { Array(contents[$0]) })
         #expect(throws: IOError.self) { try reader.read(contents.count..<(contents.count + 1)) }
     }
 

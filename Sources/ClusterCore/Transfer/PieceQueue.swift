@@ -39,12 +39,13 @@ final class PieceQueue: AsyncSequence, Sendable {
 
     func makeAsyncIterator() -> AsyncIterator { AsyncIterator(queue: self) }
 
-    /// Does nothing once the queue is closed.
-    func push(_ piece: ByteBuffer, isLast: Bool = false) {
+    /// Wakes the consumer once for all pieces. Does nothing once the queue is closed.
+    func push(_ pieces: [ByteBuffer], isLast: Bool = false) {
+        guard !pieces.isEmpty else { return }
         let consumer = state.withLock { state -> Signal? in
             guard !state.status.isClosed else { return nil }
-            state.pieces.append(piece)
-            state.status.queuedByteCount += piece.readableBytes
+            state.pieces.append(contentsOf: pieces)
+            state.status.queuedByteCount += pieces.reduce(0) { $0 + $1.readableBytes }
             state.status.isFinished = isLast
             return state.consumer.take()
         }

@@ -13,14 +13,10 @@ final class ReplicaTap: ShardTap {
         let start = position
         position += segment.readableBytes
         let wanted = (start..<position).clamped(to: sections)
-        var rest = segment
-        rest.moveReaderIndex(forwardBy: wanted.isEmpty ? 0 : wanted.lowerBound - start)
-        rest.moveWriterIndex(to: rest.readerIndex + wanted.count)
-        while rest.readableBytes > 0,
-            let piece = rest.readSlice(length: min(rest.readableBytes, ShardStream.pieceByteCount))
-        {
-            for stream in streams { await stream.write(piece) }
-        }
+        guard !wanted.isEmpty,
+            let slice = segment.getSlice(at: wanted.lowerBound - start, length: wanted.count)
+        else { return }
+        for stream in streams { await stream.write(slice) }
     }
 
     func endBlocks(at offset: Int) { sections = sections.lowerBound..<offset }

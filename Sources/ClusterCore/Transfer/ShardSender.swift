@@ -17,11 +17,9 @@ struct ShardSender: Sendable {
         minimumIndex: LogIndex
     ) -> ShardStream {
         let transfer = makeTransfer(.stream, allocationVersion, minimumIndex)
-        // One full queue pauses all streams of the shard, so queues are as deep as the budget allows
-        // for one open and two sealing shards.
         return ShardStream(
-            queueByteCount: streamCount <= 8 ? 2 << 20 : 1 << 20,
-            budget: environment.streamBudget
+            queueByteCount: environment.streamLimits.queueByteCount(streamCount: streamCount),
+            budget: environment.streamLimits.budget
         ) { try await transmit(transfer, body: $0, to: target.peer) }
     }
 

@@ -21,9 +21,10 @@ final class ShardStream: Sendable {
         var description: String { rawValue }
     }
 
-    /// Each piece costs several thread switches on both peers, so pieces are large. This is a third
-    /// of a segment, and its ciphertext still fits into a buffer of 1 MiB.
-    static let pieceByteCount = 688 << 10
+    /// The most that is encrypted in one step. A connection keeps its largest ciphertext buffer.
+    static let pieceByteCount = SegmentPool.segmentByteCount / 4
+    /// What a peer must receive per interval, however long its queue is.
+    private static let sufficientByteCount = 1 << 20
     private static let startByteCount = 256 << 10
     /// Intervals without progress before an idle stream ends, well within the connection's timeouts.
     private static let idleIntervalLimit = 5
@@ -35,7 +36,8 @@ final class ShardStream: Sendable {
     /// Unstructured, because it spans many calls of the writer. `finish` awaits it; `cancel` ends it.
     private let task = Mutex<Task<SignedReceipt, any Error>?>(nil)
 
-    /// - Parameter interval: The time in which the peer must receive half of `queueByteCount`.
+    /// - Parameter interval: The time in which the peer must receive half of `queueByteCount`, or
+    ///   1 MiB if that is less.
     init(
         queueByteCount: Int, budget: Quota, interval: Duration = .seconds(3),
         request: @escaping Request
@@ -51,8 +53,17 @@ final class ShardStream: Sendable {
     var isOpen: Bool { !queue.status.isClosed }
 
     /// Waits while the queue is full.
-    func write(_ piece: ByteBuffer) async {
-        queue.push(piece)
+    func write(_ buffer: ByteBuffer) async { await write(contentsOf: [buffer]) }
+
+    /// Queues the buffers without copying them, and waits while the queue is full. Buffers that are
+    /// written together cost one wake-up of the connection.
+    func write(contentsOf buffers: [ByteBuffer]) async {
+        var pieces: [ByteBuffer] = []
+        for var rest in buffers {
+            while let piece = rest.readSlice(length: Self.pieceByteCount) { pieces.append(piece) }
+            if rest.readableBytes > 0 { pieces.append(rest) }
+        }
+        queue.push(pieces)
         // A small shard waits for its CID, which may show that the peer already has it.
         if queue.status.queuedByteCount >= Self.startByteCount { start() }
         do { try await queue.waitForSpace() } catch { cancel() }
@@ -60,7 +71,7 @@ final class ShardStream: Sendable {
 
     /// Sends the final frame and waits for the receipt.
     func finish(as shard: CID) async throws -> SignedReceipt {
-        queue.push(ByteBuffer(bytes: ShardFraming.finalFrame(shard: shard)), isLast: true)
+        queue.push([ByteBuffer(bytes: ShardFraming.finalFrame(shard: shard))], isLast: true)
         let running = start()
         return try await withTaskCancellationHandler {
             try await running.value
@@ -121,7 +132,8 @@ final class ShardStream: Sendable {
             let current = queue.status
             if current.isFinished { return }
             let sent = current.takenByteCount - previous.takenByteCount
-            if sent < queue.capacity / 2, previous.queuedByteCount > queue.capacity / 2 {
+            let half = queue.capacity / 2
+            if sent < min(half, sufficientByteCount), previous.queuedByteCount > half {
                 throw Interruption.slow
             }
             idleCount = sent > 0 ? 0 : idleCount + 1

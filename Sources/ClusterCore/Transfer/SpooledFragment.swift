@@ -31,15 +31,15 @@ struct SpooledFragment: AsyncSequence, Sendable {
         var fragments: [ShardDescription] = []
         let tap = try FragmentTap(scheme, streams: [:], hashers: workers) { fragments = $0 }
         let reader = file.makeReader()
-        let buffer = AlignedBuffer(byteCount: ShardFileReader.pieceByteCount)
-        defer { withExtendedLifetime(buffer) {} }
         var header: [UInt8] = []
-        for start in stride(from: 0, to: file.byteCount, by: buffer.byteCount) {
+        for start in stride(from: 0, to: file.byteCount, by: ShardFileReader.pieceByteCount) {
             try Task.checkCancellation()
-            let range = (start..<file.byteCount).prefix(buffer.byteCount)
-            try await workers.run { buffer.bytes.copyMemory(from: try reader.read(range)) }
-            if start == 0 { header = Array(buffer.bytes.prefix(FragmentLayout.headerByteCount)) }
-            try await tap.append(UnsafeRawBufferPointer(start: buffer.base, count: range.count))
+            let range = (start..<file.byteCount).prefix(ShardFileReader.pieceByteCount)
+            let piece = try await workers.run { try reader.readBuffer(range) }
+            if start == 0 {
+                header = Array(piece.readableBytesView.prefix(FragmentLayout.headerByteCount))
+            }
+            try await tap.append(piece)
         }
         try await tap.finish(header: header)
         let inspection = try await workers.run { try ShardInspection(file, shard) }

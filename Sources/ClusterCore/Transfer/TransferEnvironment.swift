@@ -19,8 +19,7 @@ package struct TransferEnvironment: Sendable {
     let reconciler: Reconciler
     let log: Logger
     let attempts = TransferAttempts()
-    /// Bytes for the queues of all outgoing streams. A stream that gets no share uses the spool.
-    let streamBudget = Quota(MemoryBudget.current.scaled(48 << 20))
+    let streamLimits = StreamLimits(memory: .current)
 
     package init(
         identity: PeerIdentity, storageID: StorageID, driver: any ReplicatedState,

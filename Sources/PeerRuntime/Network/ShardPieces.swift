@@ -33,9 +33,7 @@ package struct ShardPieces: AsyncSequence, Sendable {
             guard !rest.isEmpty else { return nil }
             let piece = rest.prefix(ShardFileReader.pieceByteCount)
             rest = piece.upperBound..<rest.upperBound
-            return try await workers.run { [reader] in
-                ByteBuffer(bytes: try reader.read(piece))
-            }
+            return try await workers.run { [reader] in try reader.readBuffer(piece) }
         }
     }
 }

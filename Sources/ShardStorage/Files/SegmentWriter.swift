@@ -1,5 +1,6 @@
-import NIOCore
 import PosixIO
+
+import struct NIOCore.ByteBuffer
 
 /// Appends bytes to a new file in long, aligned writes that workers perform while the next segment
 /// fills. One task uses it.
@@ -211,7 +212,18 @@ final class SegmentWriter {
         inFlight.append(completion)
         let byteCount = exchange(&filledByteCount, with: 0)
         writtenByteCount += byteCount
-        try await tap?.append(ByteBuffer(sharing: segment, byteCount: byteCount))
+        try await tap?.append(Self.contents(of: segment, byteCount: byteCount))
+    }
+
+    /// A mostly empty segment is copied. Queues count bytes, so a run of frequent checkpoints would
+    /// otherwise retain any number of segments.
+    private static func contents(of segment: AlignedBuffer, byteCount: Int) -> ByteBuffer {
+        guard byteCount < segment.byteCount / 2 else {
+            return ByteBuffer(sharing: segment, byteCount: byteCount)
+        }
+        return withExtendedLifetime(segment) {
+            ByteBuffer(bytes: UnsafeRawBufferPointer(start: segment.base, count: byteCount))
+        }
     }
 
     /// The run of disk space to ask for before writing up to `end`, unless it is there. A file of

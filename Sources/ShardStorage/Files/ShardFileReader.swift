@@ -1,5 +1,7 @@
 import PosixIO
 
+import struct NIOCore.ByteBuffer
+
 /// Reads a shard as it is on disk, for sending it. One task uses it.
 ///
 /// It goes past the page cache, where the file system allows it: pages of the page cache are costly to
@@ -34,5 +36,14 @@ package struct ShardFileReader: Sendable {
         precondition(range.count <= capacity, "more than one piece")
         let start = try shard.readAligned(range, from: file, into: space.bytes)
         return UnsafeRawBufferPointer(start: space.base + start, count: range.count)
+    }
+
+    /// Bytes of the file in a pooled buffer of their own.
+    package func readBuffer(_ range: Range<Int>) throws -> ByteBuffer {
+        let space = AlignedBuffer.pooled(byteCount: range.count + 2 * Self.alignment)
+        let start = try shard.readAligned(range, from: file, into: space.bytes)
+        var buffer = ByteBuffer(sharing: space, byteCount: start + range.count)
+        buffer.moveReaderIndex(forwardBy: start)
+        return buffer
     }
 }
