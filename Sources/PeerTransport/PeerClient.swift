@@ -314,6 +314,8 @@ package final class PeerClient: PeerNetwork {
             settings.connectionPool.retryConnectionEstablishment = false
             settings.http1_1ConnectionDebugInitializer = { channel in
                 ConnectionSilence.notice(on: channel).flatMap {
+                    FlushCoalescer.add(to: channel)
+                }.flatMap {
                     EarlyRefusalHandler.add(to: channel)
                 }.flatMap {
                     ResponseCollector.add(to: channel)
