@@ -1,3 +1,4 @@
+import Dispatch
 import Multiformats
 import NIOCore
 import Pinset
@@ -39,27 +40,65 @@ struct WideBatchTests {
         #expect(isIdentical)
     }
 
-    /// A corrupt block is reported when its batch is complete, which reveals the batch's size.
-    @Test(arguments: [
-        (laneCount: 16, spareCount: 1, batchSize: 16), (laneCount: 16, spareCount: 0, batchSize: 8),
-        (laneCount: 2, spareCount: 1, batchSize: 8),
-    ])
-    func aReceiverVerifiesTwoSegmentsTogetherIfThatFillsTheLanes(
-        laneCount: Int, spareCount: Int, batchSize: Int
+    /// The only hasher is blocked, so `take` returns only if it does not wait for verification.
+    @Test(arguments: [(laneCount: 16, batchSize: 16), (laneCount: 2, batchSize: 8)])
+    func aReceiverContinuesWhileABatchThatFillsTheLanesIsHashed(
+        laneCount: Int, batchSize: Int
     ) async throws {
-        let receiver = try await makeReceiver(laneCount: laneCount, spareCount: spareCount)
+        let hashers = try WorkerPool(name: "hash", threadCount: 1)
+        let (isBlocked, gate) = (Completion<Void>(), DispatchSemaphore(value: 0))
+        hashers.submit {
+            isBlocked.resolve(.success(()))
+            gate.wait()
+        }
+        try await isBlocked.value()
+        let receiver = try await makeReceiver(
+            laneCount: laneCount, pool: SegmentPool(spareCount: 12), hashers: hashers)
         let corrupt = corruptArchive(block: 0)
         let end = batchSize * Self.blockByteCount
         try await receiver.take(ByteBuffer(bytes: corrupt[..<end]))
+        #expect(hashers.waitingCount == 0)
+        let resumed = end + 4 * Self.blockByteCount
+        try await receiver.take(ByteBuffer(bytes: corrupt[end..<resumed]))
+        #expect(hashers.waitingCount == 1)
+        gate.signal()
         await #expect(throws: ShardContentError.self) {
-            try await receiver.take(ByteBuffer(bytes: corrupt[end..<end + Self.blockByteCount]))
+            try await receiver.take(ByteBuffer(bytes: corrupt[resumed...]))
+            _ = try await receiver.finish()
         }
         await receiver.abandon()
     }
 
-    @Test(arguments: [7, 8, 15, 16, 39, 42])
-    func aReceiverNamesACorruptBlockInEitherSegmentOfABatch(number: Int) async throws {
-        let receiver = try await makeReceiver(laneCount: 16, spareCount: 1)
+    @Test func aReceiverWithoutSparesVerifiesEachSegmentBeforeTheNext() async throws {
+        let receiver = try await makeReceiver(laneCount: 16, spareCount: 0)
+        let corrupt = corruptArchive(block: 0)
+        await #expect(throws: ShardContentError.self) {
+            try await receiver.take(ByteBuffer(bytes: corrupt[..<(9 * Self.blockByteCount)]))
+        }
+        await receiver.abandon()
+    }
+
+    @Test(arguments: [5, 12, 20, 43])
+    func anAbandonedReceiverReleasesItsSpares(blockCount: Int) async throws {
+        let pool = SegmentPool(spareCount: 12)
+        let hashers = try WorkerPool(name: "hash", threadCount: 1)
+        func receive() async throws {
+            let receiver = try await makeReceiver(laneCount: 16, pool: pool, hashers: hashers)
+            try await receiver.take(
+                ByteBuffer(bytes: archive[..<(blockCount * Self.blockByteCount)]))
+            await receiver.abandon()
+        }
+        try await receive()
+        try await hashers.run {}
+        #expect(pool.spares.acquire(12))
+        #expect(!pool.spares.acquire())
+    }
+
+    @Test(arguments: [7, 8, 15, 16, 39, 42], [1, 12])
+    func aReceiverNamesACorruptBlockInEitherSegmentOfABatch(
+        number: Int, spareCount: Int
+    ) async throws {
+        let receiver = try await makeReceiver(laneCount: 16, spareCount: spareCount)
         let error = await #expect(throws: ShardContentError.self) {
             try await receiver.take(ByteBuffer(bytes: corruptArchive(block: number)))
             _ = try await receiver.finish()
@@ -99,14 +138,22 @@ struct WideBatchTests {
     }
 
     private func makeReceiver(laneCount: Int, spareCount: Int) async throws -> ShardReceiver {
+        try await makeReceiver(
+            laneCount: laneCount, pool: SegmentPool(spareCount: spareCount),
+            hashers: fixture.workers)
+    }
+
+    private func makeReceiver(
+        laneCount: Int, pool: SegmentPool, hashers: WorkerPool
+    ) async throws -> ShardReceiver {
         let path = fixture.directory + "/received"
         let writer = try await ShardWriter(
             path: path, file: try FileDescriptor(path, for: .create),
-            pool: SegmentPool(spareCount: spareCount), workers: fixture.workers,
+            pool: pool, workers: fixture.workers,
             scratch: MemoryScratch())
         writer.reservedByteCount = shard.fileByteCount
         return ShardReceiver(
             .archive(shard: shard.cid, blockCount: blocks.count), writer: writer,
-            hashers: fixture.workers, laneCount: laneCount)
+            hashers: hashers, laneCount: laneCount)
     }
 }
