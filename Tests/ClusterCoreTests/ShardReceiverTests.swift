@@ -45,6 +45,24 @@ struct ShardReceiverTests {
         #expect(received.depth == depth)
     }
 
+    /// The receiver changes its executor within such a body.
+    @Test func aBodyOfVeryManyBlocksIsConsumedCompletely() async throws {
+        let staged = try await sender.stage(Self.blocks(66_000))
+        let file = try staged.open()
+        var bytes = try file.makeReader().readBuffer(file.payloadRange)
+        let body = AsyncStream<ByteBuffer> { continuation in
+            while let piece = bytes.readSlice(length: 4096) { continuation.yield(piece) }
+            continuation.yield(bytes)
+            continuation.finish()
+        }
+        let writer = try await taker.store.staging.makeWriter(upload: "u", number: 0)
+        writer.reservedByteCount = staged.fileByteCount
+        let receiver = ShardReceiver(
+            .archive(shard: staged.cid, blockCount: 66_000), writer: writer, hashers: taker.workers)
+        try await receiver.take(contentsOf: body, on: globalConcurrentExecutor)
+        #expect(try await receiver.finish().fileByteCount == staged.fileByteCount)
+    }
+
     @Test func aShardThatFitsTheReservationExactlyIsTaken() async throws {
         let staged = try await sender.stage(Self.blocks(3))
         let received = try await take(

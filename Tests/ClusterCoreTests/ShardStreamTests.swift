@@ -26,6 +26,40 @@ struct ShardStreamTests {
         #expect(try load(receivedPath(0)) == load(staged.path))
     }
 
+    /// The receiver starts only after the writer has finished, so every segment is still queued.
+    @Test func queuedSegmentsAreNotOverwritten() async throws {
+        let isWritten = OneShot<Void, Never>()
+        let stream = makeStream(into: 0, queueByteCount: 8 << 20) { await isWritten.value() }
+        let staged = try await write(7, of: 1 << 20, ReplicaTap(streams: [stream]))
+        isWritten.resolve(.success(()))
+        _ = try await stream.finish(as: staged.cid)
+        #expect(try load(receivedPath(0)) == load(staged.path))
+    }
+
+    @Test func aTapRetainsOnlySegmentsThatAreAtLeastHalfFull() async throws {
+        final class Recorder: ShardTap {
+            var segments: [ByteBuffer] = []
+
+            func append(_ segment: ByteBuffer) { segments.append(segment) }
+            func endBlocks(at offset: Int) {}
+            func finish(header: [UInt8]) {}
+            func cancel() {}
+        }
+        let recorder = Recorder()
+        _ = try await write(12, of: 200_000, recorder)
+        // A copy has a capacity that is a power of two, and a shared segment has none to spare.
+        let isShared = recorder.segments.map { $0.capacity == $0.readableBytes }
+        #expect(isShared == [false, true, false])
+    }
+
+    @Test(arguments: [(128, 1, 0.5), (256, 8, 1), (256, 9, 0.5), (1024, 2, 4), (8192, 2, 8)])
+    func queuesFollowTheMemoryBudget(mebibytes: Int, streamCount: Int, segmentCount: Double) {
+        let limits = StreamLimits(memory: MemoryBudget(byteCount: mebibytes << 20))
+        let byteCount = limits.queueByteCount(streamCount: streamCount)
+        #expect(byteCount == Int(segmentCount * Double(SegmentPool.segmentByteCount)))
+        #expect(limits.budget.acquire(3 * streamCount * byteCount))
+    }
+
     @Test func aFinalFrameWithAnotherCIDIsRejected() async throws {
         let stream = makeStream(into: 0)
         _ = try await write(2, of: 8, ReplicaTap(streams: [stream]))
@@ -41,7 +75,7 @@ struct ShardStreamTests {
         bytes += block.bytes + ShardFraming.finalFrame(shard: try ListNode.root(of: [block.cid]))
         for count in 0...bytes.count + 1 {
             let body = PieceQueue(capacity: 1000)
-            body.push(ByteBuffer(bytes: (bytes + [0]).prefix(count)), isLast: true)
+            body.push([ByteBuffer(bytes: (bytes + [0]).prefix(count))], isLast: true)
             do {
                 _ = try await receive(body, into: count)
                 #expect(count == bytes.count)
@@ -142,8 +176,13 @@ struct ShardStreamTests {
         return try await writer.seal(listNodes: list.finish().blocks)
     }
 
-    private func makeStream(into number: Int) -> ShardStream {
-        ShardStream(queueByteCount: 1 << 20, budget: budget, interval: .seconds(600)) { body in
+    private func makeStream(
+        into number: Int, queueByteCount: Int = 1 << 20,
+        after prepare: @escaping @Sendable () async -> Void = {}
+    ) -> ShardStream {
+        ShardStream(queueByteCount: queueByteCount, budget: budget, interval: .seconds(600)) {
+            body in
+            await prepare()
             let staged = try await receive(body, into: number)
             let identity = PeerIdentity()
             let receipt = Receipt(
@@ -160,7 +199,7 @@ struct ShardStreamTests {
     ) async throws -> StagedShard where Body.Element == ByteBuffer {
         let writer = try await fixture.store.staging.makeWriter(upload: "received", number: number)
         let receiver = ShardReceiver(.stream, writer: writer, hashers: fixture.workers) { $0 }
-        for try await piece in body { try await receiver.take(piece) }
+        try await receiver.take(contentsOf: body)
         return try await receiver.finish()
     }
 

@@ -36,8 +36,10 @@ package struct ShardIntake: Sendable {
     }
 
     /// Stores a shard durably and signs a receipt. The file stays claimed until its upload ends.
+    ///
+    /// - Parameter executor: The thread on which `body` arrives, if there is one.
     package func take<Body: AsyncSequence & Sendable>(
-        _ transfer: ShardTransfer, body: Body
+        _ transfer: ShardTransfer, body: Body, on executor: (any TaskExecutor)? = nil
     ) async throws -> SignedReceipt where Body.Element == ByteBuffer {
         try await catchUp(to: transfer.minimumIndex)
         let byteCount = try await environment.driver.read { [id = environment.id] in
@@ -51,7 +53,8 @@ package struct ShardIntake: Sendable {
                 throw ShardIntakeError.busy(transfer.upload, number: transfer.number)
             }
             do {
-                let staged = try await receive(transfer, body, reservedByteCount: byteCount)
+                let staged = try await receive(
+                    transfer, body, on: executor, reservedByteCount: byteCount)
                 return try await store(staged, of: transfer, at: place)
             } catch {
                 storage.received.failed(place)
@@ -61,7 +64,8 @@ package struct ShardIntake: Sendable {
     }
 
     private func receive<Body: AsyncSequence & Sendable>(
-        _ transfer: ShardTransfer, _ body: Body, reservedByteCount: Int
+        _ transfer: ShardTransfer, _ body: Body, on executor: (any TaskExecutor)?,
+        reservedByteCount: Int
     ) async throws -> StagedShard where Body.Element == ByteBuffer {
         try await removeStagedFile(of: transfer)
         let writer = try await staging.makeWriter(
@@ -75,7 +79,7 @@ package struct ShardIntake: Sendable {
             return try await reservation(of: transfer, .linearizable)
         }
         do {
-            for try await piece in body { try await receiver.take(piece) }
+            try await receiver.take(contentsOf: body, on: executor)
             let staged = try await receiver.finish()
             _ = try await reservation(of: transfer, .plain)
             return staged

@@ -91,11 +91,14 @@ package struct PeerResponder: HTTPResponder {
     // MARK: Handlers
 
     private func store(_ transfer: ShardTransfer, _ body: GatedBody) async throws -> SignedReceipt {
+        let executor = EventLoopTaskExecutor(body.channel.eventLoop)
         guard transfer.framing == .stream else {
-            return try await intake.take(transfer, body: body)
+            return try await intake.take(transfer, body: body, on: executor)
         }
         // A stream lasts as long as the client takes to fill the shard. Shutdown does not wait for it.
-        return try await cancelWhenGracefulShutdown { try await intake.take(transfer, body: body) }
+        return try await cancelWhenGracefulShutdown {
+            try await intake.take(transfer, body: body, on: executor)
+        }
     }
 
     private func read(_ request: Request) async throws -> Response {

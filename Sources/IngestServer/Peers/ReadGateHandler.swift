@@ -5,7 +5,8 @@ import NIOHTTPTypes
 /// Postpones the next socket read until the consumer of a `GatedBody` has released all its pieces.
 ///
 /// The pieces are slices of NIOSSL's plaintext buffer. If one is still alive at the next read,
-/// copy-on-write duplicates that whole buffer. The kernel keeps receiving in the meantime.
+/// copy-on-write duplicates that whole buffer. The consumer runs on the event loop, so a read is
+/// delayed only while it waits for a worker. The kernel keeps receiving in the meantime.
 final class ReadGateHandler: ChannelDuplexHandler, RemovableChannelHandler {
     typealias InboundIn = HTTPRequestPart
     typealias OutboundIn = HTTPResponsePart

@@ -17,6 +17,9 @@ package final class ShardReceiver {
         case finalFrame
     }
 
+    /// The index of a file with up to this many blocks is far from spilling to a scratch file.
+    private static let nonblockingBlockCount = 1 << 16
+
     private let framing: ShardFraming
     private let writer: ShardWriter
     private let verifier: SectionVerifier
@@ -44,6 +47,24 @@ package final class ShardReceiver {
             phase = .sectionHead
             order = ShardOrder(blockCount: nil)
         }
+    }
+
+    /// Consumes a whole body.
+    ///
+    /// - Parameter executor: The thread that produces the pieces, such as an event loop. They are
+    ///   copied there as long as that cannot block it, which saves two wake-ups for each.
+    package func take<Body: AsyncSequence>(
+        contentsOf body: Body, on executor: (any TaskExecutor)? = nil
+    ) async throws where Body.Element == ByteBuffer {
+        var pieces = body.makeAsyncIterator()
+        let isComplete = try await withTaskExecutorPreference(executor) {
+            while writer.blockCount < Self.nonblockingBlockCount {
+                guard let piece = try await pieces.next() else { return true }
+                try await take(piece)
+            }
+            return false
+        }
+        while !isComplete, let piece = try await pieces.next() { try await take(piece) }
     }
 
     package func take(_ piece: ByteBuffer) async throws {
