@@ -1,7 +1,9 @@
 """Benchmark samples and the tables made from them."""
 
 import json
+import math
 import statistics
+from collections.abc import Iterable
 
 Row = dict[str, str]
 
@@ -9,8 +11,8 @@ Row = dict[str, str]
 class Series:
     """The samples of one measurement, one per run."""
 
-    def __init__(self) -> None:
-        self.values: list[float] = []
+    def __init__(self, values: Iterable[float] = ()) -> None:
+        self.values = list(values)
 
     def add(self, value: float) -> None:
         self.values.append(value)
@@ -43,6 +45,12 @@ class Table:
         self.add(name, result.text(unit), baseline=f"{baseline_name}: {baseline.text(unit)}", ratio=f"{ratio:.2f}",
                  target="" if minimum is None else self._verdict(f"≥ {minimum:g}", ratio >= minimum))
 
+    def add_cost_ratio(self, name: str, cost: Series, baseline_name: str, baseline: Series,
+                       maximum: float | None = None, unit: str = "s/GiB") -> None:
+        ratio = cost.median / baseline.median if baseline.median else math.inf
+        self.add_bounded(name, cost.text(unit), ratio, maximum)
+        self.rows[-1] |= {"Baseline": f"{baseline_name}: {baseline.text(unit)}", "Ratio": f"{ratio:.2f}"}
+
     def add_bounded(self, name: str, result: str, value: float, maximum: float | None) -> None:
         self.add(name, result, target="" if maximum is None else self._verdict(f"≤ {maximum:g}", value <= maximum))
 
@@ -62,3 +70,9 @@ def markdown(rows: list[Row]) -> str:
     columns = [column for column in rows[0] if any(row[column] for row in rows)]
     lines = [columns, ["---"] * len(columns), *([row[column] for column in columns] for row in rows)]
     return "\n".join(f"| {' | '.join(cells)} |" for cells in lines)
+
+
+def parse_markdown(text: str) -> list[Row]:
+    """The rows of the one table in a text, which `markdown` wrote."""
+    columns, _, *rows = (line[2:-2].split(" | ") for line in text.splitlines() if line.startswith("| "))
+    return [dict(zip(columns, cells, strict=True)) for cells in rows]

@@ -181,13 +181,14 @@ class Rig:
         return os.environ | {"INGEST_API": f"http://127.0.0.1:{port}", "XDG_STATE_HOME": str(self.dir / "state"),
                              "XDG_CACHE_HOME": str(self.dir / "cache")}
 
-    def cli(self, port: int, *arguments: object) -> str:
+    def cli(self, port: int, *arguments: object, discards_output: bool = False) -> str:
         """Runs ingest-cli and returns its output; exits with its message if it fails."""
         done = subprocess.run([self.bin / "ingest-cli", *map(str, arguments)], env=self.environment(port),
-                              capture_output=True, text=True, errors="replace")
+                              stdout=subprocess.DEVNULL if discards_output else subprocess.PIPE,
+                              stderr=subprocess.PIPE, text=True, errors="replace")
         if done.returncode:
             raise SystemExit(f"ingest-cli {arguments[0]}: exit {done.returncode}: {done.stderr[-300:]}")
-        return done.stdout.strip()
+        return "" if discards_output else done.stdout.strip()
 
 
 def make_tree(directory: Path, files: int, smallest: int, largest: int, seed: int = 1) -> int:

@@ -122,7 +122,7 @@ def describe_commit():
     try:
         commit = output("git", "-C", here, "rev-parse", "--short", "HEAD").strip()
         changes = output("git", "-C", here, "status", "--porcelain", "--untracked-files=no")
-    except (OSError, subprocess.CalledProcessError):
+    except (OSError, SystemExit):  # git is missing, or this is not a checkout.
         return "unknown"
     return commit + (" with changes" if changes.strip() else "")
 

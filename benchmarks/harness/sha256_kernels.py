@@ -56,10 +56,8 @@ def measure(table: Table, runs: int) -> None:
     if len(digests) != 1:
         raise SystemExit("the kernels disagree with libcrypto; run Tests/SHA256Kernels/run")
     for name, features, target in (("2 lanes with SHA-NI", SHA_NI, None), ("16 lanes with AVX-512", AVX512, 0.42)):
-        label = f"SHA-256 CPU / libcrypto, {name}"
+        label = f"SHA-256 CPU, {name}"
         if features not in costs:
             table.add(label, "not available on this processor")
             continue
-        ours, theirs = costs[features], costs[LIBCRYPTO]
-        ratio = ours.median / theirs.median
-        table.add_bounded(label, f"{ratio:.2f} = {ours.text('s/GiB')} / {theirs.text('s/GiB')}", ratio, target)
+        table.add_cost_ratio(label, costs[features], "libcrypto", costs[LIBCRYPTO], target)

@@ -1,10 +1,12 @@
-"""The systems that benchmarks/side-by-side compares, each configured for durable writes."""
+"""The systems that the benchmarks compare, each configured for durable writes."""
+import argparse
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from harness.rig import Rig, Server, free_port, http, wait_for
@@ -16,6 +18,7 @@ class Subject(NamedTuple):
     name: str
     servers: list[Server]
     put: Callable[[str, str], list[str]]  # file, key -> curl arguments that read it back
+    credentials: Sequence[str] = ()  # curl arguments
 
 
 def run(*command: object, env: dict[str, str] | None = None) -> str:
@@ -27,6 +30,16 @@ def run(*command: object, env: dict[str, str] | None = None) -> str:
 
 def curl(*arguments: str) -> str:
     return run("curl", "-sS", "--fail-with-body", *arguments)
+
+
+def require_programs(parser: argparse.ArgumentParser, options: argparse.Namespace, ours: Sequence[str],
+                     others: Sequence[str]) -> None:
+    """Adds --peer-bin to PATH, and exits unless `ours` are in --bin and `others` in PATH."""
+    if options.peer_bin:
+        os.environ["PATH"] = f"{options.peer_bin.resolve()}:{os.environ['PATH']}"
+    for program in *(options.bin.resolve() / name for name in ours), "curl", "ip", "unshare", *others:
+        if not shutil.which(program):
+            parser.error(f"{program} was not found; install it, or set --bin or --peer-bin")
 
 
 def enter_network_namespace() -> None:
@@ -50,7 +63,7 @@ def s3(name: str, servers: list[Server], user: str) -> Subject:
     def put(file: str, key: str) -> list[str]:
         curl(*signed, "-T", file, f"{servers[0].url}/bench/{key}")
         return [*signed, f"{servers[0].url}/bench/{key}"]
-    return Subject(name, servers, put)
+    return Subject(name, servers, put, signed)
 
 
 def minio(rig: Rig, count: int, parity: int) -> Subject:

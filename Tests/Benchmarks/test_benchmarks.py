@@ -1,0 +1,97 @@
+"""Tests of what the benchmarks derive from their samples. Run with: python3 -m unittest discover Tests/Benchmarks"""
+import importlib
+import itertools
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import types
+import unittest
+from unittest import mock
+
+REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(REPOSITORY / 'benchmarks'))
+idle, results, stages, usage = (
+    importlib.import_module(f'harness.{name}') for name in ('idle', 'results', 'stages', 'usage'))
+
+
+class CeilingTests(unittest.TestCase):
+    def ceiling(self, *daemons):
+        """Each daemon is {thread name: CPU seconds} for a transfer of 1 GB."""
+        threads = [usage.Thread(number, name, seconds, 0)
+                   for number, daemon in enumerate(daemons) for name, seconds in daemon.items()]
+        servers = [types.SimpleNamespace(process=types.SimpleNamespace(pid=number)) for number in range(len(daemons))]
+        table = results.Table()
+        stages.StageProfile('Upload', servers, 10**9, [usage.Usage(0, 0, dict(enumerate(threads)))]).add_ceiling(table)
+        return table.rows[0]['Result']
+
+    def test_the_busiest_thread_of_a_pool_is_no_limit(self):
+        self.assertEqual(self.ceiling({'hash-0': 0.9, 'hash-1': 0.1, 'NIO-SGLTN-0-#0': 0.2, 'NIO-SGLTN-0-#1': 0.1}),
+                         '5.0 GB/s (daemon: busiest event loop)')
+
+    def test_a_pool_is_limited_by_the_cores_or_by_having_one_thread(self):
+        self.assertEqual(self.ceiling({'hash-0': 8, 'hash-1': 8}), '2.0 GB/s (daemon: all 32 cores)')
+        self.assertEqual(self.ceiling({'hash-0': 2}), '0.5 GB/s (daemon: hash threads)')
+
+    def test_tasks_give_a_range_and_each_peer_has_its_own_cores(self):
+        self.assertEqual(
+            self.ceiling({'DispatchWorker': 0.5}, {'NIO-SGLTN-0-#0': 0.25}, {'NIO-SGLTN-0-#0': 0.2}),
+            '2.0 GB/s (coordinator: Swift tasks) to 4.0 GB/s (busiest other peer: busiest event loop)')
+
+
+@mock.patch.object(idle, 'note', mock.Mock())
+class IdleTests(unittest.TestCase):
+    def wait(self, seconds, shares):
+        with (mock.patch.object(idle, 'busy_share', side_effect=shares) as sample,
+              mock.patch('time.monotonic', side_effect=itertools.count())):
+            idle.wait(seconds)
+        return sample.call_count
+
+    def test_the_first_idle_sample_ends_the_wait(self):
+        self.assertEqual(self.wait(10, [1, 0.5, 0.05, 1]), 3)
+
+    def test_zero_skips_the_check(self):
+        self.assertEqual(self.wait(0, [1]), 0)
+
+    def test_a_busy_machine_is_not_reported_as_a_missed_target(self):
+        with self.assertRaises(SystemExit) as raised:
+            self.wait(3, [1] * 4)
+        self.assertEqual(raised.exception.code, 2)
+
+
+class PublishTests(unittest.TestCase):
+    def setUp(self):
+        self.checkout = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(REPOSITORY / 'benchmarks', self.checkout / 'benchmarks')
+        shutil.copy(REPOSITORY / 'README.md', self.checkout)
+
+    def publish(self, *arguments, status=0):
+        result = subprocess.run([self.checkout / 'benchmarks/publish', '--commit', 'abc1234', *arguments],
+                                capture_output=True, text=True)
+        self.assertEqual(result.returncode, status, result.stderr)
+        return result.stderr
+
+    def pages(self, checkout):
+        return [(checkout / name).read_text() for name in ('benchmarks/README.md', 'README.md')]
+
+    def test_the_committed_summaries_match_the_results(self):
+        self.publish('--summarize')
+        self.assertEqual(self.pages(self.checkout), self.pages(REPOSITORY), 'run benchmarks/publish --summarize')
+
+    def test_a_missed_target_is_published_and_other_sections_stay(self):
+        table = results.Table()
+        table.add_ratio('16 KiB files', results.Series([1]), 'MinIO', results.Series([4]), 1.2)
+        (self.checkout / 'benchmarks/small-reads').write_text(
+            f"#!/bin/sh\nprintf '%s' '{table.text('', as_json=True)}'\nexit 1\n")
+        self.publish('--only', 'small-reads')
+        new, old = self.pages(self.checkout)[0], self.pages(REPOSITORY)[0]
+        self.assertIn('| [Small reads](#small-reads) | 16 KiB files | MinIO | 0.25 | ≥ 1.2: missed | abc1234 |', new)
+        for section in old.split('\n### ')[1:]:
+            if not section.startswith('Small reads\n'):
+                self.assertIn(section, new)
+
+    def test_a_failed_benchmark_changes_nothing(self):
+        (self.checkout / 'benchmarks/small-reads').write_text('#!/bin/sh\nexit 1\n')
+        self.assertIn('unchanged: small-reads', self.publish('--only', 'small-reads', status=1))
+        self.assertEqual(self.pages(self.checkout), self.pages(REPOSITORY))

@@ -1,0 +1,67 @@
+"""The deployments in which benchmarks transfer one large file, and that file."""
+
+import argparse
+import os
+import re
+from pathlib import Path
+from typing import NamedTuple
+
+from harness import subjects
+from harness.rig import MIB, Rig, http, wait_for
+
+MODES = ("single", "cluster", "erasure")
+# Smaller than a chunk or an erasure cell of any compared system.
+STAMP_INTERVAL = 128 << 10
+
+
+class Setup(NamedTuple):
+    node_count: int
+    # The number of nodes that may fail.
+    parity: int
+    query: str
+    cli_options: list[str]
+
+    def start(self, rig: Rig) -> subjects.Subject:
+        servers = rig.cluster(self.node_count) if self.node_count > 1 else [rig.solo()]
+        wait_for(lambda: re.search(rb'"cluster_version": ?[2-9]', http(servers[0].url + "/health/report")[1]),
+                 "cluster version 2")
+        return subjects.ingestd(servers, self.query)
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("mode", choices=MODES)
+    parser.add_argument("--erasure", type=_erasure_scheme, default="4+2",
+                        help="code in erasure mode (default: %(default)s)")
+
+
+def selected(options: argparse.Namespace) -> Setup:
+    data, parity = options.erasure
+    return {
+        "single": Setup(1, 0, "", []),
+        "cluster": Setup(3, 1, "&replication-min=2&replication-max=2", ["--rmin", "2", "--rmax", "2"]),
+        "erasure": Setup(data + parity, parity, f"&erasure={data}%2B{parity}", ["--erasure", f"{data}+{parity}"]),
+    }[options.mode]
+
+
+class InputFile:
+    """A file of random bytes, in the page cache and with no pending writes."""
+
+    def __init__(self, path: Path, mib: int) -> None:
+        self.path, self.byte_count = str(path), mib * MIB
+        with path.open("wb") as file:
+            for _ in range(mib):
+                file.write(os.urandom(MIB))
+
+    def renew(self) -> None:
+        """Changes every block, so that no system has stored or cached it. This is faster than writing a new file."""
+        with open(self.path, "r+b", buffering=0) as file:
+            for offset in range(0, self.byte_count, STAMP_INTERVAL):
+                os.pwrite(file.fileno(), os.urandom(16), offset)
+        os.sync()
+
+
+def _erasure_scheme(text: str) -> tuple[int, int]:
+    match = re.fullmatch(r"(\d+)\+(\d+)", text)
+    if not match or not 1 <= int(match[2]) < int(match[1]):
+        raise argparse.ArgumentTypeError(f"expected K+M with 1 <= M < K, got {text!r}")
+    return int(match[1]), int(match[2])
