@@ -74,7 +74,12 @@ let package = Package(
         .target(
             name: "DatasetEditing",
             dependencies: ["AsyncSupport", "Chunker", "Importer", "Multiformats", "Spill"]),
-        .target(name: "ErasureCoding", dependencies: ["Multiformats", "PosixIO", "ShardPlanner"]),
+        .target(
+            name: "ErasureCoding",
+            dependencies: [
+                "Multiformats", "PosixIO", "ShardPlanner", "ShardStorage",
+                .product(name: "NIOCore", package: "swift-nio"),
+            ]),
         .target(
             name: "ShardStorage",
             dependencies: [
@@ -306,7 +311,10 @@ let package = Package(
             ]),
         .testTarget(
             name: "ErasureCodingTests",
-            dependencies: ["ErasureCoding", "Multiformats", "ShardPlanner"], exclude: ["Vectors"]),
+            dependencies: [
+                "ErasureCoding", "Multiformats", "ShardPlanner",
+                .product(name: "NIOCore", package: "swift-nio"),
+            ], exclude: ["Vectors"]),
         .testTarget(
             name: "FuzzTargetsTests", dependencies: ["FuzzTargets", "SeededRandom", "VectorInputs"]),
         .testTarget(

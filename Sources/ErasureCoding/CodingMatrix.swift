@@ -1,3 +1,7 @@
+import NIOCore
+import PosixIO
+import ShardStorage
+
 /// Computes some fragments of a shard from others, byte by byte over GF(256).
 package struct CodingMatrix: Sendable {
     private let library: ISALibrary
@@ -33,5 +37,13 @@ package struct CodingMatrix: Sendable {
         let outputs = targets.map { $0.baseAddress }
         library.encode(
             Int32(count), Int32(sourceCount), Int32(targetCount), tables, inputs, outputs)
+    }
+
+    /// Computes the targets in pooled memory. The sources must not be empty.
+    func cells(from sources: [UnsafeRawBufferPointer]) -> [ByteBuffer] {
+        let targets = (0..<targetCount).map { _ in AlignedBuffer.pooled(byteCount: sources[0].count)
+        }
+        apply(to: sources, into: targets.map(\.bytes))
+        return targets.map { ByteBuffer(sharing: $0, byteCount: $0.byteCount) }
     }
 }

@@ -8,7 +8,6 @@ import ShardPlanner
 package struct FragmentDecoder: Sendable {
     private let layout: FragmentLayout
     private let sources: [Int]
-    private let codec: ErasureCodec
     /// The matrix that computes each fragment.
     private let matrices: [CodingMatrix]
 
@@ -20,18 +19,15 @@ package struct FragmentDecoder: Sendable {
         }
         self.layout = layout
         self.sources = sources
-        self.codec = codec
         self.matrices = matrices
     }
 
     /// - Throws: `ErasureError.corruptFragment` for the first damaged source.
     package func rebuild(fragment: Int, row: Int, sections: [[UInt8]]) throws -> FragmentBlock {
         try Self.withPointers(to: sections[...]) { sections in
-            let cells = try verifiedCells(in: sections, row: row)
-            let buffer = SectionBuffer(
-                cellByteCount: cells[0].count, fragment: fragment, row: row, codec: codec)
-            matrices[fragment].apply(to: cells, into: [buffer.cell])
-            return FragmentBlock.seal([buffer])[0]
+            let cell = matrices[fragment].cells(from: try verifiedCells(in: sections, row: row))[0]
+            return FragmentBlock.seal([.init(cell: cell, fragment: fragment, row: row, of: layout)]
+            )[0]
         }
     }
 
@@ -75,7 +71,7 @@ package struct FragmentDecoder: Sendable {
                 number: sources[index], reason: "row \(row) does not match its checksum")
         }
         for (number, section) in zip(sources, sections) {
-            let prefix = SectionBuffer.prefix(fragment: number, row: row, codec: codec)
+            let prefix = layout.cellPrefix(fragment: number, row: row)
             guard section.suffix(blockByteCount).starts(with: prefix) else {
                 throw .corruptFragment(
                     number: number, reason: "row \(row) contains a cell of another position")

@@ -1,52 +1,67 @@
+import NIOCore
 import ShardPlanner
 
-/// Cuts a shard file into rows while it is being written. It buffers at most one row.
+/// Cuts a shard file into batches of rows while it is being written. It copies nothing.
 package struct FragmentEncoder: Sendable {
+    /// Fills the widest SHA-256 kernel. The batch is also the unit of hand-offs between threads and
+    /// of writes to peers, so it is no smaller on other processors.
+    private static let cellsPerBatch = 16
+
     private let codec: ErasureCodec
-    private var openRow: FragmentRow?
+    private let rowsPerBatch: Int
+    /// The bytes of the open batch.
+    private var runs: [ByteBuffer] = []
+    private var firstRow = 0
     private var byteCount = 0
 
-    package init(_ codec: ErasureCodec) { self.codec = codec }
+    package init(_ codec: ErasureCodec) {
+        self.codec = codec
+        rowsPerBatch = (Self.cellsPerBatch + codec.fragmentCount - 1) / codec.fragmentCount
+    }
 
-    /// Copies the next bytes of the shard file and returns the rows that they complete.
+    /// The layout of the bytes so far.
+    package var layout: FragmentLayout {
+        FragmentLayout(
+            dataCount: codec.dataCount, parityCount: codec.parityCount, shardByteCount: byteCount)
+    }
+
+    /// Retains the next bytes of the shard file and returns the batches that they complete.
     ///
     /// The input starts at offset 0. The values of its first `FragmentLayout.headerByteCount` bytes
     /// are ignored.
-    package mutating func append(_ bytes: UnsafeRawBufferPointer) -> [FragmentRow] {
-        let width = FragmentLayout.cellByteCount
-        let rowByteCount = codec.dataCount * width
-        var complete: [FragmentRow] = []
-        var done = 0
-        while done < bytes.count {
-            let (number, offset) = byteCount.quotientAndRemainder(dividingBy: rowByteCount)
-            let count = min(rowByteCount - offset, bytes.count - done)
-            let row = openRow ?? FragmentRow(number: number, cellByteCount: width, codec: codec)
-            row.fill(with: UnsafeRawBufferPointer(rebasing: bytes[done..<done + count]), at: offset)
-            if byteCount < FragmentLayout.headerByteCount {
-                row.clear(0..<FragmentLayout.headerByteCount)
-            }
-            done += count
-            byteCount += count
-            openRow = offset + count < rowByteCount ? row : nil
-            if openRow == nil { complete.append(row) }
+    package mutating func append(_ bytes: ByteBuffer) -> [RowBatch] {
+        let batchByteCount = rowsPerBatch * codec.dataCount * FragmentLayout.cellByteCount
+        var complete: [RowBatch] = []
+        var rest = bytes
+        while let run = rest.readSlice(length: batchByteCount - byteCount % batchByteCount) {
+            add(run)
+            complete.append(takeBatch())
         }
+        if rest.readableBytes > 0 { add(rest) }
         return complete
     }
 
-    /// Returns the last row, if it is partial, and the trailer of each fragment.
+    /// Returns the last batch, if it is partial, and the trailer of each fragment.
     ///
     /// - Parameter header: The first `FragmentLayout.headerByteCount` bytes of the sealed file.
     package mutating func finish(
         header: [UInt8]
-    ) throws(ErasureError) -> (row: FragmentRow?, trailers: [FragmentBlock]) {
-        let layout = FragmentLayout(
-            dataCount: codec.dataCount, parityCount: codec.parityCount, shardByteCount: byteCount)
+    ) throws(ErasureError) -> (batch: RowBatch?, trailers: [FragmentBlock]) {
         let trailer = try FragmentTrailer(layout: layout, number: 0, header: header)
-        let last = layout.rowCount - 1
-        let row = openRow?.narrowed(
-            to: layout.shardRange(row: last).count, cellByteCount: layout.cellRange(row: last).count
-        )
-        openRow = nil
-        return (row, (0..<layout.fragmentCount).map { trailer.block(forFragment: $0) })
+        let trailers = (0..<codec.fragmentCount).map { trailer.block(forFragment: $0) }
+        return (runs.isEmpty ? nil : takeBatch(), trailers)
+    }
+
+    private mutating func add(_ run: ByteBuffer) {
+        runs.append(run)
+        byteCount += run.readableBytes
+    }
+
+    private mutating func takeBatch() -> RowBatch {
+        defer {
+            runs = []
+            firstRow += rowsPerBatch
+        }
+        return RowBatch(codec: codec, layout: layout, firstRow: firstRow, runs: runs)
     }
 }

@@ -1,4 +1,5 @@
 import Multiformats
+import NIOCore
 import ShardPlanner
 
 /// The last block of a fragment: everything needed to decode the shard without the cluster state.
@@ -58,9 +59,7 @@ package struct FragmentTrailer: Equatable, Sendable {
         withUnsafeBytes(of: UInt32(FragmentLayout.cellByteCount).littleEndian) { bytes += $0 }
         withUnsafeBytes(of: UInt64(layout.shardByteCount).littleEndian) { bytes += $0 }
         bytes += header
-        let buffer = SectionBuffer(blockByteCount: bytes.count)
-        buffer.block.copyBytes(from: bytes)
-        return FragmentBlock.seal([buffer])[0]
+        return FragmentBlock.seal([.init(body: ByteBuffer(bytes: bytes))])[0]
     }
 
     private static func littleEndian(_ bytes: ArraySlice<UInt8>) -> UInt64 {

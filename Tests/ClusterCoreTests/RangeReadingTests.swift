@@ -1,3 +1,4 @@
+import ErasureCoding
 import Multiformats
 import NIOCore
 import Pinset
@@ -38,6 +39,41 @@ struct RangeReadingTests {
         let tooFew = ShardRoute.fragments(layout, [0: files[0]])
         #expect(tooFew.parts(of: 200..<300)?.count == 1)
         #expect(tooFew.parts(of: 300_000..<300_100) == nil)
+    }
+
+    @Test func oneAssemblerJoinsAndDecodesRangesFromAnyFragments() throws {
+        var shard = ByteBuffer(bytes: 0...250)
+        while shard.readableBytes < 2 << 20 { shard.writeImmutableBuffer(shard) }
+        var encoder = FragmentEncoder(try ErasureCodec(dataCount: 2, parityCount: 6))
+        let encoded = encoder.append(try #require(shard.getSlice(at: 0, length: 2 << 20)))
+            .map { $0.encode() }
+        let stored = (0..<files.count).map { number in
+            var file = ByteBuffer(repeating: 0, count: FragmentLayout.headerByteCount)
+            for block in encoded.flatMap({ $0[number] }) {
+                file.writeImmutableBuffer(block.head)
+                file.writeImmutableBuffer(block.body)
+            }
+            return file
+        }
+        let ranges: [Range<Int>] = [
+            200..<900_000, 5000..<6000, 262_143..<262_145, 300_000..<300_100,
+            2_000_000..<3_000_000, 3_000_000..<3_000_100,
+        ]
+        let expected = ranges.map {
+            ByteBuffer(shard.readableBytesView[$0.clamped(to: 0..<2 << 20)])
+        }
+        let assembler = RangeAssembler()
+        for numbers in [[0, 1], [0, 2], [0, 3], [1, 2], [4, 5], [0, 2]] {
+            let route = ShardRoute.fragments(
+                encoder.layout, Dictionary(uniqueKeysWithValues: numbers.map { ($0, files[$0]) }))
+            let inputs = try ranges.map { range in
+                let parts = try #require(route.parts(of: range)).map {
+                    ByteBuffer(stored[$0.file.copy.generation].readableBytesView[$0.range])
+                }
+                return RangeAssembler.Input(range: range, route: route, parts: parts)
+            }
+            #expect(try assembler.assemble(inputs) == expected)
+        }
     }
 
     @Test(arguments: 0..<5, 0..<5)

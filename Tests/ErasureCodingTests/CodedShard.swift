@@ -1,5 +1,6 @@
 import ErasureCoding
 import Multiformats
+import NIOCore
 import ShardPlanner
 
 /// A shard file with one block, and its fragment files from the production encoder.
@@ -15,15 +16,15 @@ struct CodedShard {
         let cid = try BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, block)
         let shard = try Self.file(of: [(cid, block)])
         var encoder = FragmentEncoder(try ErasureCodec(dataCount: k, parityCount: m))
-        var rows: [FragmentRow] = []
+        var batches: [RowBatch] = []
         for start in stride(from: 0, to: shard.count, by: pieceByteCount) {
-            rows += shard[start...].prefix(pieceByteCount).withUnsafeBytes { encoder.append($0) }
+            batches += encoder.append(ByteBuffer(bytes: shard[start...].prefix(pieceByteCount)))
         }
         let end = try encoder.finish(header: Array(shard.prefix(FragmentLayout.headerByteCount)))
-        if let row = end.row { rows.append(row) }
-        let blocks = rows.map { $0.encode() } + [end.trailers]
+        if let batch = end.batch { batches.append(batch) }
+        let blocks = batches.map { $0.encode() } + [end.trailers.map { [$0] }]
         self.shard = shard
-        fragments = try (0..<k + m).map { number in try Self.file(blocks.map { $0[number] }) }
+        fragments = try (0..<k + m).map { number in try Self.file(blocks.flatMap { $0[number] }) }
         layout = FragmentLayout(dataCount: k, parityCount: m, shardByteCount: shard.count)
     }
 
@@ -32,7 +33,12 @@ struct CodedShard {
     }
 
     static func file(_ blocks: [FragmentBlock]) throws -> [UInt8] {
-        try file(of: blocks.map { ($0.cid, Array($0.bytes)) })
+        try file(
+            of: blocks.map { block in
+                let afterLength = Array(buffer: block.head).drop { $0 >= 0x80 }.dropFirst()
+                let prefix = afterLength.dropFirst(FragmentLayout.cidByteCount)
+                return (block.cid, Array(prefix) + Array(buffer: block.body))
+            })
     }
 
     private static func file(of blocks: [(CID, [UInt8])]) throws -> [UInt8] {

@@ -1,5 +1,6 @@
 import Foundation
 import Multiformats
+import NIOCore
 import ShardPlanner
 import Testing
 
@@ -38,6 +39,54 @@ struct FragmentCodingTests {
         let whole = try CodedShard(3, 2, blockByteCount: 500)
         let split = try CodedShard(3, 2, blockByteCount: 500, pieceByteCount: piece)
         #expect(split.fragments == whole.fragments)
+    }
+
+    /// Two batches of 4+2 have 6 MiB.
+    @Test(arguments: [-1, 0, 1])
+    func aShardOfSeveralBatchesIsRestoredFromParity(excess: Int) throws {
+        let byteCount = (6 << 20) + excess
+        let coded = try CodedShard(4, 2, blockByteCount: byteCount - 341, pieceByteCount: 2_105_344)
+        try #require(coded.shard.count == byteCount)
+        let sources = [1, 2, 4, 5]
+        let decoder = try FragmentDecoder(coded.layout, sources: sources)
+        let header = Array(coded.shard.prefix(FragmentLayout.headerByteCount))
+        for row in 0..<coded.layout.rowCount {
+            let bytes = try decoder.shardBytes(
+                row: row, sections: coded.sections(row: row, of: sources), header: header)
+            #expect(Data(bytes) == Data(coded.shard[coded.layout.shardRange(row: row)]))
+        }
+    }
+
+    @Test(arguments: [(2, 1), (4, 2), (10, 4), (16, 4)])
+    func aBatchFillsTheLanesAndSharesItsDataCells(k: Int, m: Int) throws {
+        let cell = FragmentLayout.cellByteCount
+        let input = ByteBuffer(repeating: 7, count: 20 * cell)
+        var encoder = FragmentEncoder(try ErasureCodec(dataCount: k, parityCount: m))
+        let batches = encoder.append(input)
+        let fragments = try #require(batches.first).encode()
+        #expect((16..<16 + k + m).contains(fragments.joined().count))
+        func address(_ buffer: ByteBuffer) -> Int {
+            buffer.withUnsafeReadableBytes { Int(bitPattern: $0.baseAddress) }
+        }
+        // The first cell of fragment 0 is a copy without the header.
+        for (row, block) in fragments[1].enumerated() {
+            #expect(address(block.body) == address(input) + (row * k + 1) * cell)
+        }
+    }
+
+    @Test func decodingMatricesAreReusedAndBounded() throws {
+        let matrices = DecodingMatrices()
+        let layout = FragmentLayout(dataCount: 2, parityCount: 22, shardByteCount: 1000)
+        for target in [0, 1, 0, 1] {
+            _ = try matrices.matrix(for: target, from: [2, 3], of: layout)
+        }
+        #expect(matrices.count == 2)
+        for source in 1..<24 {
+            for target in 0..<24 {
+                _ = try matrices.matrix(for: target, from: [0, source], of: layout)
+            }
+        }
+        #expect(matrices.count <= DecodingMatrices.capacity)
     }
 
     @Test func anyFourOfSixFragmentsRestoreTheShardAndTheOtherTwo() throws {

@@ -7,36 +7,19 @@ import ShardPlanner
 /// Turns the blocks of one fragment into the sections of its file, and computes its CID.
 final class FragmentFramer {
     private let list = ListNodeBuilder()
-    private var piece = ByteBuffer()
 
-    var pendingByteCount: Int { piece.readableBytes }
-
-    /// Appends the block's section, followed by the list leaf that it completes, if any.
-    func append(_ block: FragmentBlock) throws {
-        if block.section.count > FragmentLayout.cellByteCount {
-            piece.reserveCapacity(ShardStream.pieceByteCount)
-        }
-        withExtendedLifetime(block) { _ = piece.writeBytes(block.section) }
-        if let leaf = try list.append(block.cid) {
-            var head: [UInt8] = []
-            CARWriter.appendSectionHead(leaf.cid, blockByteCount: leaf.bytes.count, to: &head)
-            piece.writeBytes(head + leaf.bytes)
-        }
+    /// Returns the block's section, followed by the list leaf that it completes, if any.
+    func pieces(of block: FragmentBlock) throws -> [ByteBuffer] {
+        guard let leaf = try list.append(block.cid) else { return [block.head, block.body] }
+        var head: [UInt8] = []
+        CARWriter.appendSectionHead(leaf.cid, blockByteCount: leaf.bytes.count, to: &head)
+        return [block.head, block.body, ByteBuffer(bytes: head + leaf.bytes)]
     }
 
-    func takePiece() -> ByteBuffer {
-        defer { piece = ByteBuffer() }
-        return piece
-    }
-
-    /// Returns one block as a piece of its own.
+    /// Returns a copy of `pieces(of:)` in one buffer.
     func frame(_ block: FragmentBlock) throws -> ByteBuffer {
-        try append(block)
-        return takePiece()
+        try pieces(of: block).reduce(into: ByteBuffer()) { $0.writeImmutableBuffer($1) }
     }
-
-    /// Counts a block that is not sent.
-    func skip(_ block: FragmentBlock) throws { _ = try list.append(block.cid) }
 
     func finish(_ layout: FragmentLayout) -> ShardDescription {
         ShardDescription(

@@ -69,7 +69,7 @@ struct SpooledFragment: AsyncSequence, Sendable {
                 return ByteBuffer(bytes: ShardFraming.finalFrame(shard: framer.finish(layout).cid))
             }
             let block = try await workers.run { [extractor, reader, position] in
-                try extractor.block(at: position, reading: reader.read)
+                try extractor.block(at: position, reading: reader.readBuffer)
             }
             return try framer.frame(block)
         }

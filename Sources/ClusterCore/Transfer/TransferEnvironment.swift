@@ -20,6 +20,8 @@ package struct TransferEnvironment: Sendable {
     let log: Logger
     let attempts = TransferAttempts()
     let streamLimits = StreamLimits(memory: .current)
+    /// Bytes for the batches of rows that uploads encode concurrently, beyond one each.
+    let encodingBudget = Quota(MemoryBudget.current.scaled(10 << 20))
 
     package init(
         identity: PeerIdentity, storageID: StorageID, driver: any ReplicatedState,

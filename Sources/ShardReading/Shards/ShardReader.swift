@@ -40,6 +40,7 @@ package struct ShardReader: Sendable {
 
     var environment: ReadEnvironment
     private let latencies = PeerLatencies()
+    private let assembler = RangeAssembler()
 
     init(_ environment: ReadEnvironment) {
         self.environment = environment
@@ -111,20 +112,25 @@ package struct ShardReader: Sendable {
         var placement = placement
         var gathered = [Gathered?](repeating: nil, count: ranges.count)
         while try await gather(ranges, into: &gathered, at: &placement) {}
-        let assemble: @Sendable () throws -> [Outcome] = { [gathered, placement] in
-            try zip(ranges, gathered).map { wanted, found in
-                guard let found else {
-                    let sources = placement.shards[wanted.shard]
-                    return .failure(sources?.failure(under: placement.conditions) ?? ReadFailure())
-                }
-                let bytes = try found.route.assemble(wanted.range, from: found.parts)
-                return .success(Fetched(bytes: bytes, files: found.files, cached: found.cached))
+        let inputs = zip(ranges, gathered).compactMap { wanted, found in
+            found.map {
+                RangeAssembler.Input(range: wanted.range, route: $0.route, parts: $0.parts)
             }
         }
-        guard gathered.contains(where: { ($0?.parts.count ?? 0) > 1 }) else {
-            return try assemble()
+        let assemble: @Sendable () throws -> [ByteBuffer] = { [assembler] in
+            try assembler.assemble(inputs)
         }
-        return try await environment.storage.hashers.run(assemble)
+        var assembled = ArraySlice(
+            try await inputs.contains(where: \.needsJoining)
+                ? environment.storage.hashers.run(assemble) : assemble())
+        return zip(ranges, gathered).map { wanted, found in
+            guard let found else {
+                let sources = placement.shards[wanted.shard]
+                return .failure(sources?.failure(under: placement.conditions) ?? ReadFailure())
+            }
+            return .success(
+                Fetched(bytes: assembled.removeFirst(), files: found.files, cached: found.cached))
+        }
     }
 
     /// Reads the ranges that are still missing, and rules out the peers and files that fail.
