@@ -105,7 +105,7 @@ package final class FileDescriptor: Sendable {
     package var isDirect: Bool { fcntl(number, F_GETFL) & cshims_o_direct() != 0 }
 
     /// Switches direct I/O, as far as the file system can.
-    private func setDirect(_ isDirect: Bool) {
+    package func setDirect(_ isDirect: Bool) {
         let flags = fcntl(number, F_GETFL)
         // A refusal leaves ordinary I/O, which is the fallback.
         _ = fcntl(

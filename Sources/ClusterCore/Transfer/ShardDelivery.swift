@@ -51,15 +51,15 @@ package final class ShardDelivery: Sendable {
         guard !opened.isEmpty else { return }
         streams.withLock { $0 = opened }
         guard let scheme else { return writer.attach(ReplicaTap(streams: Array(opened.values))) }
-        // Writing the spool as well as the fragments would make this disk the bottleneck.
-        if !isResumable { try await writer.makeTransient() }
+        if !isResumable { writer.makeTransient() }
         var numbered: [Int: ShardStream] = [:]
         for (target, stream) in opened {
             if let fragment = target.fragment { numbered[fragment] = stream }
         }
-        let tap = try FragmentTap(scheme, streams: numbered, hashers: environment.storage.hashers) {
-            fragments in self.encodedFragments.withLock { $0 = fragments }
-        }
+        let tap = try FragmentTap(
+            scheme, streams: numbered, hashers: environment.storage.hashers,
+            budget: environment.encodingBudget
+        ) { fragments in self.encodedFragments.withLock { $0 = fragments } }
         writer.attach(tap)
     }
 

@@ -36,8 +36,8 @@ final class SegmentWriter {
     private var head: AlignedBuffer?
     /// Sees each segment while a worker writes it.
     var tap: (any ShardTap)?
-    /// Whether `finish` synchronizes the file.
-    private(set) var isDurable = true
+    /// Set for a transient file.
+    private var stalls: DiskStalls?
 
     init(file: FileDescriptor?, pool: SegmentPool, workers: WorkerPool) {
         self.file = file
@@ -52,6 +52,9 @@ final class SegmentWriter {
         guard let file else { preconditionFailure("what was skipped is not gone on with yet") }
         return file
     }
+
+    /// Whether `finish` synchronizes the file.
+    var isDurable: Bool { stalls == nil }
 
     var byteCount: Int { writtenByteCount + filledByteCount }
 
@@ -105,11 +108,8 @@ final class SegmentWriter {
         return rest
     }
 
-    /// Switches to buffered writes without a final fsync. Call it before the first write.
-    func makeTransient(_ path: String) async throws {
-        file = try await workers.run { try FileDescriptor(path, for: .update) }
-        isDurable = false
-    }
+    /// Omits the final fsync, and continues in the page cache if the disk cannot keep up.
+    func makeTransient() { stalls = DiskStalls(since: .now) }
 
     /// Counts bytes that the file has already. Nothing may be appended before `resume`.
     func skip(_ count: Int) {
@@ -185,7 +185,10 @@ final class SegmentWriter {
             if spareCount < Self.inFlightLimit, pool.spares.acquire() {
                 spareCount += 1
             } else {
+                let start = ContinuousClock.now
                 try await inFlight.removeFirst().value()
+                stalls?.record(start ..< .now)
+                if stalls?.isBottleneck == true { openFile.setDirect(false) }
             }
         }
         current = pool.makeSegment()

@@ -78,9 +78,8 @@ package final class ShardWriter {
         segments.tap = tap
     }
 
-    /// Leaves a spool that need not survive a crash in the page cache. It is usually removed before
-    /// the kernel writes it to the disk.
-    package func makeTransient() async throws { try await segments.makeTransient(path) }
+    /// Declares the file a spool that need not survive a crash.
+    package func makeTransient() { segments.makeTransient() }
 
     /// Appends a block, given as the runs of bytes it consists of.
     package func append(
