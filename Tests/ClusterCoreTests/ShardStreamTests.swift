@@ -124,6 +124,36 @@ struct ShardStreamTests {
         }
     }
 
+    @Test(arguments: [0, 64 << 20])
+    func batchesKeepTheirOrderAndReleaseTheBudget(spareByteCount: Int) async throws {
+        let (spare, scheme) = (Quota(spareByteCount), try ErasureScheme(parsing: "2+6"))
+        let hashers = try WorkerPool(name: "encoder", threadCount: 4)
+        var fragments: [ShardDescription] = []
+        let tap = try FragmentTap(scheme, streams: [:], hashers: hashers, budget: spare) {
+            fragments = $0
+        }
+        let staged = try await write(5, of: 900_001, tap)
+        try #require(fragments.count == 8)
+        #expect(spare.acquire(spareByteCount) && !spare.acquire())
+        for number in [1, 7] {
+            let body = try SpooledFragment(
+                number, of: staged.open(), scheme: scheme, workers: fixture.workers)
+            #expect(try await receive(body, into: number).shardDescription == fragments[number])
+        }
+    }
+
+    @Test func aReceiverWithoutHashersWritesTheSameFragment() async throws {
+        let staged = try await write(2, of: 700_001, ReplicaTap(streams: []))
+        let body = try SpooledFragment(
+            2, of: staged.open(), scheme: ErasureScheme(parsing: "2+1"), workers: fixture.workers)
+        let writer = try await fixture.store.staging.ownFragments.makeWriter(
+            upload: "sent", number: 0)
+        let receiver = ShardReceiver(.stream, writer: writer, hashers: nil) { $0 }
+        try await receiver.take(contentsOf: body)
+        let (own, verified) = (try await receiver.finish(), try await receive(body, into: 0))
+        #expect(try load(own.path) == load(verified.path))
+    }
+
     @Test func aCorruptSpoolIsNotEncoded() async throws {
         let staged = try await write(1, of: 70_000, ReplicaTap(streams: []))
         try FileDescriptor(staged.path, for: .update).writeAll([0xff], at: 5000)

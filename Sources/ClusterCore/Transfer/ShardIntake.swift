@@ -13,15 +13,21 @@ package struct ShardIntake: Sendable {
 
     private let environment: TransferEnvironment
     private let staging: StagingArea
+    private let hashers: WorkerPool?
     private var storage: LocalStorage { environment.storage }
 
     package init(_ environment: TransferEnvironment) {
-        self.init(environment, staging: environment.storage.store.staging)
+        self.environment = environment
+        staging = environment.storage.store.staging
+        hashers = environment.storage.hashers
     }
 
-    init(_ environment: TransferEnvironment, staging: StagingArea) {
+    /// Stores the fragments that this peer encodes. It has just computed their CIDs from the same
+    /// memory, so the blocks are not hashed again.
+    init(forOwnFragments environment: TransferEnvironment) {
         self.environment = environment
-        self.staging = staging
+        staging = environment.storage.store.staging.ownFragments
+        hashers = nil
     }
 
     /// Waits until this peer has applied the log up to the index of a request.
@@ -71,7 +77,7 @@ package struct ShardIntake: Sendable {
         let writer = try await staging.makeWriter(
             upload: transfer.upload.description, number: transfer.number)
         writer.reservedByteCount = reservedByteCount
-        let receiver = ShardReceiver(transfer.framing, writer: writer, hashers: storage.hashers) {
+        let receiver = ShardReceiver(transfer.framing, writer: writer, hashers: hashers) {
             needed in
             let known = try await reservation(of: transfer, .plain)
             if known >= needed { return known }

@@ -78,8 +78,7 @@ struct ShardSender: Sendable {
         _ transfer: ShardTransfer, body: Body, to peer: PeerID
     ) async throws -> SignedReceipt where Body.Element == ByteBuffer {
         if peer == environment.id {
-            let staging = environment.storage.store.staging.ownFragments
-            return try await ShardIntake(environment, staging: staging).take(transfer, body: body)
+            return try await ShardIntake(forOwnFragments: environment).take(transfer, body: body)
         }
         let record = try await environment.driver.read { $0.peer(peer) }
         guard let network = environment.network, let record else { throw PeerError.noAddress(peer) }

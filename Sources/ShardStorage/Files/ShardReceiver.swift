@@ -22,7 +22,7 @@ package final class ShardReceiver {
 
     private let framing: ShardFraming
     private let writer: ShardWriter
-    private let verifier: SectionVerifier
+    private let verifier: SectionVerifier?
     private let reservation: ReservationLookup?
     private var phase: Phase
     private var headerReader = CARReader()
@@ -30,15 +30,19 @@ package final class ShardReceiver {
     /// The received part of a section head or of the final frame.
     private var partial: [UInt8] = []
 
-    /// - Parameter reservation: Consulted when the file outgrows `writer.reservedByteCount`.
+    /// - Parameters:
+    ///   - hashers: `nil` only if this process computed the CIDs from the bytes that it passes.
+    ///   - reservation: Consulted when the file outgrows `writer.reservedByteCount`.
     package init(
-        _ framing: ShardFraming, writer: ShardWriter, hashers: WorkerPool,
+        _ framing: ShardFraming, writer: ShardWriter, hashers: WorkerPool?,
         laneCount: Int = BatchSHA256.laneCount, reservation: ReservationLookup? = nil
     ) {
         self.framing = framing
         self.writer = writer
         self.reservation = reservation
-        verifier = SectionVerifier(pool: writer.pool, hashers: hashers, laneCount: laneCount)
+        verifier = hashers.map {
+            SectionVerifier(pool: writer.pool, hashers: $0, laneCount: laneCount)
+        }
         switch framing {
         case .archive(let shard, let blockCount):
             phase = .header(shard)
@@ -88,7 +92,7 @@ package final class ShardReceiver {
     /// Makes the file durable in staging.
     package func finish() async throws -> StagedShard {
         let shard = try announcedShard()
-        try await verifier.finish()
+        try await verifier?.finish()
         let listNodes = try order.finish(as: shard)
         try await reserve(
             listNodes.reduce(0) {
@@ -176,10 +180,10 @@ package final class ShardReceiver {
     private func beginSection(_ head: ShardSectionHead) async throws {
         let kind = try order.take(head.cid)
         try await reserve(ShardFormat.byteCount(of: head.cid, blockByteCount: head.blockByteCount))
-        try await verifier.prepareForSection(inNewSegment: !writer.segmentFits(head))
+        try await verifier?.prepareForSection(inNewSegment: !writer.segmentFits(head))
         let start = offset
         let (space, segment) = try await writer.allocateSection(head, isListNode: kind == .listNode)
-        verifier.append(
+        verifier?.append(
             BorrowedSection(cid: head.cid, block: UnsafeRawBufferPointer(space), offset: start),
             in: segment)
         if !space.isEmpty { phase = .block(head, unfilled: space) }
