@@ -83,7 +83,7 @@ let package = Package(
         .target(
             name: "ShardStorage",
             dependencies: [
-                "Multiformats", "Pinset", "PosixIO", "ShardPlanner", "Spill",
+                "AsyncSupport", "Multiformats", "Pinset", "PosixIO", "ShardPlanner", "Spill",
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
         .target(

@@ -1,3 +1,4 @@
+import AsyncSupport
 import Foundation
 import Logging
 import Multiformats
@@ -14,8 +15,10 @@ import Synchronization
 package final class Scrubber: BackgroundWorker {
     /// While uploads are under way, it reads this many times more slowly.
     private static let deference = 4.0
-    /// Time between two looks for what somebody has met.
+    /// Least time between two inspections of the suspect copies.
     private static let interval = Duration.seconds(1)
+    /// Longest sleep without a signal. Rounds are due by the wall clock, which can jump.
+    private static let idleInterval = Duration.seconds(30)
     /// Least time between two notes of where it stands. What takes less is read again after a restart.
     private static let noteInterval = Duration.seconds(60)
     /// Pause after each file of a long scheduled round, so that tiny shards do not occupy a core.
@@ -31,6 +34,7 @@ package final class Scrubber: BackgroundWorker {
     private let log: Logger
     /// An operator is waiting for the current round.
     private let isRequested = Mutex(false)
+    private let requests = WakeSignal()
     private let bytesPerSecond: Int?
     private let period: Duration
     private let path: String
@@ -77,6 +81,7 @@ package final class Scrubber: BackgroundWorker {
         guard bytesPerSecond != nil else { return false }
         isRequested.withLock { $0 = true }
         beginRound()
+        requests.signal()
         return true
     }
 
@@ -174,6 +179,9 @@ package final class Scrubber: BackgroundWorker {
                 try await tolerating { _ = try await self.inspect(copy) }
             }
             try await Task.sleep(for: Self.interval)
+            if store.suspectCopies.isEmpty {
+                try await store.suspicions.wait(atMost: Self.idleInterval)
+            }
         }
     }
 
@@ -194,7 +202,7 @@ package final class Scrubber: BackgroundWorker {
     private func makeRounds() async throws {
         guard let bytesPerSecond else { return monitor.disable() }
         while true {
-            while !isDue { try await Task.sleep(for: Self.interval) }
+            while !isDue { try await requests.wait(atMost: min(Self.idleInterval, period / 4)) }
             // One that was cut off goes on.
             beginRound()
             try await makeRound(bytesPerSecond)

@@ -1,3 +1,4 @@
+import AsyncSupport
 import Multiformats
 import Pinset
 import PosixIO
@@ -140,6 +141,9 @@ package final class ShardStore: Sendable {
             state.damaged.subtracting(state.condemned).compactMap { state.copies[$0] }
         }
     }
+
+    /// Signalled when `suspectCopies` may have grown.
+    package var suspicions: WakeSignal { state.withLock { $0.suspicions } }
 
     /// Notes that something seems to be wrong with a copy.
     package func noteSuspicion(of copy: ShardCopyID) {

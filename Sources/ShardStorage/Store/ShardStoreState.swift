@@ -1,3 +1,4 @@
+import AsyncSupport
 import Multiformats
 
 /// What `ShardStore` knows of the copies on disk, of who holds on to them, and of who reads.
@@ -15,7 +16,10 @@ struct ShardStoreState {
     /// Damaged copies: their blocks cannot be found before the next start.
     var unusable: Set<UInt32> = []
     /// Copies of which something seems to be damaged; the same shard replaces them when it comes again.
-    var damaged: Set<UInt32> = []
+    var damaged: Set<UInt32> = [] {
+        didSet { if !damaged.isEmpty { suspicions.signal() } }
+    }
+    let suspicions = WakeSignal()
     /// Those of them that were read and are damaged for certain.
     var condemned: Set<UInt32> = []
     /// Sealed copies that belong to a committed root, so that their blocks may be read.
