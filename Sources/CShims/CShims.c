@@ -53,7 +53,7 @@ void cshims_tune_malloc(size_t mmap_threshold, size_t trim_threshold, int arena_
 {
     mallopt(M_MMAP_THRESHOLD, (int)mmap_threshold);
     mallopt(M_TRIM_THRESHOLD, (int)trim_threshold);
-    mallopt(M_ARENA_MAX, arena_count);
+    if (arena_count > 0) mallopt(M_ARENA_MAX, arena_count);
 }
 
 void cshims_trim_malloc(void) { malloc_trim(0); }

@@ -223,6 +223,12 @@ package enum FileSystem {
         return try file.readAll(count: byteCount, at: 0)
     }
 
+    /// Reads a file under /proc or /sys, whose reported length is meaningless.
+    static func loadKernelText(_ path: String) throws(IOError) -> String {
+        let bytes = try loadStream(FileDescriptor(path, for: .read), byteLimit: 16 << 20)
+        return String(decoding: bytes, as: UTF8.self)
+    }
+
     /// What has no length before its end.
     private static func loadStream(
         _ file: FileDescriptor, byteLimit: Int

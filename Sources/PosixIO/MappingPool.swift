@@ -50,12 +50,22 @@ package final class MappingPool: Sendable {
         /// The most recently used is last.
         var mappings: [Mapping] = []
         var byteCount = 0
+        /// How many of the first mappings have been idle since the last `trimUnused`.
+        var unusedCount = 0
+
+        mutating func remove(at index: Int) -> Mapping {
+            if index < unusedCount { unusedCount -= 1 }
+            byteCount -= mappings[index].byteCount
+            return mappings.remove(at: index)
+        }
     }
 
-    private let idleByteLimit: Int
+    private let idleByteLimit: Atomic<Int>
     private let idle = Mutex(Idle())
 
-    package init(idleByteLimit: Int) { self.idleByteLimit = idleByteLimit }
+    package init(idleByteLimit: Int) { self.idleByteLimit = Atomic(idleByteLimit) }
+
+    func setIdleByteLimit(_ limit: Int) { idleByteLimit.store(limit, ordering: .relaxed) }
 
     package var idleByteCount: Int { idle.withLock { $0.byteCount } }
 
@@ -71,14 +81,22 @@ package final class MappingPool: Sendable {
         _ = idle.withLock { exchange(&$0, with: Idle()) }
     }
 
+    /// Returns the memory that has been idle since the previous call to the system.
+    package func trimUnused() {
+        _ = idle.withLock { idle in
+            let evicted = (0..<idle.unusedCount).map { _ in idle.remove(at: 0) }
+            idle.unusedCount = idle.mappings.count
+            return evicted
+        }
+    }
+
     func take(atLeast byteCount: Int) -> Mapping {
         let capacity = Self.capacity(for: byteCount)
         let reused = idle.withLock { idle -> Mapping? in
             guard let index = idle.mappings.lastIndex(where: { $0.byteCount == capacity }) else {
                 return nil
             }
-            idle.byteCount -= capacity
-            return idle.mappings.remove(at: index)
+            return idle.remove(at: index)
         }
         return reused ?? Mapping(byteCount: capacity)
     }
@@ -89,10 +107,8 @@ package final class MappingPool: Sendable {
             idle.mappings.append(mapping)
             idle.byteCount += mapping.byteCount
             var evicted: [Mapping] = []
-            while idle.byteCount > idleByteLimit {
-                let oldest = idle.mappings.removeFirst()
-                idle.byteCount -= oldest.byteCount
-                evicted.append(oldest)
+            while idle.byteCount > idleByteLimit.load(ordering: .relaxed) {
+                evicted.append(idle.remove(at: 0))
             }
             return evicted
         }

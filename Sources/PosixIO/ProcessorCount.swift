@@ -1,7 +1,9 @@
 import CShims
 
-/// How many threads can compute at once.
+/// How many threads can compute concurrently.
 package enum ProcessorCount {
-    /// Processors this process may run on.
-    package static var available: Int { Int(cshims_processor_count()) }
+    /// The processors that this process may run on, or its CPU quota if that is lower.
+    package static var available: Int {
+        min(Int(cshims_processor_count()), ControlGroupLimits.current.processorCount ?? .max)
+    }
 }

@@ -28,6 +28,7 @@ package enum MetricFamily: String, CaseIterable, Sendable {
     case roots = "ingestd_roots"
     case shards = "ingestd_shards"
     case appliedIndex = "ingestd_log_applied_index"
+    case memoryBudget = "ingestd_memory_budget_bytes"
     case residentMemory = "process_resident_memory_bytes"
     case allocatedMemory = "process_heap_allocated_bytes"
     case openFiles = "process_open_fds"
@@ -89,6 +90,7 @@ package enum MetricFamily: String, CaseIterable, Sendable {
         case .roots: "Pinned roots."
         case .shards: "Shards in the cluster."
         case .appliedIndex: "Index of the last applied log entry."
+        case .memoryBudget: "The effective value of data.memory."
         case .residentMemory: "Resident memory."
         case .allocatedMemory:
             "Allocated heap memory, excluding free pages that the allocator retains. Up to a minute old."

@@ -17,9 +17,12 @@ struct CheckConfigCommand: AsyncParsableCommand {
     func run() async throws {
         // Read once: the file may be a pipe.
         let values = try await settings.values()
-        _ = try settings.configuration(values)
+        let memory = try settings.configuration(values).memory
         for setting in Setting.all {
-            let text = values.text(setting)
+            var text = values.text(setting)
+            if setting.name == Setting.memory.name, text.isEmpty {
+                text = "\(memory.byteCount >> 20)MiB"
+            }
             let mayHaveSecret = [Setting.etcd.name, Setting.pinSources.name].contains(setting.name)
             let shown = mayHaveSecret ? EtcdAccess.redacted(text) : text
             print("\(setting.name): \(shown)")

@@ -19,9 +19,6 @@ import Tracing
 
 /// Puts the parts together and runs them until the process is told to stop.
 struct Daemon: Sendable {
-    /// Write segments and input slabs beyond what each upload owns; 2 MiB each.
-    private static let spareBufferCount = 12
-
     /// How long requests under way may go on after the daemon is told to stop.
     private static let shutdownPatience = Duration.seconds(60)
 
@@ -52,7 +49,8 @@ struct Daemon: Sendable {
             throw DaemonError.noDataDirectory(directory)
         }
         lock = try DirectoryLock(directory)
-        let disk = try WorkerPool(name: "disk", threadCount: max(8, ProcessorCount.available))
+        let budget = configuration.memory
+        let disk = try WorkerPool(name: "disk", threadCount: max(8, budget.processorCount))
         let scratchDirectory = directory + "/scratch"
         try FileSystem.makeDirectory(scratchDirectory)
         let scratch = DiskScratch(directory: scratchDirectory)
@@ -79,14 +77,14 @@ struct Daemon: Sendable {
             path: DataOption.stateFile(in: directory), log: cluster?.makeLog() ?? SoloLog(),
             logger: log)
         let store = try ShardStore(
-            dataDirectory: directory, pool: SegmentPool(spareCount: Self.spareBufferCount),
+            dataDirectory: directory, pool: SegmentPool(spareCount: budget.scaled(16)),
             workers: disk, scratch: scratch)
         let storage = LocalStorage(
             store: store, roots: try RootRecords(dataDirectory: directory, workers: disk),
             received: try ReceivedShards(dataDirectory: directory, store: store, workers: disk),
             journals: try UploadJournals(dataDirectory: directory), scratch: scratch,
             workers: disk,
-            hashers: try WorkerPool(name: "hash", threadCount: ProcessorCount.available))
+            hashers: try WorkerPool(name: "hash", threadCount: budget.processorCount))
         peer = LocalPeer(
             identity: identity,
             settings: PeerSettings(
@@ -117,7 +115,7 @@ struct Daemon: Sendable {
             scrubber: jobs.scrubber, compactor: jobs.compactor, drafts: jobs.drafts,
             repairer: jobs.repairer,
             workers: peer.workers,
-            slabs: SlabPool(spareCount: Self.spareBufferCount),
+            slabs: SlabPool(spareCount: budget.scaled(12)),
             etcd: cluster?.probes ?? EtcdProbes())
         s3 = S3Service(
             api.listenerServices, settings: s3Settings,
@@ -192,7 +190,8 @@ struct Daemon: Sendable {
     /// Jobs that the API needs even without quorum.
     @Sendable private func maintainProcess() async throws {
         try await withThrowingDiscardingTaskGroup { group in
-            group.addTask { try await HeapTrimmer(workers: peer.storage.workers).run() }
+            let trimmer = HeapTrimmer(budget: configuration.memory, workers: peer.storage.workers)
+            group.addTask { try await trimmer.run() }
             if let tokens = configuration.tokens {
                 group.addTask { try await tokens.file.watch(log) }
             }

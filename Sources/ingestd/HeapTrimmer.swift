@@ -1,31 +1,62 @@
 import PosixIO
 
-/// Returns the free pages that `malloc` keeps resident to the system.
+/// Returns the free pages that `malloc` and the buffer pool keep resident to the system.
 struct HeapTrimmer {
+    /// The resident size is checked at the short interval while it grows, otherwise at the long one.
+    private static let (shortInterval, longInterval) = (Duration.seconds(1), Duration.seconds(5))
+    /// For the check of the heap, which costs more, and of the pool.
+    private static let sweepInterval = Duration.seconds(30)
+
     /// Below this resident size, reusing pages is worth more than returning them.
-    private static let pressureByteCount = 184 << 20
-    private static let growthByteCount = 8 << 20
+    private let pressureByteCount: Int
+    private let growthByteCount: Int
     /// Resident bytes beyond the live heap, including the program's code.
-    private static let spareByteLimit = 80 << 20
+    private let spareByteLimit: Int
+    private let workers: WorkerPool
 
-    let workers: WorkerPool
+    init(budget: MemoryBudget, workers: WorkerPool) {
+        pressureByteCount = budget.scaled(184 << 20)
+        growthByteCount = budget.scaled(8 << 20)
+        spareByteLimit = budget.scaled(80 << 20)
+        self.workers = workers
+    }
 
-    /// Checks the resident size every second, and the heap, which costs more, every 30 seconds.
     func run() async throws {
-        var trimmedByteCount = 0
-        for second in 1... {
-            try await Task.sleep(for: .seconds(1))
+        var (previous, trimmed) = (0, 0)
+        var interval = Self.shortInterval
+        var lastSweep = ContinuousClock.now
+        while true {
+            try await Task.sleep(for: interval)
             let resident = ProcessFigures.residentByteCount
-            trimmedByteCount = min(trimmedByteCount, resident)
-            let hasGrown =
-                resident > max(Self.pressureByteCount, trimmedByteCount + Self.growthByteCount)
-            guard hasGrown || second.isMultiple(of: 30) else { continue }
-            trimmedByteCount = try await workers.run {
-                if hasGrown || resident - ProcessFigures.allocatedByteCount > Self.spareByteLimit {
-                    ProcessFigures.trim()
-                }
-                return ProcessFigures.residentByteCount
+            let isGrowing = resident > previous + (1 << 20)
+            interval = isGrowing ? Self.shortInterval : min(interval * 2, Self.longInterval)
+            trimmed = min(trimmed, resident)
+            previous = resident
+            if resident > max(pressureByteCount, trimmed + growthByteCount) {
+                trimmed = try await workers.run { relievePressure() }
+            } else if lastSweep.duration(to: .now) >= Self.sweepInterval {
+                lastSweep = .now
+                trimmed = try await workers.run { sweep() }
+            } else {
+                continue
             }
+            previous = trimmed
         }
+    }
+
+    /// - Returns: The resident size afterwards.
+    private func relievePressure() -> Int {
+        ProcessFigures.trim()
+        if ProcessFigures.residentByteCount > pressureByteCount { MappingPool.shared.trim() }
+        return ProcessFigures.residentByteCount
+    }
+
+    /// - Returns: The resident size afterwards.
+    private func sweep() -> Int {
+        MappingPool.shared.trimUnused()
+        if ProcessFigures.residentByteCount - ProcessFigures.allocatedByteCount > spareByteLimit {
+            ProcessFigures.trim()
+        }
+        return ProcessFigures.residentByteCount
     }
 }

@@ -1,5 +1,4 @@
 import ArgumentParser
-import CShims
 import ClusterCore
 import Foundation
 import IngestAPI
@@ -53,20 +52,21 @@ struct RunCommand: AsyncParsableCommand {
     var replaceStorage = false
 
     func run() async throws {
-        // Receive buffers of 256 KiB and blocks of 1 MiB are reused instead of mapped anew.
-        // Larger allocations, such as spill tables, go back to the system when they are freed.
-        // `malloc_trim` skips the top of the second arena, so only the trim threshold bounds it.
-        cshims_tune_malloc(9 << 20, 24 << 20, 2)
+        ProcessTuning.sizeEventLoops()
         OpenFileLimit.raise()
         // Before the first fsync, which creates its timer.
         DaemonMetrics.bootstrap()
         let directory = settings.data.directory
         if makesDirectory, try FileSystem.loadStatus(directory + "/" + PeerIdentity.fileName) == nil
         {
+            // Joining a cluster starts threads before there is a configuration.
+            ProcessTuning.tuneAllocator(for: .automatic())
             try await InitCommand.run(
                 InitEnvironment(ProcessInfo.processInfo.environment), settings: settings)
         }
         let configuration = try await settings.load()
+        MemoryBudget.current = configuration.memory
+        ProcessTuning.tuneAllocator(for: configuration.memory)
         let log = Logger.daemon(configuration.logLevel, isJSON: configuration.logsJSON)
         let removal = RemovalMarker(in: configuration.dataDirectory)
         guard try !removal.exists else {

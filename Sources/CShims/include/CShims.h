@@ -23,7 +23,7 @@ ssize_t cshims_read_cached(int descriptor, void *bytes, size_t count, off_t offs
 int cshims_link_unnamed(int descriptor, const char *path);
 
 /// Sets malloc's mmap, trim and arena thresholds so that large receive buffers are reused
-/// instead of being mapped and unmapped at every read.
+/// instead of being mapped and unmapped at every read. An `arena_count` of 0 keeps the present limit.
 void cshims_tune_malloc(size_t mmap_threshold, size_t trim_threshold, int arena_count);
 
 /// Gives memory held by malloc back to the system.

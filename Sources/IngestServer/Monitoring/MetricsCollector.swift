@@ -64,6 +64,7 @@ struct MetricsCollector: Sendable {
         metrics.set(.scrubEnd, seconds: scrubber.state.endedAt?.timeIntervalSince1970 ?? 0)
         metrics.set(.certificateEnd, certificateExpiry() ?? 0)
         metrics.set(.build, 1, labels: [("version", Version.text)])
+        metrics.set(.memoryBudget, MemoryBudget.current.byteCount)
         metrics.set(.residentMemory, ProcessFigures.residentByteCount)
         metrics.set(.openFiles, ProcessFigures.openFileCount)
     }

@@ -2,6 +2,7 @@ import IngestServer
 import Logging
 import PeerRuntime
 import Pinset
+import PosixIO
 
 /// Why the daemon cannot be configured as asked.
 enum ConfigurationError: Error, CustomStringConvertible {
@@ -59,6 +60,7 @@ struct DaemonConfiguration: Sendable {
     var peerName: String
     var capacityByteCount: Int?
     var headroomByteCount: Int
+    var memory: MemoryBudget
     /// `nil` when copies are not read for damage.
     var scrubBytesPerSecond: Int?
     var scrubPeriod: Duration
@@ -104,6 +106,7 @@ struct DaemonConfiguration: Sendable {
             throw ConfigurationError.value(
                 .headroom, given: values.text(.headroom), allowed: "at most 1 EiB (1024 PiB)")
         }
+        memory = try values.memoryBudget()
         let scrubRate = try values.byteCount(.scrubRate) ?? 0
         scrubBytesPerSecond = scrubRate == 0 ? nil : scrubRate
         scrubPeriod = try values.duration(.scrubPeriod, in: .seconds(1)...(.seconds(31_536_000)))

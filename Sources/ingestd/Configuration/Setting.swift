@@ -181,6 +181,12 @@ struct Setting: Sendable {
     static let scrubPeriod = Setting(
         name: "storage.scrub-period", defaultValue: "168h",
         help: "Interval between scrubs of all local shards.")
+    static let memory = Setting(
+        name: "data.memory", defaultValue: "",
+        help: """
+            Memory for buffers and caches, at least 128MiB; the cluster state needs more. Empty:
+            128 MiB per processor, from 256 MiB to 4 GiB, and less under a low memory limit.
+            """)
     static let backupDirectory = Setting(
         name: "backup.directory", defaultValue: "",
         help: """
@@ -216,7 +222,7 @@ struct Setting: Sendable {
         etcdCompact, etcdClientListen,
         etcdPeerListen, etcdQuota, peerListen, advertise,
         copies, erasure, maxVersion, keptCommands, gracePeriod, repairRate, capacity,
-        headroom, scrubRate, scrubPeriod,
+        headroom, scrubRate, scrubPeriod, memory,
         pinSources, pinAuthority, pinTimeout,
         backupDirectory, backupInterval, backupCount,
         logLevel, logFormat, tracesEndpoint,

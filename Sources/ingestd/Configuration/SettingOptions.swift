@@ -19,6 +19,9 @@ struct SettingOptions: ParsableArguments {
     @Option(help: "Disk space to keep free, e.g. 1GiB.")
     var headroom: String?
 
+    @Option(help: "Memory for buffers and caches, e.g. 2GiB.")
+    var memory: String?
+
     @Option(help: "Display name of this peer.")
     var name: String?
 
@@ -93,6 +96,7 @@ struct SettingOptions: ParsableArguments {
             (.clusterSecret, clusterSecret), (.etcd, etcd), (.peerListen, peerListen),
             (.etcdClientListen, etcdClientListen), (.etcdPeerListen, etcdPeerListen),
             (.advertise, advertise), (.gracePeriod, gracePeriod), (.repairRate, repairRate),
+            (.memory, memory),
         ]
         return given.reduce(into: [:]) { flags, pair in
             if let value = pair.1 { flags[pair.0.name] = value }

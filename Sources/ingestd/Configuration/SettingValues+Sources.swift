@@ -40,7 +40,9 @@ extension SettingValues {
     /// such names: `INGESTD_PORT`, `INGESTD_API_SERVICE_HOST`, `INGESTD_PEER_PORT_9096_TCP`.
     private static func checkVariables(_ names: some Sequence<String>) throws {
         let known = Setting.all.map(\.variable)
+        // Released versions ignore names such as `INGESTD_DATA_DIR`, so those must stay valid.
         let sections = Set(Setting.all.map { Setting.variable(of: $0.section) + "_" })
+            .subtracting(["INGESTD_DATA_"]).union(["INGESTD_DATA_MEM"])
         for name in names.sorted() where !known.contains(name) {
             guard sections.contains(where: name.hasPrefix), !name.contains("_SERVICE_"),
                 !name.contains("_PORT")

@@ -35,6 +35,25 @@ struct SettingValues {
         return byteCount
     }
 
+    /// - Parameter limitByteCount: The memory that the process can have at most.
+    func memoryBudget(limitByteCount: Int = MemoryBudget.limitByteCount) throws -> MemoryBudget {
+        guard let byteCount = try byteCount(.memory) else {
+            return .automatic(limitByteCount: limitByteCount)
+        }
+        guard byteCount >= MemoryBudget.minimumByteCount else {
+            throw ConfigurationError.value(
+                .memory, given: text(.memory),
+                allowed: "at least \(MemoryBudget.minimumByteCount >> 20)MiB")
+        }
+        guard byteCount <= limitByteCount else {
+            throw ConfigurationError.value(
+                .memory, given: text(.memory),
+                allowed: "at most \(limitByteCount >> 20)MiB, the memory of this machine or the "
+                    + "limit of this control group")
+        }
+        return MemoryBudget(byteCount: byteCount)
+    }
+
     func duration(_ setting: Setting, in range: ClosedRange<Duration>) throws -> Duration {
         let given = text(setting)
         // A number without a unit is in seconds.
