@@ -12,14 +12,12 @@ import Spill
 package final class ImportPipeline {
     /// Content bytes that may be handed in after each `prepare()`.
     package static let maximumRunByteCount = 1 << 20
-    /// Slabs that one import may have at the workers at once.
-    private static let inFlightLimit = 4
     /// Steps noted in one slab before it is passed on although it has room.
     private static let stepLimit = 2048
 
     private let options: ImportOptions
     private let workers: WorkerPool
-    private let slabs: SlabPool
+    private let share: SlabShare
     private let sink: any BlockSink
     private let finder: any ChunkBoundaryFinder
     private let leafEncoder: LeafEncoder
@@ -28,10 +26,10 @@ package final class ImportPipeline {
     private let spool: OutputSpool
 
     private var current: Slab
-    /// Taken over when `current` is full, so that handing in bytes never waits.
-    private var next: Slab?
+    /// Whether a unit is held for the successor of `current`, so that handing in bytes never waits.
+    private var isNextReserved = true
     private var inFlight: [Slab] = []
-    private var spareCount = 0
+    private let narrowByteCount: Int
     /// Start of the bytes of `current` that belong to no chunk yet.
     private var pendingOffset = 0
     /// Where `current` counts as full: after the last whole chunk of a fixed size, or its end.
@@ -52,6 +50,8 @@ package final class ImportPipeline {
     private var records: [UInt8]?
     /// The blocks that come out were put before, by the import that this one repeats.
     private var isReplaying = false
+    /// The checkpoint that is reached when `slab` is settled, and the bytes behind that slab's chunks.
+    private var mark: (slab: Slab, tail: [UInt8], reached: ImportCheckpoint.Handler)?
 
     package init(
         options: ImportOptions, sink: any BlockSink, scratch: any ScratchSpace,
@@ -61,7 +61,7 @@ package final class ImportPipeline {
         self.options = options
         self.sink = sink
         self.workers = workers
-        self.slabs = slabs
+        share = SlabShare(of: slabs, workers: workers)
         finder = options.chunker.makeBoundaryFinder()
         leafEncoder = LeafEncoder(options)
         self.laneCount = options.hashFunction == .sha2_256 ? laneCount : 1
@@ -69,44 +69,37 @@ package final class ImportPipeline {
         self.spool = spool
         records = isRecorded ? [] : nil
         importer = try TreeImporter(options: options, scratch: scratch, sink: spool.write)
-        current = slabs.takeOwned()
-        next = slabs.takeOwned()
+        narrowByteCount = SlabPool.narrowByteCount(
+            maximumChunkByteCount: options.chunker.maximumChunkByteCount, laneCount: self.laneCount)
+        current = Slab(byteCount: narrowByteCount)
+        let isAcquired = share.acquire(2)
+        precondition(isAcquired, "every import owns two units")
         updateUsableEnd()
-    }
-
-    deinit {
-        // Slabs still at a worker are kept alive by it, and freed when it is done.
-        slabs.returnSpares(spareCount)
-        guard inFlight.isEmpty else { return }
-        for slab in [current, next].compactMap(\.self) {
-            slab.clear()
-            slabs.reuse(slab)
-        }
     }
 
     // MARK: Input
 
     /// Settles what the workers have finished and makes room for `maximumRunByteCount` more bytes.
     package func prepare() async throws {
-        while let oldest = inFlight.first, oldest.isHashed || inFlight.count >= Self.inFlightLimit {
+        while let oldest = inFlight.first, oldest.isHashed || areWorkersSaturated {
             try await settleOldest()
         }
-        try await makeNextSlab()
+        try await reserveNextSlab()
         guard current.steps.count >= Self.stepLimit else { return }
         // Entries without content fill no slab, but what is noted of them fills memory.
         try turnSlab(isFull: false)
-        try await makeNextSlab()
+        try await reserveNextSlab()
     }
 
-    private func makeNextSlab() async throws {
-        while next == nil {
-            if let spare = slabs.takeSpare() {
-                spareCount += 1
-                next = spare
-            } else {
-                try await settleOldest()
-            }
-        }
+    private var areWorkersSaturated: Bool {
+        share.saturatesWorkers(
+            batchCount: inFlight.count, unitCount: inFlight.reduce(0) { $0 + $1.unitCount })
+    }
+
+    private func reserveNextSlab() async throws {
+        guard !isNextReserved else { return }
+        while !share.acquire(1) { try await settleOldest() }
+        isNextReserved = true
     }
 
     package func beginFile(_ path: ImportPath, _ metadata: EntryMetadata) {
@@ -215,6 +208,7 @@ package final class ImportPipeline {
 
     /// Waits until no worker uses this import's memory any more; for a failed import.
     package func abandon() async {
+        mark = nil
         // The import has failed already; what its last slabs say changes nothing.
         for slab in inFlight { try? await slab.hashed() }
         inFlight = []
@@ -222,18 +216,23 @@ package final class ImportPipeline {
 
     // MARK: Going on elsewhere
 
-    /// Settles all that can be settled, and gives what another import needs to go on from here.
+    /// Marks the present position as a checkpoint, without waiting for the workers.
     ///
-    /// - Precondition: the import is recorded, and its content is handed in by `append`.
-    package func checkpoint() async throws -> ImportCheckpoint {
-        try await makeNextSlab()
+    /// - Parameter reached: Called by a later `prepare` or `settleCheckpoint`, when the sink has all
+    ///   blocks before the mark and none after it.
+    /// - Precondition: The import is recorded, its content is handed in by `append`, and the previous
+    ///   checkpoint was reached.
+    package func beginCheckpoint(_ reached: @escaping ImportCheckpoint.Handler) async throws {
+        precondition(records != nil && mark == nil, "one recorded checkpoint at a time")
+        try await reserveNextSlab()
+        let last = current
         try turnSlab(isFull: false)
-        while !inFlight.isEmpty { try await settleOldest() }
-        guard let records else { preconditionFailure("this import is not recorded") }
-        self.records = []
-        let tail = UnsafeRawBufferPointer(
-            start: current.buffer.base, count: current.filledByteCount)
-        return ImportCheckpoint(records: records, tail: (heldChunk ?? []) + Array(tail))
+        mark = (last, Array(current.buffer.bytes[..<current.filledByteCount]), reached)
+    }
+
+    /// Waits until the pending checkpoint, if any, is reached. Later input may remain at the workers.
+    package func settleCheckpoint() async throws {
+        while mark != nil { try await settleOldest() }
     }
 
     /// Repeats a step of an earlier import of the same options, before anything else is handed in. Blocks
@@ -295,8 +294,7 @@ package final class ImportPipeline {
     }
 
     private func updateUsableEnd() {
-        let byteCount = SlabPool.usableByteCount(
-            maximumChunkByteCount: options.chunker.maximumChunkByteCount, laneCount: laneCount)
+        let byteCount = current.buffer.byteCount
         guard case .size(let chunkByteCount) = options.chunker.kind else {
             usableEnd = byteCount
             return
@@ -318,18 +316,35 @@ package final class ImportPipeline {
             throw ImportPipelineError.chunkTooLong(
                 chunker: options.chunker.description, limit: full.filledByteCount)
         }
-        guard let next else { preconditionFailure("more bytes than prepare() made room for") }
+        precondition(isNextReserved, "more bytes than prepare() made room for")
+        isNextReserved = false
+        let next = Slab(byteCount: (isFull ? acquireWideSlab() : nil) ?? narrowByteCount)
         if tail > 0 {
             next.buffer.base.copyMemory(from: full.buffer.base + pendingOffset, byteCount: tail)
         }
         full.filledByteCount = pendingOffset
         submitCurrent()
         current = next
-        self.next = nil
         current.filledByteCount = tail
         pendingOffset = 0
         firstChunkOfStep = 0
         updateUsableEnd()
+    }
+
+    /// Extends the reserved unit to a slab with a chunk for every lane, if the pool has enough spares.
+    /// Short imports keep narrow slabs, which reach the workers sooner.
+    ///
+    /// - Returns: The slab's size.
+    private func acquireWideSlab() -> Int? {
+        guard case .size(let chunkByteCount) = options.chunker.kind,
+            let count = SlabPool.wideUnitCount(
+                blockByteCount: chunkByteCount, laneCount: laneCount),
+            contentByteCount >= count * SlabPool.unitByteCount,
+            share.acquire(count)
+        else { return nil }
+        // The extra unit reserves the successor, so the import never depends on further spares.
+        isNextReserved = true
+        return count * SlabPool.unitByteCount
     }
 
     private func submitCurrent() {
@@ -368,17 +383,10 @@ package final class ImportPipeline {
         try await slab.hashed()
         inFlight.removeFirst()
         for step in slab.steps { try await take(step, in: slab) }
-        if slab === current { return }  // the last one; it goes back to the pool with this import
-        slab.clear()
-        if next == nil {
-            next = slab
-        } else {
-            slabs.reuse(slab)
-            if spareCount > 0 {
-                spareCount -= 1
-                slabs.returnSpares(1)
-            }
-        }
+        share.release(slab.unitCount)
+        guard slab === mark?.slab, let (_, tail, reached) = mark.take() else { return }
+        let settled = exchange(&records, with: []) ?? []
+        try await reached(ImportCheckpoint(records: settled, tail: (heldChunk ?? []) + tail))
     }
 
     private func take(_ step: ImportStep, in slab: Slab) async throws {
@@ -497,6 +505,8 @@ package enum ImportPipelineError: Error, CustomStringConvertible {
 
 /// What is new since the checkpoint before, and what was handed in and is settled by no record yet.
 package struct ImportCheckpoint: Sendable {
+    package typealias Handler = (ImportCheckpoint) async throws -> Void
+
     /// Encoded `ImportRecord`s, or `ArchiveRecord`s.
     package let records: [UInt8]
     /// Content of the open file behind its last settled chunk: at most two chunks. Of an archive, what is

@@ -21,7 +21,7 @@ enum ImportStep: Sendable {
 /// `@unchecked Sendable`: exactly one side owns the contents at any time. The importing task owns
 /// them until `submit` and again after `hashed()` returned; between the two the worker does. The
 /// hand-overs go through the completion.
-package final class Slab: @unchecked Sendable {
+final class Slab: @unchecked Sendable {
     struct Chunk {
         var offset: Int
         var byteCount: Int
@@ -48,21 +48,14 @@ package final class Slab: @unchecked Sendable {
     private var hashing: Completion<Void>?
 
     init(byteCount: Int) {
-        buffer = AlignedBuffer(byteCount: byteCount)
+        buffer = .pooled(byteCount: byteCount)
     }
+
+    /// What the slab counts for in the `SlabPool`.
+    var unitCount: Int { max(1, buffer.byteCount / SlabPool.unitByteCount) }
 
     func bytes(of chunk: Chunk) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(start: buffer.base + chunk.offset, count: chunk.byteCount)
-    }
-
-    /// Makes the slab empty, for its next use.
-    func clear() {
-        filledByteCount = 0
-        chunks.removeAll(keepingCapacity: true)
-        steps.removeAll(keepingCapacity: true)
-        fills.removeAll(keepingCapacity: true)
-        cids.removeAll(keepingCapacity: true)
-        hashing = nil
     }
 
     /// Hands the chunks to a worker. Until `hashed()` has returned, nobody else may touch the slab.

@@ -1,25 +1,35 @@
 import Multiformats
 import PosixIO
 
-/// The input buffers of all imports. An import owns two; more are hashed while it fills the next.
-package typealias SlabPool = BufferPool<Slab>
-
-extension SlabPool {
-    /// The part of a slab that most imports use. See `usableByteCount` for the exceptions.
-    static var usualByteCount: Int { BatchSHA256.usualBatchByteCount }
+/// Limits the input that all imports hold while it waits for hashing.
+///
+/// The memory is counted in units of `unitByteCount`. Each import owns two units, so it always makes
+/// progress. Spares let it keep more workers busy, and fill the SHA-256 lanes with large blocks.
+package struct SlabPool: Sendable {
     /// A carried-over tail and a whole chunk of the largest size fit together.
-    static var slabByteCount: Int { 2 * usualByteCount }
+    package static let unitByteCount = 2 * BatchSHA256.usualBatchByteCount
+    /// Sixteen blocks of 1 MiB.
+    package static let wideUnitCount = 4
 
-    /// How much of a slab is filled before it is hashed: all of it if two chunks, or enough chunks
-    /// for the lanes of SHA-256, need more than the usual part.
-    static func usableByteCount(maximumChunkByteCount: Int, laneCount: Int) -> Int {
-        guard maximumChunkByteCount <= usualByteCount / 2 else { return slabByteCount }
+    let spares: Quota
+
+    /// - Parameter spareCount: Units beyond the two that each import owns.
+    package init(spareCount: Int) { spares = Quota(spareCount) }
+
+    /// The size of a slab that needs no spares: a whole unit if two chunks, or enough chunks for the
+    /// lanes of SHA-256, need more than half of it.
+    static func narrowByteCount(maximumChunkByteCount: Int, laneCount: Int) -> Int {
+        guard maximumChunkByteCount <= unitByteCount / 4 else { return unitByteCount }
         return BatchSHA256.batchByteCount(
             blockByteCount: maximumChunkByteCount, laneCount: laneCount)
     }
 
-    /// - Parameter spareCount: Slabs beyond the two that each import owns.
-    package convenience init(spareCount: Int) {
-        self.init(spareCount: spareCount) { Slab(byteCount: Self.slabByteCount) }
+    /// The units that hold a block for every lane: 2 or 4, as the memory pool rounds them.
+    ///
+    /// - Returns: `nil` if one unit is enough, or if the blocks are too large.
+    package static func wideUnitCount(blockByteCount: Int, laneCount: Int) -> Int? {
+        let byteCount = blockByteCount * laneCount
+        guard byteCount > unitByteCount else { return nil }
+        return [2, wideUnitCount].first { $0 * unitByteCount >= byteCount }
     }
 }

@@ -99,7 +99,11 @@ final class RawArchiveContent: ResumableContent {
 
     var reading: BodyReading { BodyReading(archive: archive.state) }
 
-    func checkpoint() async throws -> ImportCheckpoint { try await archive.checkpoint() }
+    func beginCheckpoint(_ reached: @escaping ImportCheckpoint.Handler) async throws {
+        try await archive.beginCheckpoint(reached)
+    }
+
+    func settleCheckpoint() async throws { try await archive.settleCheckpoint() }
 
     func replay(_ records: [UInt8]) async throws {
         for record in try ArchiveRecord.decodeAll(records) { try await archive.replay(record) }

@@ -1,4 +1,3 @@
-import AsyncSupport
 import DatasetIndex
 import ImportPipeline
 import Importer
@@ -15,13 +14,12 @@ final class ArchiveImport {
     private static let placeholder = CID.identity(codec: .raw, data: .init(start: nil, count: 0))
 
     private let sink: UploadSession
-    private let hashers: WorkerPool
     private let scratch: any ScratchSpace
     private var reader = CARReader()
     private var completeness: CARImport?
-    private var batch = BlockBatch<CARReader.Section>()
-    /// The previous batch, which is verified while `batch` fills.
-    private var verifying: OneShot<[CARReader.Section], any Error>?
+    private let verifier: SectionVerifier
+    /// The checkpoint that is reached when this many batches are stored.
+    private var mark: (batchCount: Int, tail: [UInt8], reached: ImportCheckpoint.Handler)?
     /// Encoded `ArchiveRecord`s since the last checkpoint; `nil` when nobody wants them.
     private var records: [UInt8]?
     private(set) var byteCount: UInt64 = 0
@@ -29,10 +27,10 @@ final class ArchiveImport {
     /// The roots in all headers, as CIDv1.
     private var declaredRoots: Set<CID> = []
 
-    init(sink: UploadSession, storage: LocalStorage, isRecorded: Bool = false) {
+    init(sink: UploadSession, storage: LocalStorage, slabs: SlabPool, isRecorded: Bool = false) {
         self.sink = sink
         scratch = storage.scratch
-        hashers = storage.hashers
+        verifier = SectionVerifier(workers: storage.hashers, slabs: slabs)
         records = isRecorded ? [] : nil
     }
 
@@ -59,35 +57,24 @@ final class ArchiveImport {
     func add(_ section: CARReader.Section) async throws {
         summary.blockCount += 1
         summary.blockByteCount += section.block.count
-        batch.append(section)
-        if batch.isFull { try await submitBatch() }
+        while !verifier.prepare() { try await storeOldestBatch() }
+        verifier.append(section)
     }
 
-    /// Starts verifying the current batch and stores the previous one.
-    private func submitBatch() async throws {
-        let (previous, full) = (verifying, batch)
-        batch = BlockBatch()
-        verifying = full.isEmpty ? nil : hashers.start { try Self.verified(full) }
-        for section in try await previous?.value() ?? [] { try await store(section) }
-    }
-
-    private static func verified(_ batch: BlockBatch<CARReader.Section>) throws -> [CARReader
-        .Section]
-    {
-        guard let corrupt = try batch.firstMismatch() else { return batch.blocks }
-        throw ArchiveContentError.wrongHash(corrupt.cid, offset: corrupt.offset)
-    }
-
-    private func drain() async throws {
-        while verifying != nil || !batch.isEmpty { try await submitBatch() }
+    private func storeOldestBatch() async throws {
+        do {
+            for section in try await verifier.takeOldest() { try await store(section) }
+        } catch let mismatch as SectionVerifier.Mismatch {
+            throw ArchiveContentError.wrongHash(mismatch.cid, offset: mismatch.offset)
+        }
+        try await reachMarkIfDue()
     }
 
     private func store(_ section: CARReader.Section) async throws {
-        let copy = UnsafeMutableRawBufferPointer.allocate(
-            byteCount: section.block.count, alignment: 16)
-        defer { copy.deallocate() }
-        copy.copyBytes(from: section.block)
-        let block = UnsafeRawBufferPointer(copy)
+        // The sink suspends, so it cannot run inside `withUnsafeBytes`. The array's heap storage
+        // does not move while the array is alive and unmodified.
+        defer { withExtendedLifetime(section) {} }
+        let block = section.block.withUnsafeBytes { $0 }
         guard case .new(let facts) = try completeness!.add(section.cid, block) else { return }
         try await sink.put(section.cid, BlockBytes(payload: block))
         if sink.isIndexed, Skeleton.includes(section.cid, head: block, byteCount: block.count) {
@@ -98,7 +85,8 @@ final class ArchiveImport {
     }
 
     func finish() async throws -> ImportedEntry {
-        try await drain()
+        verifier.submit()
+        while verifier.pendingBatchCount > 0 { try await storeOldestBatch() }
         try reader.finish()
         guard !declaredRoots.isEmpty else { throw CARImportError.noRoots }
         if completeness?.mayMissBlocks == true {
@@ -167,11 +155,22 @@ final class ArchiveImport {
 
     var state: CARReader.State { reader.state }
 
-    func checkpoint() async throws -> ImportCheckpoint {
-        try await drain()
-        guard let records else { preconditionFailure("this import is not recorded") }
-        self.records = []
-        return ImportCheckpoint(records: records, tail: reader.pending)
+    /// See `ImportPipeline.beginCheckpoint`.
+    func beginCheckpoint(_ reached: @escaping ImportCheckpoint.Handler) async throws {
+        precondition(records != nil && mark == nil, "one recorded checkpoint at a time")
+        verifier.submit()
+        mark = (verifier.takenBatchCount + verifier.pendingBatchCount, reader.pending, reached)
+        try await reachMarkIfDue()
+    }
+
+    func settleCheckpoint() async throws {
+        while mark != nil { try await storeOldestBatch() }
+    }
+
+    private func reachMarkIfDue() async throws {
+        guard mark?.batchCount == verifier.takenBatchCount, let (_, tail, reached) = mark.take()
+        else { return }
+        try await reached(ImportCheckpoint(records: exchange(&records, with: []) ?? [], tail: tail))
     }
 
     func replay(_ record: ArchiveRecord) async throws {

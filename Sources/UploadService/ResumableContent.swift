@@ -18,10 +18,13 @@ struct BodyReading: Codable {
 
 /// What the body of an upload holds, when the upload can go on in another process.
 protocol ResumableContent: UploadContent {
-    /// Settles all that can be settled.
-    func checkpoint() async throws -> ImportCheckpoint
+    /// Marks the present position. `reached` is called while later input is taken, as soon as the
+    /// session has exactly the blocks before the mark.
+    func beginCheckpoint(_ reached: @escaping ImportCheckpoint.Handler) async throws
+    /// Waits until the pending mark, if any, is reached.
+    func settleCheckpoint() async throws
     var reading: BodyReading { get }
-    /// Repeats steps that were settled before, encoded as `checkpoint` gave them.
+    /// Repeats steps that were settled before, encoded as a checkpoint gave them.
     func replay(_ records: [UInt8]) async throws
     /// Goes on behind what was repeated.
     ///
@@ -35,7 +38,11 @@ protocol ResumableContent: UploadContent {
 extension FileTreeContent: ResumableContent {
     var reading: BodyReading { BodyReading(form: reader.state) }
 
-    func checkpoint() async throws -> ImportCheckpoint { try await pipeline.checkpoint() }
+    func beginCheckpoint(_ reached: @escaping ImportCheckpoint.Handler) async throws {
+        try await pipeline.beginCheckpoint(reached)
+    }
+
+    func settleCheckpoint() async throws { try await pipeline.settleCheckpoint() }
 
     func replay(_ records: [UInt8]) async throws {
         for record in try ImportRecord.decodeAll(records) { try await pipeline.replay(record) }
@@ -82,7 +89,11 @@ final class RawFileContent: ResumableContent {
         await pipeline.abandon()
     }
 
-    func checkpoint() async throws -> ImportCheckpoint { try await pipeline.checkpoint() }
+    func beginCheckpoint(_ reached: @escaping ImportCheckpoint.Handler) async throws {
+        try await pipeline.beginCheckpoint(reached)
+    }
+
+    func settleCheckpoint() async throws { try await pipeline.settleCheckpoint() }
 
     func replay(_ records: [UInt8]) async throws {
         for record in try ImportRecord.decodeAll(records) {

@@ -1,5 +1,6 @@
 import ClusterCore
 import DatasetIndex
+import ImportPipeline
 import Importer
 import IngestAPI
 import Logging
@@ -34,7 +35,8 @@ struct SiblingPins {
             siblingPlan(), in: peer, reader: reader, base: base, isIndexed: true,
             totals: AddParameters().totals, log: log)
         let content = RawArchiveContent(
-            archive: ArchiveImport(sink: session, storage: peer.storage))
+            archive: ArchiveImport(
+                sink: session, storage: peer.storage, slabs: SlabPool(spareCount: 0)))
         try await session.open()
         do {
             try await content.take(ByteBuffer(bytes: CARWriter.archive(roots: [root], blocks: [])))

@@ -60,7 +60,8 @@ package final class SingleRequestUpload {
         }
         let opened = try await Self.open(id, request, maker) { session -> any UploadContent in
             guard request.parameters.format == .car else { return try makeTree(session) }
-            let archive = ArchiveImport(sink: session, storage: maker.peer.storage)
+            let archive = ArchiveImport(
+                sink: session, storage: maker.peer.storage, slabs: maker.slabs)
             return ArchiveContent(form: form, archive: archive)
         }
         content = opened.source

@@ -13,10 +13,11 @@ import Synchronization
 ///
 /// `@unchecked Sendable`: one task at a time uses it; `UploadResource` sees to that.
 final class UploadEngine: @unchecked Sendable {
-    /// What is not acknowledged yet is at most this, beside what is on the wire,
-    static let windowByteCount = 64 << 20
-    /// and at most this old when the next bytes come.
-    private static let windowDuration = Duration.seconds(5)
+    /// Input between two checkpoints. One is saved while the next input arrives, so twice this
+    /// amount can be unacknowledged.
+    private static let checkpointByteCount = 32 << 20
+    /// Input that arrives this long after a checkpoint causes another.
+    private static let checkpointInterval = Duration.seconds(5)
 
     let opening: UploadOpening
     private let content: any ResumableContent
@@ -31,6 +32,9 @@ final class UploadEngine: @unchecked Sendable {
     /// The length that another engine would know of.
     private var savedLength: Int?
     private var takenByteCount = 0
+    /// Saves the latest checkpoint. It is unstructured because it starts deep inside the import;
+    /// `append` awaits it before returning.
+    private var saving: Task<Void, any Error>?
 
     /// - Parameter journal: New, or read to its end by `replay`.
     init(
@@ -88,36 +92,25 @@ final class UploadEngine: @unchecked Sendable {
     ///   - acknowledged: Told each offset that is acknowledged before the body has ended.
     /// - Throws: `UploadInterrupted` when the body was cut; after anything else this is of no more use.
     func append(
-        _ body: UploadBody, ended: @Sendable () async -> Bool, acknowledged: (Int) -> Void
+        _ body: UploadBody, ended: @Sendable () async -> Bool,
+        acknowledged: @escaping @Sendable (Int) -> Void
     ) async throws {
-        var interruption: (any Error)?
-        var lastCheckpoint = ContinuousClock.now
-        while true {
-            let piece: ByteBuffer
-            do {
-                guard let next = try await body.next() else { break }
-                piece = next
-            } catch {
-                interruption = error
-                break
+        let interruption: (any Error)?
+        let isWhole: Bool
+        do {
+            interruption = try await take(body, acknowledged: acknowledged)
+            isWhole = await ended()
+            try await completeCheckpoint()
+            // A length is said once.
+            if takenByteCount > offset || length != savedLength {
+                try await beginCheckpoint { _ in }
+                try await completeCheckpoint()
             }
-            takenByteCount += piece.readableBytes
-            if let length, takenByteCount > length {
-                throw UploadServiceError.lengthExceeded(length: length)
-            }
-            try await content.prepare()
-            try await content.take(piece)
-            if takenByteCount - offset >= Self.windowByteCount
-                || lastCheckpoint.duration(to: .now) >= Self.windowDuration
-            {
-                try await checkpoint()
-                acknowledged(offset)
-                lastCheckpoint = .now
-            }
+        } catch {
+            // The first error is the one to report, but the journal must be idle by then.
+            _ = await saving.take()?.result
+            throw error
         }
-        let isWhole = await ended()
-        // A length is said once.
-        if takenByteCount > offset || length != savedLength { try await checkpoint() }
         guard interruption == nil, isWhole else {
             throw UploadInterrupted(
                 offset: offset, cause: interruption.map { "\($0)" } ?? "unexpected end of data")
@@ -158,20 +151,65 @@ final class UploadEngine: @unchecked Sendable {
         await session.abort(reason: reason)
     }
 
-    private func checkpoint() async throws {
-        let imported = try await content.checkpoint()
-        let rest = try await session.checkpoint()
+    /// - Returns: The error that cut the body, if any.
+    private func take(
+        _ body: UploadBody, acknowledged: @escaping @Sendable (Int) -> Void
+    ) async throws -> (any Error)? {
+        var last = (offset: takenByteCount, time: ContinuousClock.now)
+        while true {
+            let piece: ByteBuffer
+            do {
+                guard let next = try await body.next() else { return nil }
+                piece = next
+            } catch {
+                return error
+            }
+            takenByteCount += piece.readableBytes
+            if let length, takenByteCount > length {
+                throw UploadServiceError.lengthExceeded(length: length)
+            }
+            try await content.prepare()
+            try await content.take(piece)
+            let isSlow = last.time.duration(to: .now) >= Self.checkpointInterval
+            guard isSlow || takenByteCount - last.offset >= Self.checkpointByteCount else {
+                continue
+            }
+            try await completeCheckpoint()
+            try await beginCheckpoint(acknowledged)
+            // Only further input advances a checkpoint, and a slow client may send none.
+            if isSlow { try await completeCheckpoint() }
+            last = (takenByteCount, .now)
+        }
+    }
+
+    /// Starts a checkpoint at the present offset. The previous one must be complete.
+    private func beginCheckpoint(_ report: @escaping @Sendable (Int) -> Void) async throws {
+        let (offset, contentByteCount) = (takenByteCount, Int(content.contentByteCount))
         var reading = content.reading
         reading.length = length
-        reading.reuseChecksum = session.reuseChecksum
-        let checkpoint = UploadCheckpoint(
-            offset: takenByteCount, contentByteCount: Int(content.contentByteCount),
-            records: imported.records, reader: Array(try JSONEncoder().encode(reading)),
-            tail: imported.tail, rest: rest)
-        try await quota.admit(journal.liveByteCount(after: checkpoint), for: session)
-        try await workers.run { [journal] in try journal.append(checkpoint) }
-        savedLength = reading.length
-        acknowledged.store(takenByteCount, ordering: .relaxed)
+        // Unowned, because this engine owns the content that keeps the closure.
+        try await content.beginCheckpoint { [unowned self] imported in
+            reading.reuseChecksum = session.reuseChecksum
+            let (rest, synced) = try await session.checkpoint()
+            saving = synced
+            let checkpoint = UploadCheckpoint(
+                offset: offset, contentByteCount: contentByteCount, records: imported.records,
+                reader: Array(try JSONEncoder().encode(reading)), tail: imported.tail, rest: rest)
+            try await quota.admit(journal.liveByteCount(after: checkpoint), for: session)
+            savedLength = reading.length
+            saving = Task { [self] in
+                try await synced.value
+                try await workers.run { [journal] in try journal.append(checkpoint) }
+                acknowledged.store(offset, ordering: .relaxed)
+                report(offset)
+            }
+        }
+    }
+
+    /// Waits until the checkpoint in progress, if any, is durable and acknowledged.
+    private func completeCheckpoint() async throws {
+        try await content.settleCheckpoint()
+        try await saving.take()?.value
     }
 }
 

@@ -239,7 +239,8 @@ extension UploadMaker {
     ) throws -> any ResumableContent {
         if parameters.format == .car {
             return RawArchiveContent(
-                archive: ArchiveImport(sink: session, storage: peer.storage, isRecorded: true))
+                archive: ArchiveImport(
+                    sink: session, storage: peer.storage, slabs: slabs, isRecorded: true))
         }
         let pipeline = try makePipeline(parameters, session, isRecorded: true)
         guard let boundary = opening.boundary else {

@@ -23,7 +23,7 @@ package struct UploadMaker: Sendable {
     package let log: Logger
     package let owners: Owners
     let journalQuota: JournalQuota
-    private let slabs: SlabPool
+    let slabs: SlabPool
     let defaults: DefaultRedundancy
 
     package init(

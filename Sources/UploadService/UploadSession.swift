@@ -199,8 +199,8 @@ final class UploadSession: BlockSink {
 
     // MARK: Lifecycle
 
-    /// Makes all blocks durable except the last bytes of the open shard, and returns those.
-    func checkpoint() async throws -> [UInt8] { try await writer.checkpoint() }
+    /// Starts making the blocks so far durable.
+    func checkpoint() async throws -> ShardFlush { try await writer.checkpoint() }
 
     /// Continues after the replay, with the values of the last checkpoint.
     func resume(rest: [UInt8], reuseChecksum: UInt64?) async throws {

@@ -90,7 +90,8 @@ struct ShardFileTests {
         var links = ListNodeBuilder()
         for (number, block) in blocks.enumerated() {
             if cuts.contains(number) {
-                let rest = try await writer.flush()
+                let (rest, synced) = try await writer.flush()
+                try await synced.value
                 try await fixture.append(blocks[number], to: writer)
                 await writer.abandon()
                 writer = try await store.staging.makeRepeatingWriter(upload: "u", number: 0)
@@ -106,6 +107,24 @@ struct ShardFileTests {
         }
         let staged = try await writer.seal(listNodes: links.finish().blocks)
         #expect(try FileSystem.loadFile(staged.path, byteLimit: 64 << 20) == expected)
+    }
+
+    @Test func aShardCanBeExtendedAndSealedWhileAFlushIsInProgress() async throws {
+        let blocks = try (0..<UInt8(6)).map {
+            try StoreFixture.block([UInt8](repeating: $0, count: 1_000_000))
+        }
+        let straight = try await fixture.stage(blocks, upload: "straight")
+        let writer = try await store.staging.makeWriter(upload: "u", number: 0)
+        let links = ListNodeBuilder()
+        var flushes: [ShardFlush] = []
+        for block in blocks {
+            try await fixture.append(block, to: writer)
+            if let leaf = try links.append(block.cid) { try await writer.append(listNode: leaf) }
+            flushes.append(try await writer.flush())
+        }
+        let staged = try await writer.seal(listNodes: links.finish().blocks)
+        for flush in flushes { try await flush.synced.value }
+        #expect(try FileSystem.loadFile(staged.path) == FileSystem.loadFile(straight.path))
     }
 
     /// It may have what came after the session that has given the shard its name.

@@ -130,6 +130,33 @@ struct ImportPipelineTests {
         #expect(recorder.distinct.count == chunkCount)
     }
 
+    @Test func aLongImportOfLargeChunksFillsTheLanesAndReturnsItsSpares() async throws {
+        let options = try ImportOptions(profile: .unixfsV1_2025, overrides: .init())
+        var roots: Set<CID> = []
+        for spareCount in [0, 4] {
+            let (slabs, recorder) = (SlabPool(spareCount: spareCount), BlockRecorder())
+            var largestStep = 0
+            do {
+                let pipeline = try ImportPipeline(
+                    options: options, sink: recorder, scratch: MemoryScratch(),
+                    workers: Self.workers, slabs: slabs, laneCount: 16)
+                pipeline.beginFile(try ImportPath.cleaning(Array("f".utf8)), EntryMetadata.none)
+                for number in 0..<UInt8(60) {
+                    let chunk = [UInt8](repeating: number, count: 1 << 20)
+                    try chunk.withUnsafeBytes { try pipeline.append($0) }
+                    let before = recorder.distinct.count
+                    try await pipeline.prepare()
+                    largestStep = max(largestStep, recorder.distinct.count - before)
+                }
+                try pipeline.endFile()
+                roots.insert(try await pipeline.finish().cid)
+            }
+            #expect(spareCount == 0 ? largestStep == 2 : largestStep >= 16)
+            #expect(slabs.spares.acquire(spareCount) && !slabs.spares.acquire())
+        }
+        #expect(roots.count == 1)
+    }
+
     private static func byteCount(_ vector: ImportVector) -> Int {
         guard case .file(let spec) = vector.input.content else { return 0 }
         return spec.byteCount

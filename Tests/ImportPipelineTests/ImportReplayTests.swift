@@ -56,6 +56,42 @@ struct ImportReplayTests {
         try await expectSame(steps, options, seed: seed, root: nil)
     }
 
+    @Test(arguments: [false, true])
+    func aCheckpointExcludesTheInputThatFollowsItsMark(preservesMode: Bool) async throws {
+        var overrides = ImportOptions.Overrides()
+        overrides.chunker = "size-15000"
+        overrides.preserveMode = preservesMode
+        let options = try ImportOptions(profile: .unixfsV1_2025, overrides: overrides)
+        var random = XorshiftStream(seed: 1)
+        let steps = ["d/a", "d/b"].flatMap { path in
+            let bytes = (0..<70_000).map { _ in UInt8.random(in: 0...255, using: &random) }
+            return Step.file(path, EntryMetadata(mode: 0o640), bytes)
+        }
+        for position in 0...steps.count {
+            let whole = PlaceRecorder()
+            let first = try makePipeline(options, whole)
+            for step in steps[..<position] { try await take(step, first) }
+            var reached: (checkpoint: ImportCheckpoint, placeCount: Int)?
+            try await first.beginCheckpoint { reached = ($0, whole.places.count) }
+            #expect(reached == nil, "marking does not wait for the workers")
+            for step in steps[position...] { try await take(step, first) }
+            try await first.prepare()
+            let root = try await first.finish()
+            let (checkpoint, placeCount) = try #require(reached)
+
+            let resumed = PlaceRecorder()
+            let second = try makePipeline(options, resumed)
+            for record in try ImportRecord.decodeAll(checkpoint.records) {
+                try await second.replay(record)
+            }
+            #expect(resumed.places.count == placeCount)
+            try await second.resume(tail: checkpoint.tail)
+            for step in steps[position...] { try await take(step, second) }
+            #expect(try await second.finish() == root)
+            #expect(resumed.places == whole.places)
+        }
+    }
+
     @Test func aRecordThatIsCutIsRefused() throws {
         var bytes: [UInt8] = []
         ImportRecord.symlink(
@@ -213,7 +249,10 @@ struct ImportReplayTests {
         let cuts = Set((0..<3).map { _ in Int.random(in: 0...steps.count, using: &random) })
         for number in 0...steps.count {
             if cuts.contains(number) {
-                let checkpoint = try await pipeline.checkpoint()
+                var reached: ImportCheckpoint?
+                try await pipeline.beginCheckpoint { reached = $0 }
+                try await pipeline.settleCheckpoint()
+                let checkpoint = try #require(reached)
                 records += checkpoint.records
                 if Bool.random(using: &random) {
                     cut = PlaceRecorder()

@@ -90,10 +90,10 @@ package final class ShardedWriter {
         return try skip(cid, byteCount: byteCount, in: shard)
     }
 
-    /// Makes all blocks durable except the last bytes of the open shard, and returns those.
-    package func checkpoint() async throws -> [UInt8] { try await driver.files.checkpoint() }
+    /// Starts making the blocks so far durable. Await the result before the next checkpoint.
+    package func checkpoint() async throws -> ShardFlush { try await driver.files.checkpoint() }
 
-    /// - Parameter rest: The result of the earlier session's last `checkpoint`.
+    /// - Parameter rest: The `rest` of the earlier session's last `checkpoint`.
     package func resume(rest: [UInt8]) async throws {
         try await request(.resume)
         if shard?.isSealed == false { try await driver.files.resume(rest: rest) }

@@ -125,18 +125,19 @@ final class UploadFiles {
         closed[number] = nil
     }
 
-    /// Makes everything durable except the last bytes of the open file, and returns those.
-    func checkpoint() async throws -> [UInt8] {
-        for file in closed.values { _ = try await file.staging.value }
-        var rest: [UInt8] = []
-        if let open, !open.writer.isRepeating { rest = try await open.writer.flush() }
-        if hasUnsyncedNames {
-            try await workers.run { [store, upload] in
-                try store.staging.synchronize(upload: upload.description)
-            }
-            hasUnsyncedNames = false
+    /// Starts making everything durable except the last bytes of the open file.
+    func checkpoint() async throws -> ShardFlush {
+        var flush: ShardFlush?
+        if let open, !open.writer.isRepeating { flush = try await open.writer.flush() }
+        let sealing = closed.values.map(\.staging)
+        let syncsNames = exchange(&hasUnsyncedNames, with: false)
+        let synced = Task { [store, workers, upload, open = flush?.synced] in
+            try await open?.value
+            for staging in sealing { _ = try await staging.value }
+            guard syncsNames else { return }
+            try await workers.run { try store.staging.synchronize(upload: upload.description) }
         }
-        return rest
+        return (flush?.rest ?? [], synced)
     }
 
     /// Reopens the replayed file for writing.

@@ -30,6 +30,8 @@ final class SegmentWriter {
     /// Length of the file beyond which no disk space is asked for ahead of the writes.
     var preallocationLimit = 0
     private var inFlight: [Completion<Void>] = []
+    /// The latest `flush`. It outlives that call, so it is unstructured; `finish` or `abandon` awaits it.
+    private var flushing: Task<Void, any Error>?
     /// Acquired from the pool; one for each write that may overlap with filling `current`.
     private var spareCount = 0
     /// The file's first bytes, kept so that they can be written again with what is known only at the end.
@@ -97,15 +99,22 @@ final class SegmentWriter {
         return rest
     }
 
-    /// Makes all durable that fills whole units of the alignment.
-    ///
-    /// - Returns: The bytes behind them.
-    func flush() async throws -> [UInt8] {
+    /// Starts making all whole units of the alignment durable. Appending may continue meanwhile.
+    func flush() async throws -> ShardFlush {
         let rest = try await startNewSegment()
-        try await settleAll()
-        let file = openFile
-        try await workers.run { try file.synchronizeData() }
-        return rest
+        try await flushing?.value
+        let (writes, spares) = (exchange(&inFlight, with: []), exchange(&spareCount, with: 0))
+        let synced = Task { [file = openFile, pool, workers] in
+            var failure: (any Error)?
+            for write in writes {
+                do { try await write.value() } catch { failure = failure ?? error }
+            }
+            pool.spares.release(spares)
+            if let failure { throw failure }
+            try await workers.run { try file.synchronizeData() }
+        }
+        flushing = synced
+        return (rest, synced)
     }
 
     /// Omits the final fsync, and continues in the page cache if the disk cannot keep up.
@@ -176,6 +185,7 @@ final class SegmentWriter {
         // The file is about to be removed; whether its last writes failed does not matter.
         for write in inFlight { try? await write.value() }
         inFlight = []
+        try? await flushing?.value
     }
 
     private func turnSegment() async throws {
@@ -240,6 +250,8 @@ final class SegmentWriter {
     }
 
     private func settleAll() async throws {
+        // Linux reports a write-back error to one fsync only, so a failed flush must fail the file.
+        try await flushing?.value
         while !inFlight.isEmpty { try await inFlight.removeFirst().value() }
         pool.spares.release(exchange(&spareCount, with: 0))
     }

@@ -30,6 +30,9 @@ package struct ShardContents: Sendable {
     let depth: Int
 }
 
+/// The bytes before `rest`, which is shorter than 4096 bytes, are durable once `synced` succeeds.
+package typealias ShardFlush = (rest: [UInt8], synced: Task<Void, any Error>)
+
 /// Writes one shard to a staging file, in one pass. One task uses it.
 ///
 /// A writer that goes on with the file of an earlier one is first told again of all that is in the file
@@ -97,10 +100,8 @@ package final class ShardWriter {
         try await appendListNode(listNode)
     }
 
-    /// Makes durable what was appended, but for the last bytes.
-    ///
-    /// - Returns: Those: less than 4096.
-    package func flush() async throws -> [UInt8] { try await segments.flush() }
+    /// Starts making what was appended durable. Appending may continue meanwhile.
+    package func flush() async throws -> ShardFlush { try await segments.flush() }
 
     // MARK: Going on
 
@@ -118,7 +119,7 @@ package final class ShardWriter {
 
     /// Goes on behind what was skipped.
     ///
-    /// - Parameter rest: What the last `flush` returned; `nil` when the file was sealed after it.
+    /// - Parameter rest: That of the last `flush`; `nil` when the file was sealed after it.
     package func resume(rest: [UInt8]?) async throws {
         try await segments.resume(path, rest: rest)
         isRepeating = false

@@ -1,0 +1,38 @@
+import PosixIO
+
+/// The units of a `SlabPool` that one import holds. One task uses it.
+package final class SlabShare {
+    private static let ownedUnitCount = 2
+
+    private let spares: Quota
+    private let workerCount: Int
+    private var heldUnitCount = 0
+
+    package init(of pool: SlabPool, workers: WorkerPool) {
+        spares = pool.spares
+        workerCount = max(2, workers.threadCount)
+    }
+
+    deinit { release(heldUnitCount) }
+
+    /// - Returns: `false`, without acquiring anything, if the pool has too few spares.
+    package func acquire(_ count: Int) -> Bool {
+        let needed = Self.spareCount(in: heldUnitCount + count) - Self.spareCount(in: heldUnitCount)
+        guard spares.acquire(needed) else { return false }
+        heldUnitCount += count
+        return true
+    }
+
+    package func release(_ count: Int) {
+        spares.release(
+            Self.spareCount(in: heldUnitCount) - Self.spareCount(in: heldUnitCount - count))
+        heldUnitCount -= count
+    }
+
+    /// Whether these batches occupy every worker, so that another one would only wait.
+    package func saturatesWorkers(batchCount: Int, unitCount: Int) -> Bool {
+        batchCount >= workerCount + 2 || unitCount >= workerCount * SlabPool.wideUnitCount
+    }
+
+    private static func spareCount(in unitCount: Int) -> Int { max(0, unitCount - ownedUnitCount) }
+}
