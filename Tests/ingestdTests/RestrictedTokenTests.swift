@@ -76,6 +76,24 @@ import Testing
         }
     }
 
+    @Test func theOverviewCountsOnlyVisibleDatasets() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, query: "scopes=read,ingest&dataset=own")
+            _ = try await team.add(Self.ownFiles, "name=own")
+            let peer = try await team.send(.get, "/shards/own").json(IngestAPI.ShardTable.self)
+                .shards[0].peers[0].id
+            let target = "/overview?without=\(peer)"
+            let alone = try await api.send(.get, target).json(OverviewDocument.self)
+            _ = try await api.add(["file": "other"], "name=other")
+            let seen = try await team.send(.get, target).json(OverviewDocument.self)
+            #expect(seen.totals == alone.totals)
+            #expect(seen.preview == alone.preview)
+            #expect(seen.distinctShards == 1)
+            let all = try await api.send(.get, target).json(OverviewDocument.self)
+            #expect(all.totals.roots["healthy"] == 2)
+        }
+    }
+
     // MARK: The other datasets
 
     /// - Returns: The names, CIDs and IDs that a restricted token must not learn.

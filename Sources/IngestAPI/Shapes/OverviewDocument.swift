@@ -1,6 +1,6 @@
 /// The response of `GET /overview`: peers and datasets without their shard lists.
 package struct OverviewDocument: Equatable, Sendable, Codable {
-    /// Health counts over all roots, listed or not.
+    /// Health counts over all roots that the token may see, listed or not.
     package struct Totals: Equatable, Sendable, Codable {
         /// Number of roots by health.
         package var roots: [String: Int]

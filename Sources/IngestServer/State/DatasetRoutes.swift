@@ -63,17 +63,23 @@ struct DatasetRoutes: Sendable {
     private func overview(_ call: APICall) async throws -> OverviewDocument {
         let query = try ViewQuery(call.query(), accepting: ["at", "without", "search", "include"])
         let view = try await views.open(query, for: call)
-        let (index, time, current) = try await view.read {
-            ($0.appliedIndex, $0.logTime, $0.survey(offline: view.offline))
+        let visible = call.token?.isRestricted == true ? try await VisibleTotals(in: view) : nil
+        func loadSurvey(offline: Set<PeerID>) async throws -> RootSurvey {
+            if let visible { return try await visible.survey(offline: offline) }
+            return try await view.read { $0.survey(offline: offline) }
         }
+        let (index, time, shardCount) = try await view.read {
+            ($0.appliedIndex, $0.logTime, $0.shardCount)
+        }
+        let current = try await loadSurvey(offline: view.offline)
         var overview = OverviewDocument(
             index: index.rawValue, time: WallTime(milliseconds: time.millisecondsSinceEpoch),
             firstIndex: try await views.history.firstKnownIndex().rawValue,
             peers: try await view.peerDocuments(liveness), totals: Self.totals(current))
-        overview.distinctShards = try await view.read { $0.shardCount }
+        overview.distinctShards = try await visible?.distinctShardCount() ?? shardCount
         var survey = current
         if !view.failed.isEmpty {
-            survey = try await view.read { $0.survey(offline: view.unreadable) }
+            survey = try await loadSurvey(offline: view.unreadable)
             overview.preview = Self.totals(survey)
         }
         let worst = survey.unhealthy.sorted { $0.shards.health > $1.shards.health }.prefix(

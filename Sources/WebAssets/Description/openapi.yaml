@@ -1126,7 +1126,7 @@ paths:
         - {name: include, in: query, description: 'A root CID to list even if the response is truncated', schema: {type: string}}
       responses:
         "200":
-          description: With `without`, datasets and preview assume that those peers have failed. totals never does.
+          description: With `without`, datasets and preview assume that those peers have failed. totals never does. For a token that is restricted to datasets, all counts cover only the pinned versions of those.
           content: {application/json: {schema: {type: object, required: [index, time, first_index, peers, totals, distinct_shards, datasets, truncated]}}}
         4XX: *failure
         5XX: *unable
