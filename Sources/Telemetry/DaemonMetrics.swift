@@ -38,16 +38,10 @@ package struct DaemonMetrics: Sendable {
 
     package func responded(method: String, route: String, status: Int, after elapsed: Duration) {
         let seconds: Double = elapsed / .seconds(1)
-        let labels = [("method", method), ("route", route), ("status", String(status))]
-        Counter(label: MetricFamily.requests.name, dimensions: labels).increment()
-        FloatingPointCounter(
-            label: MetricFamily.requestSeconds.name, dimensions: [("route", route)]
-        )
-        .increment(by: seconds)
-        CoreMetrics.Timer(
-            label: MetricFamily.requestDuration.name,
-            dimensions: [("method", method), ("route", route)]
-        ).recordSeconds(seconds)
+        let series = RequestSeries.shared(method: method, route: route, status: status)
+        series.count.increment()
+        series.seconds.increment(by: seconds)
+        series.duration.recordSeconds(seconds)
     }
 
     /// Sets a gauge, or a counter whose total is kept elsewhere.
