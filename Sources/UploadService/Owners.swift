@@ -25,7 +25,9 @@ package struct Owners: Sendable {
 
     /// Also returns a token that has expired or was revoked.
     package func token(digest: [UInt8]) async throws -> TokenRecord? {
-        try await read { $0.token(digest: digest) }
+        try await driver.read(.committed) { [file = fileTokens] in
+            KnownTokens(file: file, state: $0).token(digest: digest)
+        }
     }
 
     /// The token on whose behalf an upload runs, even if it has expired since.

@@ -78,9 +78,7 @@ package struct ListenerServices: Sendable {
         -> ResponseBody
     {
         let content = Content(cid: cid, block: try await dataset.block(cid), dataset: dataset)
-        return ContentWriter.body(byteCount: range.count, reader: reader, metrics: metrics) {
-            try await $0.writeFile(content, range: range)
-        }
+        return await content.body(of: range, reader: reader, metrics: metrics)
     }
 
     /// Prepares a response for the connection, and records it in the metrics and the audit log.

@@ -15,7 +15,7 @@ extension AccessControl {
                     + "use a token without that restriction")
         }
         // Earlier versions merge the pins of one root, whatever their names.
-        guard try await !driver.read({ $0.hasClaims }) else { return }
+        guard try await !driver.read(.committed, { $0.hasClaims }) else { return }
         try await versions.require(version: 3, for: "a token that is restricted to datasets")
     }
 
@@ -23,7 +23,7 @@ extension AccessControl {
     func checkRoot(of call: APICall) async throws {
         guard let token = call.token, token.isRestricted else { return }
         let root = try call.cid()
-        if try await driver.read({ $0.maySee(root: root, with: token) }) { return }
+        if try await driver.read(.committed, { $0.maySee(root: root, with: token) }) { return }
         // Another peer may have just acknowledged it.
         guard await driver.catchUp(within: .seconds(1)) else {
             throw Problem(
@@ -31,7 +31,7 @@ extension AccessControl {
                 "not found on this peer, but its state may be stale because the cluster log is "
                     + "unreachable; retry, or use another peer")
         }
-        if try await driver.read({ $0.maySee(root: root, with: token) }) { return }
+        if try await driver.read(.committed, { $0.maySee(root: root, with: token) }) { return }
         throw Problem(.pinNotFound, "\(root) is not a version of a dataset that the token may see")
     }
 }

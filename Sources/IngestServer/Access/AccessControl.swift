@@ -56,7 +56,9 @@ struct AccessControl: Sendable {
     /// The digest of the token with this ID, which may have expired or been revoked.
     func digest(ofToken id: String) async throws -> [UInt8]? {
         if let listed = owners.fileTokens.first(where: { $0.id == id }) { return listed.digest }
-        if let known = try await driver.read({ $0.token(id: id) }) { return known.digest }
+        if let known = try await driver.read(.committed, { $0.token(id: id) }) {
+            return known.digest
+        }
         await search.catchUp(driver)
         return try await driver.read { $0.token(id: id)?.digest }
     }

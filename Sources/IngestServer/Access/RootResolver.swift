@@ -64,7 +64,7 @@ struct RootResolver: Sendable {
         guard isCurrent || !context.isWrite else { throw Self.staleState(reference) }
         let meanings: [Resolution]
         do {
-            meanings = try await driver.read {
+            meanings = try await driver.read(.committed) {
                 try $0.resolve(
                     reference, owner: context.owner, for: context.token, allowingPath: allowingPath,
                     in: context.scope)

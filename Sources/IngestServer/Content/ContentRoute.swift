@@ -44,8 +44,10 @@ struct ContentRoute: Sendable {
             else { throw error }
             throw Problem(.preconditionFailed, "only-if-cached: \(problem.message)")
         }
-        // A single block is written with the head of its answer.
-        return query.format == .raw ? response : response.paced(on: call.context.channel.eventLoop)
+        // A single block or a short range is written together with the head.
+        let isShort = response.body.contentLength ?? .max <= ShortRead.byteCountLimit
+        return isShort || query.format == .raw
+            ? response : response.paced(on: call.context.channel.eventLoop)
     }
 
     private func respond(
@@ -86,7 +88,8 @@ struct ContentRoute: Sendable {
             case .tar: response = try await tar(content)
             case .plain where !query.requiredTypes.isEmpty:
                 response = try encoded(content, as: query.requiredTypes, range)
-            case .plain: response = try plain(content, at: below, query, range)
+            case .plain:
+                response = try await plain(content, at: below, query, range, for: request.method)
             }
         }
         response.headers[.eTag] = etag
@@ -95,15 +98,17 @@ struct ContentRoute: Sendable {
         response.headers[.cacheControl] =
             query.source == nil ? "\(whose), max-age=29030400, immutable" : "no-store"
         response.headers[.vary] = "Accept"
-        response.headers[.init("X-Content-Type-Options")!] = "nosniff"
-        let path = String((request.head.path ?? "").prefix { $0 != "?" })
-        response.headers[.init("X-Ipfs-Path")!] = path
-        response.headers[.init("X-Ipfs-Roots")!] = Self.roots(of: resolution)
+        response.headers[.xContentTypeOptions] = "nosniff"
+        let path = String(
+            Substring((request.head.path ?? "").utf8.prefix { $0 != UInt8(ascii: "?") }))
+        response.headers[.ipfsPath] = path
+        response.headers[.ipfsRoots] = Self.roots(of: resolution)
         // A reference without a path also works under a proxy's prefix.
-        let base = ReverseProxy.isDetected(in: request.headers) ? "" : path
-        response.headers[.contentLocation] = query.equivalentQuery.map { base + "?" + $0 }
+        response.headers[.contentLocation] = query.equivalentQuery.map {
+            (ReverseProxy.isDetected(in: request.headers) ? "" : path) + "?" + $0
+        }
         // What somebody has uploaded runs with no rights to what else is served here.
-        response.headers[.init("Content-Security-Policy")!] = "sandbox"
+        response.headers[.contentSecurityPolicy] = "sandbox"
         response.headers[.contentDisposition] = Self.disposition(of: resolution.terminal, query)
         return response
     }
@@ -229,16 +234,22 @@ struct ContentRoute: Sendable {
     }
 
     private func plain(
-        _ content: Content, at path: [[UInt8]], _ query: ContentQuery, _ range: String?
-    ) throws -> Response {
+        _ content: Content, at path: [[UInt8]], _ query: ContentQuery, _ range: String?,
+        for method: HTTPRequest.Method
+    ) async throws -> Response {
         guard content.cid.codec == .raw || content.cid.codec == .dagPB else {
             return try raw(content.block, range)
         }
         let node = try UnixFSNode(requested: content.cid, block: content.block)
         if node.isFile {
             let type = FileType.named(query.fileName.map { Array($0.utf8) } ?? path.last ?? [])
-            return file(
-                content, type: type, try RangeSelection(range, byteCount: node.fileByteCount))
+            let selection = try RangeSelection(range, byteCount: node.fileByteCount)
+            let body =
+                method == .head
+                ? content.stream(selection.range, reader: reader, metrics: metrics)
+                : await content.body(of: selection.range, reader: reader, metrics: metrics)
+            return Response(
+                status: selection.status, headers: selection.headers(type: type), body: body)
         }
         guard node.type == .symlink else {
             return directory(
@@ -248,16 +259,6 @@ struct ContentRoute: Sendable {
             String(decoding: $0[node.payload], as: UTF8.self)
         }
         return .text(target, type: "inode/symlink")
-    }
-
-    private func file(_ content: Content, type: String, _ selection: RangeSelection) -> Response {
-        let range = selection.range
-        let body = ContentWriter.body(byteCount: range.count, reader: reader, metrics: metrics) {
-            output in
-            try await output.writeFile(content, range: range)
-        }
-        return Response(
-            status: selection.status, headers: selection.headers(type: type), body: body)
     }
 
     private func directory(_ content: Content, _ listing: DirectoryListing) -> Response {

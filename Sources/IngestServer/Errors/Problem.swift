@@ -167,7 +167,7 @@ struct Problem: Error, Sendable {
         switch error {
         case .notFound: self.init(.blockNotFound, "\(error)")
         case .tooLarge: self.init(.badRequest, "\(error)")
-        case .corrupt: self.init(.internalError, "\(error)")
+        case .corrupt, .unreadable: self.init(.internalError, "\(error)")
         }
     }
 

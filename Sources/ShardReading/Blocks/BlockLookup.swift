@@ -92,7 +92,10 @@ final class BlockLookup {
     private func read(within roots: [CID], visibleTo token: TokenRecord) async throws -> ByteBuffer?
     {
         for root in roots {
-            guard let pin = try await environment.driver.read({ $0.visibleRoot(root, for: token) }),
+            let pin = try await environment.driver.read(.committed) {
+                $0.visibleRoot(root, for: token)
+            }
+            guard let pin,
                 let bytes = try await read(reachableFrom: pin, visibleTo: token)
             else { continue }
             reader.rootsInUse.noteUse(of: pin.root, by: token.id)
@@ -104,7 +107,7 @@ final class BlockLookup {
     private func read(reachableFrom pin: RootRecord, visibleTo token: TokenRecord) async throws
         -> ByteBuffer?
     {
-        let (layers, stored) = try await environment.driver.read {
+        let (layers, stored) = try await environment.driver.read(.committed) {
             [reader] state -> ([UploadID], IndexHandle?) in
             let layers = state.layers(of: pin.upload)
             guard state.maySeeIndexedBlocks(of: pin.layout, with: token) else {
@@ -208,8 +211,9 @@ final class BlockLookup {
     /// Tries each copy of the block that the index lists.
     private func read(using index: IndexHandle) async throws -> ByteBuffer? {
         var failed: Set<CID> = []
-        while let (block, node) = try await locate(using: index, excluding: failed) {
-            if let bytes = node == nil ? try await fetch(block) : node {
+        while let found = try await locate(using: index, excluding: failed) {
+            let block = found.location
+            if let bytes = found.node == nil ? try await fetch(block) : found.node {
                 dataset.updateHints { ($0.index, $0.roots) = (index, [index.root]) }
                 if dataset.explicitLayers == nil { reader.indexes.noteUse(of: index.root) }
                 return bytes
@@ -222,14 +226,12 @@ final class BlockLookup {
     }
 
     private func locate(using index: IndexHandle, excluding shards: Set<CID>) async throws
-        -> (LocatedBlock, node: ByteBuffer?)?
+        -> FoundBlock?
     {
         do {
-            let block = try await index.locate([cid], excluding: shards)[0]
-            var node: ByteBuffer?
-            if let block, block.entry.hasNode { node = try await index.nodes([block])[0] }
+            let found = try await index.find(cid, excluding: shards)
             if !index.isPartial { consulted.insert(index.layerIDs) }
-            return block.map { ($0.location, node) }
+            return found
         } catch {
             try dataset.abandon(index)
             // The layer was released during the scan.
@@ -240,7 +242,7 @@ final class BlockLookup {
     }
 
     private func fetch(_ block: LocatedBlock) async throws -> ByteBuffer? {
-        switch try await reader.shards.outcomes(of: [block])[0] {
+        switch try await reader.shards.outcome(of: block) {
         case .success(let bytes): return bytes
         case .failure(let failure):
             if !failure.isEmpty || failure.scheme != nil {

@@ -18,6 +18,11 @@ package struct BlockReader: Sendable {
     let budget = ReadBudget(limit: 160 << 20, readAheadLimit: 32 << 20)
     let listNodes = DerivedListNodes()
     let rootsInUse = RootsInUse()
+    /// These two hold facts that follow from a CID, and grant no access to its block.
+    let directories = SharedCache<PathResolver.DirectoryKey, [HAMTNode.Slot]>(
+        capacity: MemoryBudget.current.scaled(4 << 20))
+    let pieceDigests = SharedCache<CID, PieceDigests>(
+        capacity: MemoryBudget.current.scaled(8 << 20))
     /// See `confined(to:)`.
     private(set) var restrictedToken: TokenRecord?
 

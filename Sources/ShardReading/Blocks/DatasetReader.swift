@@ -1,7 +1,9 @@
 import Importer
+import Logging
 import Multiformats
 import NIOCore
 import Pinset
+import PosixIO
 import ShardPlanner
 import ShardStorage
 import Synchronization
@@ -31,7 +33,7 @@ package final class DatasetReader: Sendable {
 
     init(_ reader: BlockReader, root: CID, source: PeerID?) async throws {
         let lease = reader.environment.storage.store.beginReading(of: root)
-        let hints = try await reader.environment.driver.read { state -> Hints in
+        let hints = try await reader.environment.driver.read(.committed) { state -> Hints in
             guard source == nil, reader.restrictedToken == nil, let pin = state.root(root) else {
                 return Hints()
             }
@@ -76,6 +78,17 @@ package final class DatasetReader: Sendable {
     /// - Throws: `BlockReadError.notFound` only if every peer confirmed that it is not stored.
     package func block(_ cid: CID) async throws -> ByteBuffer {
         if let data = cid.identityData { return ByteBuffer(bytes: data) }
+        do {
+            return try await load(cid)
+        } catch  where error is ShardFileError || (error as? PosixIO.IOError)?.isNoSpace == false {
+            // The cause names a file of the daemon, so it goes only to the log.
+            reader.environment.log.error(
+                "cannot read a local block", metadata: ["error": "\(error)"])
+            throw BlockReadError.unreadable(cid)
+        }
+    }
+
+    private func load(_ cid: CID) async throws -> ByteBuffer {
         guard let source else { return try await BlockLookup(cid, in: self).run() }
         if source == reader.environment.peer {
             return try await reader.localBlock(cid, lease: lease).bytes
@@ -91,12 +104,23 @@ package final class DatasetReader: Sendable {
         while true {
             switch try resolver.next() {
             case .needBlock(let cid):
-                let bytes = try await block(cid)
-                try bytes.withUnsafeReadableBytes { try resolver.supply($0, for: cid) }
+                // A cached directory is read too, because that decides whether it may be served.
+                try supply(await block(cid), for: cid, to: &resolver)
             case .resolved(let resolution):
                 return resolution
             }
         }
+    }
+
+    private func supply(_ bytes: ByteBuffer, for cid: CID, to resolver: inout PathResolver) throws {
+        let key = resolver.awaitedKey
+        var slots = reader.directories[key]
+        let isCached = slots != nil
+        try bytes.withUnsafeReadableBytes { try resolver.supply($0, for: cid, slots: &slots) }
+        guard let slots, !isCached else { return }
+        // Each name is an allocation, and the block bounds their total length.
+        let slotsByteCount = slots.count * (MemoryLayout<HAMTNode.Slot>.stride + 48)
+        reader.directories.insert(slots, for: key, cost: 512 + bytes.readableBytes + slotsByteCount)
     }
 
     /// Continues without an index that has failed. Throws if the task was cancelled.
@@ -111,7 +135,7 @@ package final class DatasetReader: Sendable {
     func refreshIndex() async throws -> IndexHandle? {
         let known = hints
         guard explicitLayers != nil || !known.layers.isEmpty else { return nil }
-        let index = try await reader.environment.driver.read {
+        let index = try await reader.environment.driver.read(.committed) {
             [reader, root, explicitLayers] state -> IndexHandle? in
             if let layers = explicitLayers?(state) {
                 guard known.index?.layerIDs != layers.map(\.id) else { return nil }

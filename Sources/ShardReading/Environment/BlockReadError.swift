@@ -8,6 +8,8 @@ package enum BlockReadError: Error, CustomStringConvertible {
     case tooLarge(CID, byteCount: Int)
     /// The bytes on disk do not match the CID.
     case corrupt(CID, shard: CID)
+    /// A local file is missing, truncated or cannot be read.
+    case unreadable(CID)
 
     package var description: String {
         switch self {
@@ -23,6 +25,8 @@ package enum BlockReadError: Error, CustomStringConvertible {
             block \(cid) in shard \(shard) does not match its CID: the shard file is corrupt; \
             run `ingest-cli verify` to list all corrupt blocks
             """
+        case .unreadable(let cid):
+            "block \(cid) cannot be read from this peer's disk; the daemon's log has the cause"
         }
     }
 }

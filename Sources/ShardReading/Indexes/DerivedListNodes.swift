@@ -3,13 +3,11 @@ import NIOCore
 import PeerRuntime
 import Pinset
 import ShardPlanner
-import Spill
-import Synchronization
 
 /// Computes the list nodes that no block catalogue has: those of cluster DAGs and of coded shards.
 final class DerivedListNodes: Sendable {
     /// The shard of each list leaf seen recently. Clients learn of a leaf from the shard's top node.
-    private let shardOfLeaf = Mutex(RecentValues<CID, CID>(capacity: 16_384))
+    private let shardOfLeaf = SharedCache<CID, CID>(capacity: 16_384)
 
     func clusterNode(_ cid: CID, in driver: any ReplicatedState) async throws -> ByteBuffer? {
         guard cid.codec == .dagCBOR,
@@ -20,7 +18,7 @@ final class DerivedListNodes: Sendable {
 
     func codedShardNode(_ cid: CID, from shards: ShardReader) async throws -> ByteBuffer? {
         guard cid.codec == .dagCBOR else { return nil }
-        let shard = shardOfLeaf.withLock { $0.value(for: cid) } ?? cid
+        let shard = shardOfLeaf[cid] ?? cid
         let isCoded = try await shards.environment.driver.read {
             $0.shard(shard)?.codings.isEmpty == false && $0.isNeededByRoot(shard)
         }
@@ -29,7 +27,7 @@ final class DerivedListNodes: Sendable {
         var found: ByteBuffer?
         func take(_ node: ListNodeBlock) {
             if node.cid == cid { found = ByteBuffer(bytes: node.bytes) }
-            if node.cid != shard { shardOfLeaf.withLock { $0.insert(shard, for: node.cid) } }
+            if node.cid != shard { shardOfLeaf.insert(shard, for: node.cid) }
         }
         try await shards.scan(shard) { blocks in
             for block in blocks {

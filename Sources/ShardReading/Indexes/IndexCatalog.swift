@@ -2,6 +2,7 @@ import DatasetIndex
 import Logging
 import Multiformats
 import Pinset
+import PosixIO
 import ShardPlanner
 import Spill
 import Synchronization
@@ -13,6 +14,7 @@ package final class IndexCatalog: Sendable {
     let shards: ShardReader
     let pages: IndexPageCache
     let small = SmallIndexCache()
+    let found = SharedCache<CID, FoundBlock>(capacity: MemoryBudget.current.scaled(4 << 20))
     private let temporary = TemporaryIndexes()
     /// Separate, because building one of these waits for one of those.
     private let reachable = TemporaryIndexes()
@@ -142,7 +144,7 @@ package final class IndexCatalog: Sendable {
     /// - Parameter isTiny: The index is built and cached in memory.
     func derive(_ layer: IndexedLayer, isExact: Bool, isTiny: Bool) async throws -> DerivedIndex {
         let key = SmallIndexCache.Key(upload: layer.id, isExact: isExact)
-        if let index = small.index(for: key) { return index }
+        if let index = small.indexes[key] { return index }
         let derivation = IndexDerivation(layer, catalog: self, isInMemory: isTiny)
         var index: DerivedIndex
         if isExact {
@@ -167,6 +169,7 @@ package final class IndexCatalog: Sendable {
             "cannot read a dataset index", metadata: ["root": "\(index.root)", "error": "\(error)"])
         guard error is CorruptIndex else { return }
         pages.removeAll()
+        found.removeAll()
         try await index.requestInspection(by: shards)
     }
 }

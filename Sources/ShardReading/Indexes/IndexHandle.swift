@@ -55,6 +55,8 @@ package final class IndexHandle: Sendable {
         avoided.withLock { [shards = Array(shards)] in $0.formUnion(shards) }
     }
 
+    func avoids(_ shard: CID) -> Bool { avoided.withLock { $0.contains(shard) } }
+
     /// - Parameter excluded: Shards whose copies are never returned.
     package func locate(_ cids: [CID], excluding excluded: Set<CID> = []) async throws
         -> [IndexedBlock?]

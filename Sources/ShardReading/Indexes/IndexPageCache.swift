@@ -1,4 +1,5 @@
 import DatasetIndex
+import PosixIO
 import ShardPlanner
 import Spill
 import Synchronization
@@ -21,8 +22,8 @@ final class IndexPageCache: Sendable {
     private static let skeletonClusterPageCount = 8
 
     private let shards: ShardReader
-    /// 24 MiB, shared by all reads.
-    private let pages = Mutex(RecentValues<Key, [UInt8]>(capacity: 3072))
+    fileprivate let pages = SharedCache<Key, [UInt8]>(
+        capacity: MemoryBudget.current.scaled(24 << 20) / IndexPage.contentByteCount)
     private let fetching = ReadBudget(limit: 16 << 20)
 
     init(shards: ShardReader) {
@@ -59,18 +60,12 @@ final class IndexPageCache: Sendable {
             for (number, page) in zip(numbers, try await index.provenPages(numbers, from: shards)) {
                 if missing.contains(number) { view.pin(try page.get().content, as: number) }
                 guard case .success(let found) = page else { continue }
-                pages.withLock {
-                    $0.insert(found.content, for: Key(index, page: number))
-                }
+                pages.insert(found.content, for: Key(index, page: number))
             }
         }
     }
 
-    func removeAll() {
-        pages.withLock { $0.removeAll() }
-    }
-
-    fileprivate func page(_ key: Key) -> [UInt8]? { pages.withLock { $0.value(for: key) } }
+    func removeAll() { pages.removeAll() }
 
     private static func collecting<Value>(_ missing: inout Set<Int>, _ body: () throws -> Value)
         throws -> Value?
@@ -139,7 +134,7 @@ private final class PageView: PositionedReader, Sendable {
 
     private func page(_ number: Int) -> [UInt8]? {
         if let page = pinned.withLock({ $0[number] }) { return page }
-        guard let page = cache.page(IndexPageCache.Key(index, page: number)) else {
+        guard let page = cache.pages[IndexPageCache.Key(index, page: number)] else {
             return nil
         }
         pin(page, as: number)

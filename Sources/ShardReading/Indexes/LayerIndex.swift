@@ -51,9 +51,9 @@ final class LayerIndex: Sendable {
     /// A small layer has a filter, and is cheap to scan.
     let isSmall: Bool
     let use: IndexUse
+    let catalog: IndexCatalog
     private let payloadByteCount: Int
     private let stored: StoredIndex?
-    private let catalog: IndexCatalog
     /// Shared by concurrent read-ahead.
     private let state: Mutex<State>
 
@@ -213,7 +213,7 @@ final class LayerIndex: Sendable {
 
     /// - Returns: Whether the layer has its filter now.
     func adoptCachedFilter() -> Bool {
-        guard let found = filter ?? catalog.small.filter(for: filterKey) else { return false }
+        guard let found = filter ?? catalog.small.filters[filterKey] else { return false }
         state.withLock { $0.filter = found }
         return true
     }

@@ -34,6 +34,14 @@ package struct HAMTNode {
     package enum Slot: Sendable {
         case entry(DirectoryEntry)
         case child(CID, Position)
+
+        /// True for at most one slot of a block.
+        func leads(to name: [UInt8], hash: UInt64) -> Bool {
+            switch self {
+            case .entry(let entry): entry.name == name
+            case .child(_, let child): child.covers(hash)
+            }
+        }
     }
 
     package let slots: [Slot]
@@ -83,16 +91,6 @@ package struct HAMTNode {
     /// First 64 bits of MurmurHash3 x64-128 of a name; its top bits are the slots on the way.
     package static func hash(_ name: [UInt8]) -> UInt64 {
         name.withUnsafeBytes { MurmurHash3.x64Hash64($0) }
-    }
-
-    /// The only slot of this block that can lead to a name.
-    func slot(for name: [UInt8], hash: UInt64) -> Slot? {
-        slots.first { slot in
-            switch slot {
-            case .entry(let entry): entry.name == name
-            case .child(_, let child): child.covers(hash)
-            }
-        }
     }
 
     private static func bitsPerLevel(_ fanout: Int) -> Int { fanout.trailingZeroBitCount }

@@ -47,6 +47,13 @@ package struct PathResolver: Sendable {
         case resolved(Resolution)
     }
 
+    /// Identifies the decoded form of a directory block.
+    package struct DirectoryKey: Hashable, Sendable {
+        let cid: CID
+        /// A block of a sharded directory is valid only at one position.
+        let position: HAMTNode.Position
+    }
+
     private let path: [[UInt8]]
     private var nextComponent = 0
     private var current: CID
@@ -62,6 +69,9 @@ package struct PathResolver: Sendable {
         self.path = path
     }
 
+    /// The key of the block that `next` requested.
+    package var awaitedKey: DirectoryKey { DirectoryKey(cid: current, position: position) }
+
     /// The next thing to do. Asking again without supplying an awaited block gives the same answer.
     package mutating func next() throws(PathResolutionError) -> Step {
         while nextComponent < path.count {
@@ -70,8 +80,9 @@ package struct PathResolver: Sendable {
             }
             guard current.isIdentity else { return .needBlock(current) }
             let cid = current
+            var slots: [HAMTNode.Slot]?
             try cid.withIdentityBlock { (block) throws(PathResolutionError) in
-                try descend(block)
+                try descend(block, &slots)
             }
         }
         return .resolved(
@@ -86,20 +97,28 @@ package struct PathResolver: Sendable {
     package mutating func supply(
         _ block: UnsafeRawBufferPointer, for cid: CID
     ) throws(PathResolutionError) {
+        var slots: [HAMTNode.Slot]?
+        try supply(block, for: cid, slots: &slots)
+    }
+
+    /// - Parameter slots: The decoded directory for `awaitedKey`, if the caller has kept it.
+    ///   Otherwise it is set if the block is a directory.
+    package mutating func supply(
+        _ block: UnsafeRawBufferPointer, for cid: CID, slots: inout [HAMTNode.Slot]?
+    ) throws(PathResolutionError) {
         guard nextComponent < path.count, cid == current else {
             throw .unreadable(
                 .unexpectedBlock(cid, awaited: nextComponent < path.count ? current : nil))
         }
-        try descend(block)
+        try descend(block, &slots)
     }
 
     private mutating func descend(
-        _ block: UnsafeRawBufferPointer
+        _ block: UnsafeRawBufferPointer, _ slots: inout [HAMTNode.Slot]?
     ) throws(PathResolutionError) {
         if current.codec == .dagCBOR, position.level == 0 { return try descend(dagCBOR: block) }
-        let slot: HAMTNode.Slot?
         do {
-            slot = try find(path[nextComponent], in: block)
+            if slots == nil { slots = try decodeSlots(in: block) }
         } catch {
             switch error {
             case .notADirectory(let cid, .symlink): throw try symlinkError(cid, block)
@@ -108,7 +127,9 @@ package struct PathResolver: Sendable {
             default: throw .unreadable(error)
             }
         }
-        guard let slot else {
+        let name = path[nextComponent]
+        let hash = HAMTNode.hash(name)
+        guard let slot = slots?.first(where: { $0.leads(to: name, hash: hash) }) else {
             throw .notFound(component: path[nextComponent], parent: current)
         }
         blocksOnTheWay.append(current)
@@ -147,16 +168,15 @@ package struct PathResolver: Sendable {
         roots.append(current)
     }
 
-    private func find(
-        _ name: [UInt8], in block: UnsafeRawBufferPointer
-    ) throws(DAGReadError) -> HAMTNode.Slot? {
+    private func decodeSlots(
+        in block: UnsafeRawBufferPointer
+    ) throws(DAGReadError) -> [HAMTNode.Slot] {
         let node = try UnixFSNode.read(current, block)
         switch node.type {
         case .hamtShard:
-            let shard = try HAMTNode.read(node, current, block, at: position)
-            return shard.slot(for: name, hash: HAMTNode.hash(name))
+            return try HAMTNode.read(node, current, block, at: position).slots
         case .directory where position.level == 0:
-            return node.links.first { $0.name == name }.map {
+            return node.links.map {
                 .entry(DirectoryEntry(name: $0.name, cid: $0.cid, tsize: $0.tsize))
             }
         default:
