@@ -274,25 +274,34 @@ let package = Package(
         .target(
             name: "VectorInputs", dependencies: ["Importer"], path: "Tests/VectorInputs",
             exclude: ["Vectors"]),
+        // These fixtures use `@testable import`, which only test targets can do in a release build.
+        .testTarget(
+            name: "LogTestSupport",
+            dependencies: [
+                "EtcdClient", "Multiformats", "PeerRuntime", "Pinset", "ReplicatedLog",
+                "SeededRandom", "ShardPlanner",
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+            ]),
+        .testTarget(
+            name: "StorageTestSupport",
+            dependencies: [
+                "Multiformats", "Pinset", "PosixIO", "ShardPlanner", "ShardStorage", "Spill",
+            ]),
         .testTarget(name: "ArchitectureTests"),
         .testTarget(name: "AsyncSupportTests", dependencies: ["AsyncSupport"]),
         .testTarget(name: "ChunkerTests", dependencies: ["Chunker", "VectorInputs"]),
         .testTarget(
             name: "ClusterCoreTests",
             dependencies: [
-                "AsyncSupport", "ClusterCore", "ErasureCoding", "EtcdClient", "EtcdSupervisor",
-                "Multiformats", "PeerRuntime", "PeerTransport", "Pinset", "PosixIO",
-                "ReplicatedLog", "SeededRandom", "ShardPlanner", "ShardReading", "ShardStorage",
-                "Spill",
-                .product(name: "AsyncHTTPClient", package: "async-http-client"),
-                .product(name: "GRDB", package: "GRDB.swift"),
+                "AsyncSupport", "ClusterCore", "ErasureCoding", "Multiformats", "PeerRuntime",
+                "Pinset", "PosixIO", "ReplicatedLog", "ShardPlanner", "ShardStorage",
+                "StorageTestSupport",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOEmbedded", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-            ], exclude: ["Vectors"]),
+            ]),
         .testTarget(name: "ClusterSimulationTests", dependencies: ["ClusterSimulation"]),
         .testTarget(
             name: "DatasetEditingTests",
@@ -315,6 +324,15 @@ let package = Package(
                 "ErasureCoding", "Multiformats", "ShardPlanner",
                 .product(name: "NIOCore", package: "swift-nio"),
             ], exclude: ["Vectors"]),
+        .testTarget(
+            name: "EtcdSupervisorTests",
+            dependencies: [
+                "AsyncSupport", "EtcdClient", "EtcdSupervisor", "LogTestSupport", "Multiformats",
+                "PeerRuntime", "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog",
+                "SeededRandom", "StorageTestSupport",
+                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                .product(name: "Logging", package: "swift-log"),
+            ]),
         .testTarget(
             name: "FuzzTargetsTests", dependencies: ["FuzzTargets", "SeededRandom", "VectorInputs"]),
         .testTarget(
@@ -361,16 +379,56 @@ let package = Package(
                 "CLibcrypto", "CSHA256", "Multiformats", "SeededRandom", "VectorInputs",
             ], exclude: ["Vectors"]),
         .testTarget(
+            name: "PeerRuntimeTests",
+            dependencies: [
+                "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "SeededRandom", "ShardPlanner",
+                "ShardStorage", "StorageTestSupport",
+            ]),
+        .testTarget(
+            name: "PeerTransportTests",
+            dependencies: [
+                "Multiformats", "PeerRuntime", "PeerTransport",
+                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOEmbedded", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "NIOSSL", package: "swift-nio-ssl"),
+            ]),
+        .testTarget(
             name: "PinsetTests",
             dependencies: ["Multiformats", "Pinset", "SeededRandom", "ShardPlanner"],
             exclude: ["Scenarios", "Vectors"]),
         .testTarget(name: "PosixIOTests", dependencies: ["CLibcrypto", "PosixIO", "Spill"]),
+        .testTarget(
+            name: "ReplicatedLogTests",
+            dependencies: [
+                "EtcdClient", "LogTestSupport", "Multiformats", "PeerRuntime", "Pinset",
+                "ReplicatedLog", "ShardPlanner",
+                .product(name: "GRDB", package: "GRDB.swift"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+            ]),
         .testTarget(
             name: "S3ProtocolTests", dependencies: ["IngestAPI", "S3Protocol"], exclude: ["Vectors"]
         ),
         .testTarget(
             name: "ShardPlannerTests",
             dependencies: ["Multiformats", "SeededRandom", "ShardPlanner"], exclude: ["Vectors"]),
+        .testTarget(
+            name: "ShardReadingTests",
+            dependencies: [
+                "Multiformats", "Pinset", "PosixIO", "ShardPlanner", "ShardReading", "ShardStorage",
+                "Spill", "StorageTestSupport",
+                .product(name: "NIOCore", package: "swift-nio"),
+            ]),
+        .testTarget(
+            name: "ShardStorageTests",
+            dependencies: [
+                "Multiformats", "Pinset", "PosixIO", "SeededRandom", "ShardPlanner", "ShardStorage",
+                "Spill", "StorageTestSupport",
+                .product(name: "NIOCore", package: "swift-nio"),
+            ], exclude: ["Vectors"]),
         .testTarget(name: "SpillTests", dependencies: ["SeededRandom", "Spill"]),
         .testTarget(
             name: "TelemetryTests",

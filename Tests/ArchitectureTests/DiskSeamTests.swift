@@ -46,7 +46,7 @@ struct DiskSeamTests {
         "not a file operation": [
             "ErasureCoding/ISALibrary.swift: guard let address = dlsym(handle, name) else { throw loaderError() }",
             "IngestServer/Content/KuboContentRoutes.swift: try await listing.write(to: $0, opening: open)",
-            "UploadService/ReusableKeys.swift: key.write(to: space)",
+            "UploadService/Base/ReusableKeys.swift: key.write(to: space)",
         ],
         "a pipe or the terminal": [
             "ingest-cli/Support/Console.swift: let count = Glibc.write(number, bytes.baseAddress! + done, bytes.count - done)",

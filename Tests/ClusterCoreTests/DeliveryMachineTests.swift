@@ -5,6 +5,8 @@ import Pinset
 import ShardPlanner
 import Testing
 
+@testable import StorageTestSupport
+
 struct DeliveryMachineTests {
     /// A cluster with one reserved shard. The coordinator has no capacity, so every file is sent.
     private struct Cluster {

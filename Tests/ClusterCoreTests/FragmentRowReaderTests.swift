@@ -9,6 +9,7 @@ import Synchronization
 import Testing
 
 @testable import ClusterCore
+@testable import StorageTestSupport
 
 /// The fragments of a 2+2 shard of three rows, in memory.
 private final class MemoryFragments: FragmentFiles {

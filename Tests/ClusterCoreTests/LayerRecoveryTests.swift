@@ -6,6 +6,7 @@ import Testing
 
 @testable import ClusterCore
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 struct LayerRecoveryTests {
     /// Runs with the flat version 1 and the stacked version 2 of `set`, both recorded.

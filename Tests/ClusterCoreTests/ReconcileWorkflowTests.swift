@@ -5,6 +5,7 @@ import ShardStorage
 import Testing
 
 @testable import ClusterCore
+@testable import StorageTestSupport
 
 /// One peer with a replica of each of 20 roots.
 final class ReconcileWorkflowTests {

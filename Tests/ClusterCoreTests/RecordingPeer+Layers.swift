@@ -6,6 +6,7 @@ import Testing
 
 @testable import ClusterCore
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 /// Stacks and drafts of the dataset `set`. Each upload has one shard of its own, named after it.
 extension RecordingPeer {

@@ -7,6 +7,7 @@ import Testing
 @testable import ClusterCore
 @testable import ReplicatedLog
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 /// A standalone state with root records on disk. Its shards exist only in the state.
 struct RecordingPeer {

@@ -6,6 +6,7 @@ import Testing
 
 @testable import ClusterCore
 @testable import PeerRuntime
+@testable import StorageTestSupport
 
 /// A cluster whose files exist only in the state. Every transfer succeeds unless a test intervenes.
 struct RepairScenario {

@@ -7,6 +7,7 @@ import Testing
 
 @testable import ClusterCore
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 struct RootRecorderTests {
     private let tomorrow = LogTime(

@@ -5,6 +5,7 @@ import Testing
 
 @testable import ClusterCore
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 /// Shard files that were collected from several peers, or deleted from a running one.
 struct ShardSelectionTests {

@@ -9,6 +9,7 @@ import Testing
 @testable import ClusterCore
 @testable import PeerRuntime
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 /// Writers, taps, streams and receivers, connected without a network.
 struct ShardStreamTests {

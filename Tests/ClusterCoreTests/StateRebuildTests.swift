@@ -6,6 +6,7 @@ import ShardStorage
 import Testing
 
 @testable import ClusterCore
+@testable import StorageTestSupport
 
 struct StateRebuildTests {
     private let tomorrow = LogTime(

@@ -5,6 +5,7 @@ import ShardPlanner
 import Testing
 
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 /// Shards that one peer sends and another takes.
 struct ShardReceiverTests {

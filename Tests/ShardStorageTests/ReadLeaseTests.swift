@@ -5,6 +5,7 @@ import ShardPlanner
 import Testing
 
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 /// What a read that is under way keeps, and what it holds back.
 struct ReadLeaseTests {

@@ -4,6 +4,7 @@ import SeededRandom
 import Testing
 
 @testable import EtcdSupervisor
+@testable import LogTestSupport
 
 /// Who votes, one step after the other, over an etcd that is a list.
 @Suite(.serialized) struct VoterPlanTests {

@@ -2,6 +2,7 @@ import Multiformats
 import Pinset
 import Testing
 
+@testable import LogTestSupport
 @testable import PeerRuntime
 @testable import ReplicatedLog
 

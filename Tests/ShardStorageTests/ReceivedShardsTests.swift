@@ -6,6 +6,7 @@ import Spill
 import Testing
 
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 /// What is remembered of shards that other peers' uploads bring.
 struct ReceivedShardsTests {

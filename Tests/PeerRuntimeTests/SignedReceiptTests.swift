@@ -6,6 +6,7 @@ import ShardPlanner
 import Testing
 
 @testable import PeerRuntime
+@testable import StorageTestSupport
 
 /// What a peer's receipt proves, and what it does not.
 struct SignedReceiptTests {

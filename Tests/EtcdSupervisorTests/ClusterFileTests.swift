@@ -3,6 +3,7 @@ import PosixIO
 import Testing
 
 @testable import EtcdSupervisor
+@testable import StorageTestSupport
 
 /// The file that tells a data directory which cluster it belongs to.
 struct ClusterFileTests {

@@ -5,6 +5,7 @@ import Foundation
 import Testing
 
 @testable import EtcdSupervisor
+@testable import LogTestSupport
 @testable import PeerRuntime
 @testable import PeerTransport
 @testable import ReplicatedLog

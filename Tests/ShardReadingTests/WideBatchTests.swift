@@ -8,6 +8,7 @@ import Testing
 
 @testable import ShardReading
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 /// Intake, scrub and reads batch their blocks for the 16 lanes of AVX-512, whatever runs the tests.
 struct WideBatchTests {

@@ -4,6 +4,7 @@ import Pinset
 import Testing
 
 @testable import EtcdSupervisor
+@testable import LogTestSupport
 @testable import PeerRuntime
 @testable import ReplicatedLog
 

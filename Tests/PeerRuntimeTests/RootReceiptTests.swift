@@ -4,6 +4,7 @@ import ShardPlanner
 import Testing
 
 @testable import PeerRuntime
+@testable import StorageTestSupport
 
 /// What whoever has a receipt alone can tell.
 struct RootReceiptTests {

@@ -6,6 +6,7 @@ import ShardPlanner
 import Testing
 
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 /// Shard files as they are on disk.
 struct ShardFileTests {

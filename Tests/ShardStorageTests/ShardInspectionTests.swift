@@ -5,6 +5,7 @@ import ShardPlanner
 import Testing
 
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 /// What reading a shard file whole finds out.
 struct ShardInspectionTests {

@@ -4,6 +4,7 @@ import ShardPlanner
 import Testing
 
 @testable import EtcdClient
+@testable import LogTestSupport
 @testable import PeerRuntime
 @testable import ReplicatedLog
 

@@ -4,6 +4,7 @@ import Pinset
 import Synchronization
 import Testing
 
+@testable import LogTestSupport
 @testable import ReplicatedLog
 
 /// The state as a file: out beside a running peer, in where the log or the archive begins too late.

@@ -4,6 +4,7 @@ import Spill
 import Testing
 
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 struct CopyTableTests {
     @Test func removalsInAnyChainPositionKeepTheOtherCopies() throws {

@@ -3,6 +3,7 @@ import PosixIO
 import Testing
 
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 struct UploadJournalTests {
     private let fixture: StoreFixture

@@ -4,6 +4,7 @@ import PeerRuntime
 import Pinset
 import Testing
 
+@testable import LogTestSupport
 @testable import ReplicatedLog
 
 @Suite(.timeLimit(.minutes(2))) struct ReadLevelTests {

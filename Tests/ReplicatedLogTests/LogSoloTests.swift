@@ -4,6 +4,7 @@ import Pinset
 import Synchronization
 import Testing
 
+@testable import LogTestSupport
 @testable import PeerRuntime
 @testable import ReplicatedLog
 

@@ -6,6 +6,7 @@ import ShardPlanner
 import Testing
 
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 /// The directory of root records, also after a process was killed while it wrote there.
 struct RootRecordsTests {

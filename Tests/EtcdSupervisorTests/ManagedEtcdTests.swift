@@ -4,6 +4,7 @@ import Multiformats
 import Testing
 
 @testable import EtcdSupervisor
+@testable import LogTestSupport
 @testable import ReplicatedLog
 
 /// What a peer makes of the answers of other members, where a real etcd gives them too seldom.
