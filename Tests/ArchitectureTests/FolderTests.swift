@@ -1,7 +1,22 @@
+import Foundation
 import Testing
 
-/// The compiler rules out cycles between modules. This rules them out between a module's folders.
 struct FolderTests {
+    @Test(arguments: ["Scripts", "Sources", "Tests", "benchmarks", "docs", "packaging", "rfcs"])
+    func noFolderHasMoreThanFortyFiles(top: String) throws {
+        var folders = [Sources.repository.appendingPathComponent(top)]
+        while let folder = folders.popLast() {
+            let entries = try FileManager.default.contentsOfDirectory(
+                at: folder, includingPropertiesForKeys: nil, options: .skipsHiddenFiles)
+            let subfolders = try entries.filter {
+                try $0.resourceValues(forKeys: [.isDirectoryKey]).isDirectory == true
+            }
+            #expect(entries.count - subfolders.count <= 40, "split \(folder.path) into subfolders")
+            folders += subfolders.filter { $0.lastPathComponent != "__pycache__" }
+        }
+    }
+
+    /// The compiler rules out cycles between modules. This rules them out between a module's folders.
     @Test func foldersOfAModuleHaveNoCycles() throws {
         // Pinset is one state machine: its folders are topics that all extend the same type.
         for target in try Sources.targets() where target != "Pinset" {

@@ -12,12 +12,11 @@ struct FuzzCorpusTests {
 
     @Test(arguments: FuzzTarget.allCases)
     func everyKeptInputIsReadAsBefore(target: FuzzTarget) throws {
-        let folder = Self.corpus.appendingPathComponent(target.rawValue)
-        let names = try FileManager.default.contentsOfDirectory(atPath: folder.path)
-        #expect(names.count >= 3, "there is next to nothing in \(folder.path)")
-        let inputs = try names.sorted().map {
-            Array(try Data(contentsOf: folder.appendingPathComponent($0)))
+        let file = Self.corpus.appendingPathComponent("\(target.rawValue).txt")
+        let inputs = try Data(contentsOf: file).split(separator: UInt8(ascii: "\n")).map {
+            Array(try #require(Data(base64Encoded: Data($0))))
         }
+        #expect(inputs.count >= 3, "there is next to nothing in \(file.path)")
         runWithMutations(target, inputs)
     }
 

@@ -1,6 +1,8 @@
-"""Writes the first inputs of every fuzz target from vectors that other programs made: Corpus/<target>/seed-<n>."""
+"""Adds the first inputs of the fuzz targets to the corpus, from vectors that other programs made."""
 import json
 import pathlib
+
+import corpus
 
 HERE = pathlib.Path(__file__).resolve().parent
 VECTORS = HERE.parent / 'MultiformatsTests' / 'Vectors'
@@ -110,14 +112,13 @@ def seeds():
 
 
 def main():
-    counts = {}
+    inputs = {}
     for target, content in seeds():
         if content and len(content) <= LIMIT:
-            number = counts[target] = counts.get(target, 0) + 1
-            folder = HERE / 'Corpus' / target
-            folder.mkdir(parents=True, exist_ok=True)
-            (folder / ('seed-%d' % number)).write_bytes(content)
-    print(', '.join('%s %d' % pair for pair in sorted(counts.items())))
+            inputs.setdefault(target, []).append(content)
+    for target, contents in inputs.items():
+        corpus.add(target, contents)
+    print(', '.join('%s %d' % (target, len(inputs[target])) for target in sorted(inputs)))
 
 
 if __name__ == '__main__':
