@@ -119,6 +119,8 @@ class Daemon:
         command = [
             *self.prefix, self.program, '--init', '--data', str(self.directory), '--listen', listen, *self.arguments]
         environment = {name: value for name, value in os.environ.items() if not name.startswith('INGESTD_')}
+        # The memory bounds of the checks must not depend on the machine's size.
+        environment['INGESTD_DATA_MEMORY'] = '256MiB'
         self.api, self._reported = None, threading.Event()
         self.process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,

@@ -74,6 +74,9 @@ spec:
               value: $(INGESTD_PEER_NAME).ingestd-peers:9096
             - name: INGESTD_CLUSTER_COPIES
               value: "2"
+            # Without a memory limit the default follows the node, and could exceed the request below.
+            - name: INGESTD_DATA_MEMORY
+              value: 512MiB
             - name: INGESTD_INIT_PEERS
               value: ingestd-0.ingestd-peers:9096,ingestd-1.ingestd-peers:9096,ingestd-2.ingestd-peers:9096
             - name: INGESTD_INIT_TLS
