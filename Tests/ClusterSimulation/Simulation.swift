@@ -63,7 +63,7 @@ struct Simulation: ParsableCommand {
             let run = Run(seed: seed, isTraced: trace)
             if let finding = run.finding {
                 print("seed \(seed): \(finding)")
-                print("again: swift run ClusterSimulation --from \(seed) --trace")
+                print("again: Scripts/swift-release run ClusterSimulation --from \(seed) --trace")
                 guard keepGoing else { throw ExitCode.failure }
                 hasFailed = true
             }
