@@ -112,7 +112,10 @@ struct UploadReaderTests {
         let raw = Form.body(
             Array("Content-Disposition: form-data; filename=\"".utf8) + [0xe9, 0x74]
                 + Array("\"\r\n\r\n".utf8))
-        guard case .begin(let header) = try parse([raw])[0] else { return }
+        guard case .begin(let header) = try parse([raw])[0] else {
+            Issue.record("the form does not start with a part header")
+            return
+        }
         #expect(try UploadEntry(header).path.components == [[0xe9, 0x74]])
     }
 
