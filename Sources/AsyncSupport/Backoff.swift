@@ -28,4 +28,20 @@ package struct Backoff: Sendable {
     package mutating func wait() async -> Bool {
         (try? await Task.sleep(for: next())) != nil
     }
+
+    /// Runs `body` until it succeeds, waiting after each error that `isTemporary` accepts.
+    ///
+    /// - Throws: The last error, also if the task was cancelled during a wait.
+    package func retry<Value, Failure>(
+        _ body: () async throws(Failure) -> Value, while isTemporary: (Failure) -> Bool
+    ) async throws(Failure) -> Value {
+        var backoff = self
+        while true {
+            do throws(Failure) {
+                return try await body()
+            } catch {
+                guard isTemporary(error), await backoff.wait() else { throw error }
+            }
+        }
+    }
 }

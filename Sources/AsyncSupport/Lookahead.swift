@@ -1,47 +1,40 @@
-import Multiformats
-
-/// Requests that were sent before their blocks are needed, so that their latencies overlap.
+/// Requests that are sent before their responses are needed, so that their latencies overlap.
 ///
-/// A body stays in its connection until it is read, so flow control bounds the memory.
-final class GatewayLookahead {
-    struct Request: Hashable {
-        let cid: CID
-        let asArchive: Bool
-    }
+/// Requests that are still pending when the lookahead is released are cancelled.
+package final class Lookahead<Request: Hashable & Sendable, Response: Sendable> {
+    private let send: @Sendable (Request) async throws -> Response
+    /// Unstructured, because they outlive the call that starts them.
+    private var tasks: [Request: Task<Response, any Error>] = [:]
 
-    private let gateway: any Gateway
-    /// Unstructured, because they outlive the call that starts them. Eviction cancels them.
-    private var tasks: [Request: Task<GatewayResponse, any Error>] = [:]
-
-    init(_ gateway: any Gateway) {
-        self.gateway = gateway
+    package init(send: @escaping @Sendable (Request) async throws -> Response) {
+        self.send = send
     }
 
     deinit {
         for task in tasks.values { task.cancel() }
     }
 
-    var isEmpty: Bool { tasks.isEmpty }
+    package var isEmpty: Bool { tasks.isEmpty }
 
-    /// Starts the missing requests and cancels all others.
-    func keep(_ requests: Set<Request>) {
-        for request in tasks.keys where !requests.contains(request) {
-            tasks.removeValue(forKey: request)?.cancel()
-        }
-        for request in requests where tasks[request] == nil {
-            tasks[request] = Task { [gateway] in
-                try await gateway.get(request.cid, asArchive: request.asArchive)
-            }
-        }
+    package func contains(_ request: Request) -> Bool { tasks[request] != nil }
+
+    /// Sends a request unless it is pending.
+    package func start(_ request: Request) {
+        guard tasks[request] == nil else { return }
+        tasks[request] = Task { [send] in try await send(request) }
     }
 
-    func contains(_ request: Request) -> Bool { tasks[request] != nil }
+    package func cancel(_ request: Request) { tasks.removeValue(forKey: request)?.cancel() }
 
-    /// The response to a request, which is sent now unless it was sent ahead.
-    func response(to request: Request) async throws -> GatewayResponse {
-        guard let task = tasks.removeValue(forKey: request) else {
-            return try await gateway.get(request.cid, asArchive: request.asArchive)
-        }
+    /// Starts the missing requests and cancels all others.
+    package func keep(_ requests: Set<Request>) {
+        for request in tasks.keys where !requests.contains(request) { cancel(request) }
+        for request in requests { start(request) }
+    }
+
+    /// The response to a request, which is sent now unless it is pending.
+    package func response(to request: Request) async throws -> Response {
+        guard let task = tasks.removeValue(forKey: request) else { return try await send(request) }
         return try await withTaskCancellationHandler {
             try await task.value
         } onCancel: {

@@ -1,51 +1,63 @@
+import AsyncSupport
+import Importer
 import Multiformats
 
 /// Verified blocks one by one, with those that will be wanted soon already on their way.
-package struct BlockPrefetch {
+package final class BlockPrefetch {
     /// Requests at once.
     package static let windowCount = 16
     /// Blocks of outer levels wait while a walk descends, and skipped blocks are never taken.
     private static let heldLimit = 3 * windowCount
 
-    let client: ServiceClient
-    private let dataset: CID?
-    private var underWay: [CID: Task<[UInt8], any Error>] = [:]
-    /// The keys of `underWay`, oldest first.
+    private let requests: Lookahead<CID, [UInt8]>
+    /// The pending requests, oldest first.
     private var order: [CID] = []
 
     package init(_ client: ServiceClient, in dataset: CID?) {
-        self.client = client
-        self.dataset = dataset
+        requests = Lookahead { try await client.loadVerifiedBlock($0, in: dataset) }
     }
 
     /// - Parameter soon: What will be wanted after it.
-    package mutating func block(_ cid: CID, soon: [CID]) async throws -> [UInt8] {
+    package func block(_ cid: CID, soon: [CID]) async throws -> [UInt8] {
         let wanted = [cid] + soon.prefix(Self.windowCount - 1)
-        for one in wanted where underWay[one] == nil {
+        for one in wanted where !requests.contains(one) {
             if order.count >= Self.heldLimit,
                 let stale = order.firstIndex(where: { !wanted.contains($0) })
             {
-                underWay.removeValue(forKey: order.remove(at: stale))?.cancel()
+                requests.cancel(order.remove(at: stale))
             }
-            // Not children of a group, because they outlive this call; `cancel` ends them.
-            underWay[one] = Task { [client, dataset] in
-                try await client.loadVerifiedBlock(one, in: dataset)
-            }
+            requests.start(one)
             order.append(one)
         }
         order.removeAll { $0 == cid }
-        guard let task = underWay.removeValue(forKey: cid) else {
-            return try await client.loadVerifiedBlock(cid, in: dataset)
-        }
-        return try await withTaskCancellationHandler {
-            try await task.value
-        } onCancel: {
-            task.cancel()
+        return try await requests.response(to: cid)
+    }
+
+    /// Visits the entries of a directory in stored order.
+    ///
+    /// - Parameter rootBlock: The directory's own block, if the caller has it.
+    func forEachEntry(
+        of root: CID, rootBlock: [UInt8]? = nil, _ visit: (DirectoryEntry) throws -> Void
+    ) async throws {
+        var walk = DirectoryWalk(root: root)
+        while true {
+            switch try walk.next() {
+            case .needBlock(let cid):
+                let bytes =
+                    if cid == root, let rootBlock { rootBlock } else {
+                        try await block(cid, soon: walk.lookahead(Self.windowCount))
+                    }
+                try bytes.withUnsafeBytes { try walk.supply($0, for: cid) }
+            case .entry(let entry): try visit(entry)
+            case .done: return
+            }
         }
     }
 
-    package func cancel() {
-        for task in underWay.values { task.cancel() }
+    /// Abandons the pending requests, as releasing the prefetch does.
+    func cancel() {
+        requests.keep([])
+        order = []
     }
 }
 

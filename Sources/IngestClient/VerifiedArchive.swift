@@ -24,7 +24,17 @@ package struct VerifiedArchive {
     private var isEnded = false
     private var ready: ArraySlice<CARReader.Section> = []
 
-    package init(_ stream: ContentStream, workers: WorkerPool, meter: ProgressMeter) {
+    /// Requests a whole DAG in depth-first order without duplicates.
+    package init(
+        _ root: CID, in dataset: CID? = nil, from client: ServiceClient, meter: ProgressMeter
+    ) async throws {
+        let workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
+        let stream = try await client.openArchive(
+            root, path: [], listsDuplicates: false, in: dataset)
+        self.init(stream, workers: workers, meter: meter)
+    }
+
+    init(_ stream: ContentStream, workers: WorkerPool, meter: ProgressMeter) {
         self.stream = stream
         self.workers = workers
         self.meter = meter

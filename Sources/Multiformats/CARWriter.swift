@@ -14,6 +14,13 @@ package enum CARWriter {
         cid.append(to: &bytes)
     }
 
+    /// What precedes a block's bytes in a CAR.
+    package static func sectionHead(_ cid: CID, blockByteCount: Int) -> [UInt8] {
+        var head: [UInt8] = []
+        appendSectionHead(cid, blockByteCount: blockByteCount, to: &head)
+        return head
+    }
+
     /// A whole CARv1 in memory, with the blocks in the order given.
     package static func archive(roots: [CID], blocks: [(CID, [UInt8])]) -> [UInt8] {
         var bytes = CARHeader(roots: roots).encoded

@@ -90,13 +90,10 @@ struct EtcdLiveness: Sendable {
 
     /// Whether a lease is still there, as soon as etcd says so.
     private func isRenewed(_ lease: UInt64) async throws -> Bool {
-        var backoff = Backoff()
-        while true {
-            do {
-                return try await client.renewLease(lease, timeout: limits.answerTimeout)
-            } catch let error as EtcdError {
-                guard await backoff.wait() else { throw error }
-            }
+        try await Backoff().retry {
+            try await client.renewLease(lease, timeout: limits.answerTimeout)
+        } while: {
+            $0 is EtcdError
         }
     }
 

@@ -38,8 +38,7 @@ struct AssembledShard: AsyncSequence, Sendable {
         }
 
         private static func section(_ cid: CID, _ block: ByteBuffer) -> ByteBuffer {
-            var head: [UInt8] = []
-            CARWriter.appendSectionHead(cid, blockByteCount: block.readableBytes, to: &head)
+            let head = CARWriter.sectionHead(cid, blockByteCount: block.readableBytes)
             var section = ByteBuffer(bytes: head)
             section.writeImmutableBuffer(block)
             return section

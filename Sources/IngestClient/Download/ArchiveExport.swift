@@ -74,8 +74,7 @@ package struct ArchiveExport {
                     meter.skip(block.count)
                 } else {
                     block = try await source.block(cid)
-                    var head: [UInt8] = []
-                    CARWriter.appendSectionHead(cid, blockByteCount: block.count, to: &head)
+                    let head = CARWriter.sectionHead(cid, blockByteCount: block.count)
                     try file.writeAll(head + block, at: offset)
                 }
                 offset += CARWriter.sectionByteCount(cid, blockByteCount: block.count)
@@ -110,19 +109,14 @@ package struct ArchiveExport {
     }
 
     package func stream(_ emit: ([UInt8]) throws -> Void) async throws {
-        let workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
-        let content = try await client.openArchive(
-            root, path: [], listsDuplicates: false, in: dataset)
-        var archive = VerifiedArchive(content, workers: workers, meter: meter)
+        var archive = try await VerifiedArchive(root, in: dataset, from: client, meter: meter)
         var completeness = try CARImport(
             roots: [root], scratch: ImportWorkshop.makeScratch(),
             seed: UInt64.random(in: 0...UInt64.max))
         try emit(CARHeader(roots: [root]).encoded)
         while let section = try await nextSection(of: &archive) {
             _ = try section.block.withUnsafeBytes { try completeness.add(section.cid, $0) }
-            var head: [UInt8] = []
-            CARWriter.appendSectionHead(section.cid, blockByteCount: section.block.count, to: &head)
-            try emit(head)
+            try emit(CARWriter.sectionHead(section.cid, blockByteCount: section.block.count))
             try emit(section.block)
         }
         do {

@@ -14,7 +14,7 @@ final class BlockSource: BlockSupply {
     private var archive: VerifiedArchive?
     private let client: ServiceClient
     private let dataset: CID
-    private var blocks: BlockPrefetch
+    private let blocks: BlockPrefetch
     /// What the blocks so far link to and nobody has asked for, the next one last.
     private var upcoming: [CID] = []
     /// The block whose links are at the end of `upcoming`, and their number.
@@ -41,8 +41,6 @@ final class BlockSource: BlockSupply {
         workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
         blocks = BlockPrefetch(client, in: dataset)
     }
-
-    deinit { blocks.cancel() }
 
     func openArchive(_ root: CID, path: [[UInt8]]) async throws {
         let stream = try await client.openArchive(
@@ -144,7 +142,6 @@ final class BlockSource: BlockSupply {
             } catch let error as ClientError where error.isOfService {
                 // The others have failed as well, or will.
                 blocks.cancel()
-                blocks = BlockPrefetch(client, in: dataset)
                 try await retries.wait(after: error)
             } catch ClientError.refused(let document)
                 where document.type == ErrorCode.internalError.type

@@ -43,8 +43,8 @@ struct BaseComparison {
 
     /// `nil` once too much has been read.
     private mutating func links(of cids: [CID], in root: CID) async throws -> [CID]? {
-        var (prefetch, retries) = (BlockPrefetch(source, in: root), context.retries)
-        defer { prefetch.cancel() }
+        let prefetch = BlockPrefetch(source, in: root)
+        var retries = context.retries
         var links: Set<CID> = []
         for (index, cid) in cids.enumerated() where nodes[cid] == nil {
             let soon = Array(cids[(index + 1)...].prefix(BlockPrefetch.windowCount))

@@ -1,7 +1,6 @@
 import FileImport
 import Importer
 import Multiformats
-import PosixIO
 import Spill
 
 /// The source of a mirror failed, as opposed to its destination.
@@ -25,7 +24,7 @@ final class MirrorBody: SourceBody, @unchecked Sendable {
     /// The step whose block has not been loaded yet.
     private var step: DAGWalk.Step?
     private var archive: VerifiedArchive?
-    private var blocks: BlockPrefetch
+    private let blocks: BlockPrefetch
     private var piece = TransferBuffer(capacity: 0)
     private var sectionCount = 0
     /// The CAR offsets of the next section and of the first byte to send.
@@ -48,8 +47,6 @@ final class MirrorBody: SourceBody, @unchecked Sendable {
             seed: UInt64.random(in: 0...UInt64.max))
     }
 
-    deinit { blocks.cancel() }
-
     var byteCount: UInt64? { nil }
 
     var omissions: [WalkOmissions] { [] }
@@ -66,7 +63,7 @@ final class MirrorBody: SourceBody, @unchecked Sendable {
         } catch {
             // The requests in flight have probably failed too.
             blocks.cancel()
-            (blocks, archive) = (BlockPrefetch(source, in: root), nil)
+            archive = nil
             if let cause = error as? ClientError { throw MirrorSourceError(cause: cause) }
             throw error
         }
@@ -83,10 +80,7 @@ final class MirrorBody: SourceBody, @unchecked Sendable {
     /// If every block is needed, one response provides them in the order of the walk.
     private func open() async throws {
         if base == nil, start == 0 {
-            archive = VerifiedArchive(
-                try await source.openArchive(root, path: [], listsDuplicates: false),
-                workers: try WorkerPool(name: "verify", threadCount: ProcessorCount.available),
-                meter: ProgressMeter())
+            archive = try await VerifiedArchive(root, from: source, meter: ProgressMeter())
         }
         emit(CARHeader(roots: [root]).encoded)
     }
@@ -130,9 +124,7 @@ final class MirrorBody: SourceBody, @unchecked Sendable {
             try log.recordLeaf(cid, byteCount: block.count, at: sectionCount)
         }
         if mustSupply { try block.withUnsafeBytes { try walk.supply($0, for: cid) } }
-        var head: [UInt8] = []
-        CARWriter.appendSectionHead(cid, blockByteCount: block.count, to: &head)
-        emit(head)
+        emit(CARWriter.sectionHead(cid, blockByteCount: block.count))
         emit(block)
     }
 

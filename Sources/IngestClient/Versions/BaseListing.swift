@@ -6,7 +6,7 @@ import Spill
 final class BaseListing {
     private let root: CID
     private let scratch: any ScratchSpace
-    private var blocks: BlockPrefetch
+    private let blocks: BlockPrefetch
     private let hasher: BlockHasher
     /// (directory CID, name) -> offset and length of the entry's CID in `cids`.
     private let entries: SpillTable
@@ -20,8 +20,6 @@ final class BaseListing {
         hasher = try BlockHasher(.sha2_256)
         entries = SpillTable(scratch: scratch, memoryEntryLimit: 1 << 16)
     }
-
-    deinit { blocks.cancel() }
 
     /// - Returns: `nil` if the base has no such path.
     func cid(at names: ArraySlice<[UInt8]>) async throws -> CID? {
@@ -42,20 +40,11 @@ final class BaseListing {
     private func load(_ directory: CID) async throws {
         guard directory.codec == .dagPB, try entries.insertIfAbsent(key(directory, []), 0) == nil
         else { return }
-        var walk = DirectoryWalk(root: directory)
         do {
-            while true {
-                switch try walk.next() {
-                case .needBlock(let cid):
-                    let block = try await blocks.block(
-                        cid, soon: walk.lookahead(BlockPrefetch.windowCount))
-                    try block.withUnsafeBytes { try walk.supply($0, for: cid) }
-                case .entry(let entry):
-                    let offset = try entry.cid.bytes.withUnsafeBytes { try cids.get().append($0) }
-                    try entries.insert(
-                        key(directory, entry.name), offset << 8 | UInt64(entry.cid.byteCount))
-                case .done: return
-                }
+            try await blocks.forEachEntry(of: directory) { entry in
+                let offset = try entry.cid.bytes.withUnsafeBytes { try cids.get().append($0) }
+                try entries.insert(
+                    key(directory, entry.name), offset << 8 | UInt64(entry.cid.byteCount))
             }
         } catch is DAGReadError {
             // In the base this path is not a directory, so it has no entries.

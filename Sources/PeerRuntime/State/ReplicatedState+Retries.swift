@@ -85,14 +85,7 @@ extension ReplicatedState {
     package func repeating<Result: Sendable>(
         _ body: () async throws(LogError) -> Result, while goesOn: (LogError) -> Bool
     ) async throws(LogError) -> Result {
-        var backoff = Backoff()
-        while true {
-            do throws(LogError) {
-                return try await body()
-            } catch {
-                guard error.isPassing, goesOn(error), await backoff.wait() else { throw error }
-            }
-        }
+        try await Backoff().retry(body) { $0.isPassing && goesOn($0) }
     }
 
 }

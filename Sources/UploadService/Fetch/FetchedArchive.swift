@@ -96,9 +96,7 @@ final class FetchedArchive: @unchecked Sendable {
             let block = try await sources.block(cid)
             try sources.prefetch(along: walk)
             try await walk.descend(into: cid, block)
-            var head: [UInt8] = []
-            CARWriter.appendSectionHead(cid, blockByteCount: block.count, to: &head)
-            piece.writeBytes(head)
+            piece.writeBytes(CARWriter.sectionHead(cid, blockByteCount: block.count))
             piece.writeBytes(block)
             count(cid, byteCount: block.count)
         }

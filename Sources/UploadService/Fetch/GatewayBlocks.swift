@@ -18,6 +18,11 @@ final class GatewayBlocks: @unchecked Sendable {
         var concernsFormat = false
     }
 
+    private struct Request: Hashable {
+        let cid: CID
+        let asArchive: Bool
+    }
+
     private struct Outage: Error, CustomStringConvertible {
         let description: String
         var isTimeout = false
@@ -31,7 +36,8 @@ final class GatewayBlocks: @unchecked Sendable {
     let gateway: any Gateway
     private let timeout: Duration
     private let verifier = BlockVerifier()
-    private let lookahead: GatewayLookahead
+    /// A body stays in its connection until it is read, so flow control bounds the memory.
+    private let lookahead: Lookahead<Request, GatewayResponse>
     private var stream: GatewayResponse?
     private var reader = CARReader()
     private var buffered: ArraySlice<CARReader.Event> = []
@@ -44,7 +50,7 @@ final class GatewayBlocks: @unchecked Sendable {
     init(_ gateway: any Gateway, timeout: Duration) {
         self.gateway = gateway
         self.timeout = timeout
-        lookahead = GatewayLookahead(gateway)
+        lookahead = Lookahead { try await gateway.get($0.cid, asArchive: $0.asArchive) }
     }
 
     var isStreaming: Bool { stream != nil || !lookahead.isEmpty }
@@ -70,7 +76,7 @@ final class GatewayBlocks: @unchecked Sendable {
         lookahead.keep(Set(cids.map { preferredRequest(for: $0) }))
     }
 
-    private func preferredRequest(for cid: CID) -> GatewayLookahead.Request {
+    private func preferredRequest(for cid: CID) -> Request {
         let usesArchives = sendsArchives && archivesResumeAt <= .now
         return .init(cid: cid, asArchive: usesArchives && DAGLinks.canHold(cid.codec))
     }
@@ -98,7 +104,7 @@ final class GatewayBlocks: @unchecked Sendable {
         }
     }
 
-    private func send(_ request: GatewayLookahead.Request) async throws -> [UInt8] {
+    private func send(_ request: Request) async throws -> [UInt8] {
         stream = nil
         try Task.checkCancellation()
         return try await limited {

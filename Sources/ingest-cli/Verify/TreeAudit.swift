@@ -31,7 +31,7 @@ struct TreeAudit {
     private let purpose: Purpose
     private let keys: CIDKeys
     private let seen: SpillTable
-    private var blocks: BlockPrefetch
+    private let blocks: BlockPrefetch
     private var stack: [Step]
     private var faultCount = 0
     /// A lost block may have had links, so the blocks below it were not checked.
@@ -47,7 +47,6 @@ struct TreeAudit {
     }
 
     mutating func run(_ report: inout VerifyReport) async throws {
-        defer { blocks.cancel() }
         while let step = stack.popLast() {
             try Task.checkCancellation()
             switch step {

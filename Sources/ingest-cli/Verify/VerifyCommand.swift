@@ -201,9 +201,7 @@ struct VerifyCommand: AsyncParsableCommand {
     private func readAll(
         _ root: CID, _ client: ServiceClient, _ meter: ProgressMeter
     ) async throws -> VerifyReport {
-        let workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
-        let stream = try await client.openArchive(root, path: [], listsDuplicates: false)
-        var archive = VerifiedArchive(stream, workers: workers, meter: meter)
+        var archive = try await VerifiedArchive(root, from: client, meter: meter)
         var completeness = try CARImport(
             roots: [root], scratch: ImportWorkshop.makeScratch(),
             seed: UInt64.random(in: 0...UInt64.max))

@@ -49,8 +49,7 @@ struct DiffCommand: AsyncParsableCommand {
             let before = try await resolve(old, client)
             let after = try await resolve(new, client)
             // Resolving made both indexes recent, so the service tries them first.
-            var blocks = BlockPrefetch(client, in: nil)
-            defer { blocks.cancel() }
+            let blocks = BlockPrefetch(client, in: nil)
             let diff = TreeDiff(load: { try await blocks.block($0, soon: $1) }, report: show)
             try await diff.compare(before, after)
         }

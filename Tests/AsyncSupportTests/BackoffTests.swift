@@ -1,0 +1,37 @@
+import AsyncSupport
+import Testing
+
+struct BackoffTests {
+    private struct Failure: Error, Equatable {
+        let attempt: Int
+    }
+
+    @Test(arguments: [(2, Result.success(3)), (1, .failure(Failure(attempt: 2)))])
+    private func retriesWhileTheErrorIsTemporary(limit: Int, expected: Result<Int, Failure>) async {
+        var count = 0
+        do {
+            let value = try await Backoff(first: .zero).retry { () throws(Failure) in
+                count += 1
+                guard count == 3 else { throw Failure(attempt: count) }
+                return count
+            } while: {
+                $0.attempt <= limit
+            }
+            #expect(expected == .success(value))
+        } catch {
+            #expect(expected == .failure(error))
+        }
+    }
+
+    @Test func cancellationThrowsTheLastError() async {
+        let task = Task {
+            try await Backoff(first: .seconds(3600)).retry {
+                throw Failure(attempt: 1)
+            } while: { _ in
+                true
+            }
+        }
+        task.cancel()
+        await #expect(throws: Failure(attempt: 1)) { try await task.value }
+    }
+}
