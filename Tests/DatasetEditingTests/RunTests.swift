@@ -1,6 +1,7 @@
 import DatasetEditing
 import Importer
 import Multiformats
+import Spill
 import Testing
 
 struct RunTests {
@@ -68,6 +69,17 @@ struct RunTests {
             }
             #expect(message?.contains(expected) == true)
         }
+    }
+
+    @Test func checksReadNoBlockTwiceWhenTheDecodedRunExceedsTheCache() async throws {
+        let put = PathChange.Action.put(try store.file("x"))
+        let run = try await store.run(
+            (0..<4000).map { change("d\($0 % 40)/f\($0)", put) }, nodeByteCount: 4 << 10)
+        let cache = TreeCache(scratch: MemoryScratch(), byteLimit: 1 << 20)
+        let view = DraftView(root: nil, runs: [run], reader: TreeReader(store, cache: cache))
+        let additions = ChangeBatch((0..<400).map { change("d\($0 % 40)/f\($0)x", put) })
+        #expect(try await store.readCount { try await view.check(additions.source) } > 40)
+        #expect(try await store.readCount { try await view.check(additions.source) } == 0)
     }
 
     @Test func aBranchThatMisdescribesItsChildIsCorrupt() async throws {

@@ -60,7 +60,7 @@ struct ChildCursor: Sendable {
         for case let name? in changedNames where least.map(name.precedes) ?? true { least = name }
         guard let name = least else { return nil }
         bound = name + [1]
-        var runs: [RunNode] = []
+        var runs: [Run] = []
         for index in changedNames.indices where changedNames[index] == name {
             runs.append(parent.runs[index])
             changedNames[index] = try await nextName(in: parent.runs[index])
@@ -70,8 +70,8 @@ struct ChildCursor: Sendable {
             parent.path.child(name), link: link, runs: runs, reader: parent.reader)
     }
 
-    private func nextName(in run: RunNode) async throws -> [UInt8]? {
-        let rest = try await parent.reader.changes(from: parent.path.child(bound).key, in: run)
-        return rest.first.flatMap { parent.path.childName(toward: $0.path) }
+    private func nextName(in run: Run) async throws -> [UInt8]? {
+        let next = try await parent.reader.position(from: parent.path.child(bound).key, in: run)
+        return next.flatMap { parent.path.childName(toward: $0.path) }
     }
 }

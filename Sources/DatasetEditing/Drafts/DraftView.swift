@@ -56,12 +56,12 @@ package struct DraftView: Sendable {
     }
 
     func rootNode() async throws -> ViewNode {
-        var nodes: [RunNode] = []
-        for run in runs { nodes.append(try await reader.runNode(run)) }
+        var nodes: [Run] = []
+        for run in runs { nodes.append(try await reader.run(run)) }
         var link: DirectoryEntry?
         if let root { link = try await reader.entry(root).link(named: []) }
         return try await ViewNode(
-            .root, link: link, runs: nodes + [RunNode(staged)], reader: reader)
+            .root, link: link, runs: nodes + [.staged(staged.changes)], reader: reader)
     }
 
     private func check(_ change: PathChange, at node: ViewNode, ignoringMissing: Bool) async throws

@@ -30,8 +30,8 @@ struct ViewNode: Sendable {
     private(set) var stored: TreeEntry?
     /// The visible changes of this path, combined.
     private(set) var change: PathChange?
-    /// The roots of the runs with visible changes below this path, oldest first.
-    private(set) var runs: [RunNode] = []
+    /// The runs with visible changes below this path, oldest first.
+    private(set) var runs: [Run] = []
 
     /// The file or symlink here. Entries below the path override it.
     var file: TreeEntry? { change?.file ?? (stored?.isDirectory == false ? stored : nil) }
@@ -39,18 +39,16 @@ struct ViewNode: Sendable {
     /// - Parameters:
     ///   - link: From the underlying directory.
     ///   - runs: Those that are visible in the parent, oldest first.
-    init(_ path: EditPath, link: DirectoryEntry?, runs: [RunNode], reader: TreeReader) async throws
-    {
+    init(_ path: EditPath, link: DirectoryEntry?, runs: [Run], reader: TreeReader) async throws {
         self.path = path
         self.reader = reader
         for run in runs {
-            var rest = try await reader.changes(from: path.key, in: run)
-            if let own = rest.first, own.path == path {
-                apply(own)
-                rest.removeFirst()
-                if rest.isEmpty { rest = try await reader.changes(from: path.key + [0], in: run) }
+            var next = try await reader.position(from: path.key, in: run)
+            if let own = next, own.path == path {
+                apply(try await reader.changes(from: own)[own.index])
+                next = try await reader.position(from: path.key + [0], in: run)
             }
-            if let next = rest.first, path.contains(next.path) { self.runs.append(run) }
+            if let next, path.contains(next.path) { self.runs.append(run) }
         }
         if let link, change?.clears != true { stored = try await reader.entry(link) }
     }

@@ -17,8 +17,9 @@ package struct RunCursor: ChangeSource {
     package mutating func seek(to path: EditPath) { (leaf, bound) = ([], path.key) }
 
     package mutating func next() async throws -> PathChange? {
-        if leaf.isEmpty {
-            leaf = try await reader.changes(from: bound, in: reader.runNode(run))
+        if leaf.isEmpty, let position = try await reader.position(from: bound, in: reader.run(run))
+        {
+            leaf = try await reader.changes(from: position)
             if let last = leaf.last { bound = last.path.key + [0] }
         }
         return leaf.popFirst()
@@ -33,23 +34,45 @@ extension TreeReader {
 
     /// The run's change of exactly this path.
     package func change(at path: EditPath, inRun run: CID) async throws -> PathChange? {
-        let change = try await changes(from: path.key, in: runNode(run)).first
-        return change?.path == path ? change : nil
+        guard let position = try await position(from: path.key, in: self.run(run)),
+            position.path == path
+        else { return nil }
+        return try await changes(from: position).first
     }
 
-    /// The changes from `bound` to the end of their leaf; empty if the run has no more.
-    func changes(from bound: [UInt8], in root: RunNode) async throws -> ArraySlice<PathChange> {
-        var node = root
-        var previous: EditPath?
-        while !node.children.isEmpty {
-            let rest = node.children.suffix(from: bound) { $0.last.key }
-            guard let child = rest.first else { return [] }
-            if rest.startIndex > 0 { previous = node.children[rest.startIndex - 1].last }
-            node = try await runNode(child.cid)
-            guard node.last == child.last, let first = node.first,
-                previous.map({ $0 < first }) ?? true
-            else { throw EditError.corruptRun(child.cid) }
+    func run(_ root: CID) async throws -> Run { .stored(try await outline(root)) }
+
+    /// The first change whose path is not below `bound`; `nil` if the run has no more.
+    func position(from bound: [UInt8], in run: Run) async throws -> RunPosition? {
+        switch run {
+        case .stored(let root): return try await position(from: bound, below: root)
+        case .staged(let changes):
+            let rest = changes.suffix(from: bound) { $0.path.key }
+            return rest.isEmpty ? nil : RunPosition(leaf: run, index: rest.startIndex)
         }
-        return node.changes.suffix(from: bound) { $0.path.key }
+    }
+
+    /// The changes from a position to the end of its leaf.
+    func changes(from position: RunPosition) async throws -> ArraySlice<PathChange> {
+        switch position.leaf {
+        case .stored(let outline): try await runNode(outline.cid).changes[position.index...]
+        case .staged(let changes): changes[position.index...]
+        }
+    }
+
+    private func position(from bound: [UInt8], below root: RunOutline) async throws -> RunPosition?
+    {
+        var node = root
+        var previous: ArraySlice<UInt8>?
+        while let index = node.index(from: bound) {
+            if node.children.isEmpty { return RunPosition(leaf: .stored(node), index: index) }
+            if index > 0 { previous = node.key(at: index - 1) }
+            let child = try await outline(node.children[index])
+            guard child.count > 0, child.key(at: child.count - 1) == node.key(at: index),
+                previous?.lexicographicallyPrecedes(child.key(at: 0)) ?? true
+            else { throw EditError.corruptRun(child.cid) }
+            node = child
+        }
+        return nil
     }
 }

@@ -19,11 +19,6 @@ package struct RunNode: Sendable {
     /// Empty in a leaf.
     private(set) var children: [Child] = []
 
-    var first: EditPath? { changes.first?.path ?? children.first?.last }
-    var last: EditPath? { changes.last?.path ?? children.last?.last }
-
-    init(_ batch: ChangeBatch) { changes = batch.changes }
-
     /// - Throws: `corruptRun`.
     package init(_ cid: CID, block: [UInt8]) throws(EditError) {
         do {

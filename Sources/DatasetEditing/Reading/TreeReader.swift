@@ -7,9 +7,6 @@ package struct TreeReader: Sendable {
     private let source: any BlockSource
     let cache: TreeCache
 
-    /// The approximate memory of a decoded link or change, in addition to its encoding.
-    private static let itemByteCount = 192
-
     package init(_ source: any BlockSource, cache: TreeCache) {
         self.source = source
         self.cache = cache
@@ -70,11 +67,14 @@ package struct TreeReader: Sendable {
 
     func runNode(_ cid: CID) async throws -> RunNode {
         if let node = cache.runNodes.withLock({ $0.value(for: cid) }) { return node }
-        let block = try await block(cid)
-        let node = try RunNode(cid, block: block)
-        let cost = 2 * block.count + Self.itemByteCount * (1 + node.changes.count)
-        cache.runNodes.withLock { $0.insert(node, for: cid, cost: cost) }
-        return node
+        return try cache.addRunNode(cid, block: await block(cid))
+    }
+
+    func outline(_ cid: CID) async throws -> RunOutline {
+        if let outline = cache.outlines.withLock({ $0.value(for: cid) }) { return outline }
+        let outline = RunOutline(cid, try await runNode(cid))
+        cache.outlines.withLock { $0.insert(outline, for: cid, cost: outline.byteCount) }
+        return outline
     }
 
     func block(_ cid: CID) async throws -> [UInt8] {
@@ -96,7 +96,8 @@ package struct TreeReader: Sendable {
         if let node = cache.directories.withLock({ $0.value(for: key) }) { return node }
         let block = try await block(cid)
         let node = try block.withUnsafeBytes { try DirectoryNode(cid, block: $0, at: position) }
-        let cost = block.count + Self.itemByteCount * (1 + node.entries.count + node.shards.count)
+        let cost =
+            block.count + TreeCache.itemByteCount * (1 + node.entries.count + node.shards.count)
         cache.directories.withLock { $0.insert(node, for: key, cost: cost) }
         return node
     }

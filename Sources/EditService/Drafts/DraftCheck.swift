@@ -65,7 +65,11 @@ final class DraftCheck {
             return try await RunWriter.write(changes(), linksFiles: linksFiles, emit: emit)
         }
         guard let planned else { preconditionFailure("no request was accepted") }
-        for block in planned.blocks { try await emit(block.cid, block.bytes) }
+        for block in planned.blocks {
+            try await emit(block.cid, block.bytes)
+            // The next batch is checked against this run.
+            try reader.cache.addRunNode(block.cid, block: block.bytes)
+        }
         return planned.run
     }
 

@@ -4,6 +4,7 @@ import Multiformats
 import NIOCore
 import PeerRuntime
 import Pinset
+import PosixIO
 import ShardReading
 
 /// Reads drafts on any peer.
@@ -19,7 +20,8 @@ package final class DraftReader: Sendable {
     init(_ peer: CommitEnvironment, blocks: BlockReader) {
         self.peer = peer
         self.blocks = blocks
-        cache = TreeCache(scratch: peer.storage.scratch)
+        cache = TreeCache(
+            scratch: peer.storage.scratch, byteLimit: MemoryBudget.current.scaled(32 << 20))
     }
 
     package func tree(_ content: DatasetReader) -> TreeReader {
@@ -38,7 +40,8 @@ package final class DraftReader: Sendable {
     ) async throws -> Value {
         var attempt = 1
         while true {
-            let snapshot = try await snapshot(of: address, linearizable ? .linearizable : .plain)
+            let snapshot = try await snapshot(
+                of: address, linearizable ? .linearizable : .committed)
             do {
                 return try await body(snapshot)
             } catch {
