@@ -107,7 +107,7 @@ package enum MetricFamily: String, CaseIterable, Sendable {
         case .toleratedFailures:
             "Further failures that every readable shard survives, by domain: host or zone. -1 without such shards."
         case .draftBatches: "Batches that this peer has written to drafts."
-        case .draftConflicts: "Draft batches checked again because of a concurrent change."
+        case .draftConflicts: "Draft batches that the log refused because of a concurrent change."
         case .draftRequests: "Requests in the draft batches of this peer."
         case .workerBacklog: "Items waiting for a background job, by worker."
         case .workerErrors: "Errors of a background job, by worker."

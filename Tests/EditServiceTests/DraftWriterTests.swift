@@ -2,6 +2,7 @@ import AsyncSupport
 import ClusterCore
 import DatasetEditing
 import Importer
+import Multiformats
 import PeerRuntime
 import Pinset
 import ShardPlanner
@@ -103,6 +104,26 @@ import Testing
             let upload = try #require(try await peer.state().upload(last.id.stackID))
             let rival = try #require(try await peer.writes().first)
             #expect(Int(upload.openedIndex.rawValue) - rival.sequence < 4, "no other was aborted")
+        }
+    }
+
+    @Test func aWriteThatTheLogWouldRefuseIsCheckedAgainInsteadOfProposed() async throws {
+        try await StandalonePeer.run { peer in
+            try await peer.write("1", at: "a")
+            let state = try await peer.state()
+            let position = state.draftPosition(of: "work", dataset: "data", owner: nil)
+            let outdated = DraftPosition(version: 0, sequence: 0)
+            let commit = DraftCommit(
+                upload: .random(), run: .emptyInline, shardCount: 1, changeCount: 1, byteCount: 0)
+            var machine = DraftWriteMachine(options: try peer.destination().options)
+            let events: [DraftWriteMachine.Event] = [
+                .start, .checked(.init(position: outdated, accepted: [0], run: nil)),
+                .written(commit), .checked(.init(position: position, accepted: [0], run: nil)),
+            ]
+            let proposal = Command.catalog(.writeDraft(commit, after: position))
+            #expect(
+                try events.map { try machine.step($0, in: state) }
+                    == [.check, .write, .check, .propose(proposal)])
         }
     }
 

@@ -85,17 +85,17 @@ package struct DraftWriteMachine: Sendable {
         case .start: return mergeIfCrowded(in: state)
         case .checked(let result):
             check = result
-            return proceed(with: result)
+            return proceed(with: result, in: state)
         case .written(let commit):
             guard let check else { preconditionFailure("a write follows a check") }
             written = (check, commit)
-            return proceed(with: check)
+            return proceed(with: check, in: state)
         case .refused(let refusal): return try retry(after: refusal, in: state)
         case .done: return try resume(in: state)
         }
     }
 
-    private mutating func proceed(with check: Check) -> Action {
+    private mutating func proceed(with check: Check, in state: PinsetState) -> Action {
         guard let written else {
             guard check.accepted.isEmpty else { return .write }
             if isCurrent { return .respond }
@@ -105,6 +105,11 @@ package struct DraftWriteMachine: Sendable {
         guard written.check.accepted == check.accepted, written.check.run == check.run else {
             self.written = nil
             return .abort
+        }
+        // The log would refuse the write, and a check costs less than finding that out.
+        if position(in: state) != check.position, attemptCount < Self.attemptLimit / 2 {
+            attemptCount += 1
+            return .check
         }
         phase = .proposing
         return .propose(.catalog(.writeDraft(written.commit, after: check.position)))
@@ -117,8 +122,11 @@ package struct DraftWriteMachine: Sendable {
         guard completed == .confirming else { return .check }
         isCurrent = true
         try state.checkRequest(of: options)
-        let position = state.draftPosition(of: draft, dataset: options.name, owner: options.owner)
-        return position == check?.position ? .respond : .check
+        return position(in: state) == check?.position ? .respond : .check
+    }
+
+    private func position(in state: PinsetState) -> DraftPosition {
+        state.draftPosition(of: draft, dataset: options.name, owner: options.owner)
     }
 
     private mutating func retry(after refusal: Refusal, in state: PinsetState) throws(Refusal)
