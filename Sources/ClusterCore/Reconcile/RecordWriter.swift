@@ -22,6 +22,7 @@ final class RecordWriter: Sendable {
 
     /// Shards examined in one read of the state.
     private static let sliceCount = 1024
+    private static let concurrentLayerCount = 8
 
     private let peer: PeerID
     private let driver: any ReplicatedState
@@ -71,7 +72,7 @@ final class RecordWriter: Sendable {
         while true {
             switch try await locking(id, { try await attempt(id, hasSuccessors: hasSuccessors) }) {
             case .finished(let use): return use
-            case .needsLayers(let layers): for layer in layers { try await provide(layer) }
+            case .needsLayers(let layers): try await provide(layers)
             case .needsSuccessors(let ended):
                 try await saveSuccessors(of: ended)
                 hasSuccessors = true
@@ -135,6 +136,17 @@ final class RecordWriter: Sendable {
             if wanted.ends(stored), !hasSuccessors { return .needsSuccessors(stored) }
         }
         return try await write(wanted, as: id)
+    }
+
+    /// Writes concurrently, because the file system then joins the flushes.
+    private func provide(_ layers: [UploadID]) async throws {
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            for (number, layer) in layers.enumerated() {
+                if number >= Self.concurrentLayerCount { try await group.next() }
+                group.addTask { try await self.provide(layer) }
+            }
+            try await group.waitForAll()
+        }
     }
 
     /// Makes sure that a layer's shards are recorded. The rest of that record may be outdated.
