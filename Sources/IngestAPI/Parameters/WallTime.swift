@@ -46,13 +46,28 @@ package struct WallTime: Equatable, Comparable, Sendable, CustomStringConvertibl
 
     /// The shortest text without loss: `2025-11-21T01:36:00.5Z`.
     package var description: String {
-        let (days, time) = seconds.floorDivided(by: 86400)
-        let (year, month, day) = Self.date(days: days)
-        let clock =
-            "\(padded(time / 3600, 2)):\(padded(time / 60 % 60, 2)):\(padded(time % 60, 2))"
         var fraction = nanoseconds == 0 ? "" : "." + padded(Int64(nanoseconds), 9)
         while fraction.last == "0" { fraction.removeLast() }
-        return "\(padded(year, 4))-\(padded(month, 2))-\(padded(day, 2))T\(clock)\(fraction)Z"
+        return String(decoding: wholeSeconds, as: UTF8.self) + fraction + "Z"
+    }
+
+    /// `2025-11-21T01:36:00` in ASCII.
+    package var wholeSeconds: [UInt8] {
+        let (days, time) = seconds.floorDivided(by: 86400)
+        let (year, month, day) = Self.date(days: days)
+        var text = Array("0000-00-00T00:00:00".utf8)
+        func set(_ number: Int64, at offset: Int) {
+            text[offset] += UInt8(number / 10)
+            text[offset + 1] += UInt8(number % 10)
+        }
+        set(year / 100, at: 0)
+        set(year % 100, at: 2)
+        set(month, at: 5)
+        set(day, at: 8)
+        set(time / 3600, at: 11)
+        set(time / 60 % 60, at: 14)
+        set(time % 60, at: 17)
+        return text
     }
 
     /// This moment and a span later; nil after the year 9999.

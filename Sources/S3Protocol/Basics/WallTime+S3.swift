@@ -41,8 +41,5 @@ extension WallTime {
     }
 
     /// Whole seconds, as in `Last-Modified`: sync tools compare the two.
-    package var documentText: String { wholeSeconds.lossyText + ".000Z" }
-
-    /// `2013-05-24T00:00:00`.
-    private var wholeSeconds: [UInt8] { Array(description.utf8.prefix(19)) }
+    package var documentText: String { (wholeSeconds + ".000Z".utf8).lossyText }
 }

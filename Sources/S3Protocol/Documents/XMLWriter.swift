@@ -45,7 +45,20 @@ package struct XMLWriter {
     }
 
     package mutating func append(_ text: String) {
-        for byte in text.utf8 {
+        var text = text
+        text.withUTF8 { append($0) }
+    }
+
+    private mutating func append(_ text: UnsafeBufferPointer<UInt8>) {
+        func isPlain(_ byte: UInt8) -> Bool {
+            byte >= 32 && byte != UInt8(ascii: "<") && byte != UInt8(ascii: ">")
+                && byte != UInt8(ascii: "&")
+        }
+        if text.allSatisfy(isPlain) {
+            bytes += text
+            return
+        }
+        for byte in text {
             switch byte {
             case UInt8(ascii: "<"): bytes += "&lt;".utf8
             case UInt8(ascii: ">"): bytes += "&gt;".utf8
