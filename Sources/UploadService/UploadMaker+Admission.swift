@@ -18,7 +18,7 @@ extension UploadMaker {
 
     /// - Throws: When too many uploads are open, or none are wanted.
     package func checkRoom() async throws {
-        let (count, modes) = try await peer.driver.read { ($0.openUploadCount, $0.modes) }
+        let (count, modes) = try await peer.driver.read(.applied) { ($0.openUploadCount, $0.modes) }
         guard !modes.contains(.readOnly) else { throw UploadServiceError.readOnly }
         guard count < Self.openLimit else {
             throw UploadServiceError.tooManyOpen(count: count)
@@ -42,7 +42,7 @@ extension UploadMaker {
     /// - Throws: When an owner has its share of the open uploads.
     func checkOpenShare(of owner: String?, author: String?) async throws {
         guard let owner = try await owners.shareHolder(owner, author: author) else { return }
-        try await peer.driver.read { state in
+        try await peer.driver.read(.applied) { state in
             let count = state.openUploadCount
             let free = Self.openLimit - count
             // Saves counting the owner's uploads.

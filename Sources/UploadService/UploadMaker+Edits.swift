@@ -27,7 +27,7 @@ extension UploadMaker {
         options.request?.cidOptions = adopted.pin.version.cidOptions
         options.request?.draft = draft
         try await refusing {
-            try await peer.driver.read { [options] in try $0.checkRequest(of: options) }
+            try await peer.driver.read(.applied) { [options] in try $0.checkRequest(of: options) }
         }
         // As with other changes, an admin's own quota does not apply to another owner's dataset.
         let quota = options.owner == token?.owner ? token?.quotaByteCount : nil

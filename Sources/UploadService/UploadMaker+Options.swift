@@ -25,7 +25,7 @@ extension UploadMaker {
             try await peer.versions.require(version: 3, for: "adding with a restricted token")
         }
         let options = try await refusing {
-            try await peer.driver.read { state in
+            try await peer.driver.read(.applied) { state in
                 let options = try self.options(
                     for: parameters, author: token?.id, owner: owner ?? token?.owner, in: state)
                 try state.checkRequest(of: options)

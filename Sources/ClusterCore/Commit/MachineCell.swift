@@ -19,6 +19,8 @@ final class MachineCell<Machine: Sendable>: Sendable {
         on driver: any ReplicatedState,
         _ body: @Sendable (inout Machine, PinsetState) throws -> Value
     ) async throws -> Value {
-        try await driver.read { state in try self.machine.withLock { try body(&$0, state) } }
+        try await driver.read(.committed) { state in
+            try self.machine.withLock { try body(&$0, state) }
+        }
     }
 }

@@ -44,6 +44,8 @@ package struct VersionGate: Sendable {
     /// - Parameter feature: The subject of the error message, e.g. "updating a pin".
     /// - Throws: `UpgradeRequired` unless the version is active or can be activated now.
     package func require(version: Int, for feature: String) async throws {
+        // Whatever the caller then writes to the log follows the activation.
+        if try await driver.read(.applied, { $0.clusterVersion >= version }) { return }
         guard try await activateVersion() < version else { return }
         throw UpgradeRequired(
             feature: feature, version: version, blockers: try await peersBlocking(version: version))

@@ -45,7 +45,7 @@ final class DraftBatch {
         var event = DraftWriteMachine.Event.start
         while true {
             let action: DraftWriteMachine.Action
-            (machine, action) = try await peer.driver.read { [machine, event] state in
+            (machine, action) = try await peer.driver.read(.committed) { [machine, event] state in
                 var next = machine
                 let action = try next.step(event, in: state)
                 return (next, action)

@@ -4,6 +4,7 @@ import CoreMetrics
 import Logging
 import PeerRuntime
 import Pinset
+import PosixIO
 import Synchronization
 
 /// Joins the concurrent requests to each draft into batches (RFC 0025).
@@ -16,7 +17,7 @@ package final class DraftWriter: BackgroundWorker {
     /// Callers append while the serving tasks take. The lock is never held across a suspension.
     private let queue = Mutex(DraftQueue())
     private let activeDrafts = AsyncStream<DraftAddress>.makeStream()
-    private let payloadMemory = AsyncSemaphore(limit: 48 << 20)
+    private let payloadMemory = AsyncSemaphore(limit: MemoryBudget.current.scaled(48 << 20))
     /// Each batch has the buffers of a shard file.
     private let batchSlots = AsyncSemaphore(limit: 16)
 

@@ -53,7 +53,7 @@ extension DatasetEditor {
     package func cidOptions(ofDataset name: String, owner: String?, draft: String?) async throws
         -> DatasetCIDOptions
     {
-        var options = try await peer.driver.read { state in
+        var options = try await peer.driver.read(.applied) { state in
             let id = state.dataset(named: name, owner: owner)?.id
             let version = id.flatMap { state.version(.latest, of: $0) }
             let drafts = id.map(state.drafts(of:))?.filter { !$0.isInternal } ?? []

@@ -115,7 +115,7 @@ package final class LayerBuilder {
         try await flushCopies()
         let shards = try await writer.seal()
         try await writer.reuse(borrowed)
-        let needsIndex = try await peer.driver.read {
+        let needsIndex = try await peer.driver.read(.applied) {
             [blockCount = writer.blockCount, options = writer.plan.options] in
             $0.needsIndex(shardCount: shards.count, blockCount: blockCount, options: options)
         }
@@ -165,7 +165,7 @@ package final class LayerBuilder {
 
     private func byteCount(ofShard shard: CID) async throws -> Int {
         if let known = shardByteCounts[shard] { return known }
-        let byteCount = try await peer.driver.read {
+        let byteCount = try await peer.driver.read(.applied) {
             $0.shard(shard)?.description.payloadByteCount ?? .max
         }
         shardByteCounts[shard] = byteCount

@@ -35,7 +35,7 @@ struct BucketStore: Sendable {
             throw S3Error(
                 .serviceUnavailable, "the cluster log is unreachable; retry, or use another peer")
         }
-        guard try await !driver.read({ $0.hasClaims }) else { return }
+        guard try await !driver.read(.applied, { $0.hasClaims }) else { return }
         try await maker.peer.versions.require(version: 3, for: "the S3 listener")
     }
 
@@ -51,7 +51,7 @@ struct BucketStore: Sendable {
             case let unchangeable: return unchangeable
             }
         }
-        return try await driver.read(lookUp)
+        return try await driver.read(.committed, lookUp)
     }
 
     func bucket(_ name: String, for token: TokenRecord?) async throws -> Bucket {
@@ -63,7 +63,11 @@ struct BucketStore: Sendable {
 
     /// The dataset of a bucket that the token may write to.
     func writableDataset(_ name: String, for token: TokenRecord?) async throws -> Dataset {
-        guard case .current(let dataset) = try await bucket(name, for: token) else {
+        try await catchUp()
+        // A write follows the bucket's creation in the log, so it need not wait for the disk here.
+        var found = try await driver.read(.applied) { try Bucket(named: name, for: token, in: $0) }
+        if found == nil { found = try await bucket(name, for: token) }
+        guard case .current(let dataset) = found else {
             throw S3Error(
                 .accessDenied, "the bucket '\(name)' is a fixed version, which is read-only")
         }
@@ -147,7 +151,7 @@ struct BucketStore: Sendable {
     }
 
     private func origin(of snapshot: DraftSnapshot) async throws -> ([UploadID], String?) {
-        try await driver.read { state in
+        try await driver.read(.committed) { state in
             let claim = snapshot.dataset.flatMap {
                 state.version(.number(snapshot.position.version), of: $0.id, in: .pinnedOrRemoved)
             }

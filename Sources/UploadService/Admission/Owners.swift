@@ -25,9 +25,7 @@ package struct Owners: Sendable {
 
     /// Also returns a token that has expired or was revoked.
     package func token(digest: [UInt8]) async throws -> TokenRecord? {
-        try await driver.read(.committed) { [file = fileTokens] in
-            KnownTokens(file: file, state: $0).token(digest: digest)
-        }
+        try await read(.applied) { $0.token(digest: digest) }
     }
 
     /// The token on whose behalf an upload runs, even if it has expired since.
@@ -61,7 +59,9 @@ package struct Owners: Sendable {
     /// The owner, if the work of this author is limited to its `Share`. That of an admin is not.
     package func shareHolder(_ owner: String?, author: String? = nil) async throws -> String? {
         guard hasAccessControl, let owner else { return nil }
-        return try await read { $0.author(author, of: owner)?.isAdmin == true ? nil : owner }
+        return try await read(.applied) {
+            $0.author(author, of: owner)?.isAdmin == true ? nil : owner
+        }
     }
 
     /// Makes a change to existing pins if their owners' quotas allow it, or if an admin requests it.
@@ -87,10 +87,13 @@ package struct Owners: Sendable {
         try await change()
     }
 
-    private func read<Result: Sendable>(_ body: @Sendable (KnownTokens) throws -> Result)
+    private func read<Result: Sendable>(
+        _ level: ReadLevel = .plain, _ body: @Sendable (KnownTokens) throws -> Result
+    )
         async throws -> Result
     {
-        try await driver.read { [file = fileTokens] in try body(KnownTokens(file: file, state: $0))
+        try await driver.read(level) { [file = fileTokens] in
+            try body(KnownTokens(file: file, state: $0))
         }
     }
 }
