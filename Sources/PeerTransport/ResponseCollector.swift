@@ -1,7 +1,9 @@
 import NIOCore
 import NIOHTTP1
+import PosixIO
+import ShardStorage
 
-/// Collects a response body of known length on the event loop and passes it on as one buffer.
+/// Collects a response body of known length on the event loop and passes it on as one pooled buffer.
 ///
 /// Body parts are slices of NIOSSL's plaintext buffer. If a task still holds one at the next read,
 /// copy-on-write duplicates that whole buffer. Collecting here copies each byte exactly once.
@@ -12,7 +14,7 @@ final class ResponseCollector: ChannelInboundHandler {
     /// Shorter bodies fit into one TLS record, and longer ones are streamed.
     private static let byteCounts = (16 << 10)...(16 << 20)
 
-    private var body: ByteBuffer?
+    private var body: (space: AlignedBuffer, byteCount: Int)?
 
     static func add(to channel: any Channel) -> EventLoopFuture<Void> {
         channel.eventLoop.submit {
@@ -32,13 +34,24 @@ final class ResponseCollector: ChannelInboundHandler {
         switch unwrapInboundIn(data) {
         case .head(let head):
             let length = head.headers.first(name: "content-length").flatMap { Int($0) }
-            if head.status == .ok, let length, Self.byteCounts.contains(length) {
-                body = context.channel.allocator.buffer(capacity: length)
+            let isChunked = head.headers.contains(name: "transfer-encoding")
+            if head.status == .ok, !isChunked, let length, Self.byteCounts.contains(length) {
+                body = (AlignedBuffer.pooled(byteCount: length), 0)
             }
         case .body(let part):
-            if body?.writeImmutableBuffer(part) != nil { return }
+            guard let (space, byteCount) = body else { break }
+            // The decoder passes on no more than the declared length.
+            precondition(byteCount + part.readableBytes <= space.byteCount, "the body is too long")
+            part.withUnsafeReadableBytes {
+                UnsafeMutableRawBufferPointer(rebasing: space.bytes[byteCount...]).copyMemory(
+                    from: $0)
+            }
+            body = (space, byteCount + part.readableBytes)
+            return
         case .end:
-            if let whole = body.take() { context.fireChannelRead(wrapInboundOut(.body(whole))) }
+            guard let (space, byteCount) = body.take() else { break }
+            let whole = ByteBuffer(sharing: space, byteCount: byteCount)
+            context.fireChannelRead(wrapInboundOut(.body(whole)))
         }
         context.fireChannelRead(data)
     }

@@ -30,6 +30,12 @@ struct RangeReadingTests {
         #expect(coalesced.runNumbers.map { coalesced.runs[$0].range } == expected)
     }
 
+    @Test func aFullBatchWithItsSectionHeadsIsOneRun() {
+        let starts = (0..<4).map { $0 * ((1 << 20) + 39) }
+        let ranges = starts.map { FileRange(file: files[0], range: $0..<$0 + (1 << 20)) }
+        #expect(CoalescedRanges(ranges).runs.count == 1)
+    }
+
     @Test func aDegradedReadFetchesOnlyTheBytesItDecodes() throws {
         let layout = FragmentLayout(dataCount: 2, parityCount: 1, shardByteCount: 4 << 20)
         let route = ShardRoute.fragments(layout, [0: files[0], 2: files[2]])

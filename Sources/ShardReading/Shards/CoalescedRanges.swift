@@ -2,7 +2,8 @@
 struct CoalescedRanges {
     /// Covers section heads, and the small nodes between the leaves of neighbouring files.
     static let maximumGap = 2 << 10
-    static let maximumRunByteCount = 4 << 20
+    /// A batch of 4 MiB with its section heads. It still fits into a pooled buffer of that class.
+    static let maximumRunByteCount = (4 << 20) + (8 << 10)
 
     private(set) var runs: [FileRange] = []
     /// For each original range, the run that contains it.

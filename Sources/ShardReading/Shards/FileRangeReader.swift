@@ -21,29 +21,37 @@ struct FileRangeReader: Sendable {
     func read(_ ranges: [FileRange], from members: [PeerID: PeerRecord]) async throws -> [Outcome] {
         let coalesced = CoalescedRanges(ranges)
         let runs = coalesced.runs
-        let outcomes = try await withThrowingTaskGroup(of: ([Int], [Outcome]).self) { group in
-            for (peer, numbers) in Self.requests(for: runs) {
-                let extents = numbers.map {
-                    PeerReadRequest.Extent(copy: runs[$0].file.copy, range: runs[$0].range)
-                }
-                group.addTask {
-                    let loaded =
-                        try await peer == environment.peer
-                        ? readLocally(extents) : request(extents, from: members[peer])
-                    return (numbers, loaded)
-                }
+        let outcomes = try await read(runs: runs, from: members)
+        return zip(ranges, coalesced.runNumbers).map { part, run in
+            guard case .read(var bytes, let cached) = outcomes[run] else { return outcomes[run] }
+            bytes.moveReaderIndex(forwardBy: part.range.lowerBound - runs[run].range.lowerBound)
+            bytes.moveWriterIndex(to: bytes.readerIndex + part.range.count)
+            return .read(bytes.slice(), cached)
+        }
+    }
+
+    private func read(runs: [FileRange], from members: [PeerID: PeerRecord]) async throws
+        -> [Outcome]
+    {
+        @Sendable func read(_ numbers: [Int], on peer: PeerID) async throws -> [Outcome] {
+            let extents = numbers.map {
+                PeerReadRequest.Extent(copy: runs[$0].file.copy, range: runs[$0].range)
+            }
+            return try await peer == environment.peer
+                ? readLocally(extents) : request(extents, from: members[peer])
+        }
+        let requests = Self.requests(for: runs)
+        // A single request has all runs in order, and needs no child task.
+        if requests.count == 1 { return try await read(requests[0].runs, on: requests[0].peer) }
+        return try await withThrowingTaskGroup(of: ([Int], [Outcome]).self) { group in
+            for (peer, numbers) in requests {
+                group.addTask { (numbers, try await read(numbers, on: peer)) }
             }
             var outcomes = [Outcome](repeating: .unreachable, count: runs.count)
             for try await (numbers, results) in group {
                 for (number, result) in zip(numbers, results) { outcomes[number] = result }
             }
             return outcomes
-        }
-        return zip(ranges, coalesced.runNumbers).map { part, run in
-            guard case .read(var bytes, let cached) = outcomes[run] else { return outcomes[run] }
-            bytes.moveReaderIndex(forwardBy: part.range.lowerBound - runs[run].range.lowerBound)
-            bytes.moveWriterIndex(to: bytes.readerIndex + part.range.count)
-            return .read(bytes.slice(), cached)
         }
     }
 
@@ -89,15 +97,8 @@ struct FileRangeReader: Sendable {
         let store = environment.storage.store
         do {
             guard let file = try store.file(of: extent.copy) else { return .unreadable }
-            let capacity = ShardFile.spaceByteCount(toRead: extent.range)
-            var bytes = ByteBufferAllocator().buffer(capacity: capacity)
-            var result: (start: Int, cached: CachedRead?) = (0, nil)
-            try bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: capacity) { space in
-                result = try file.read(extent.range, into: space)
-                return result.start + extent.range.count
-            }
-            bytes.moveReaderIndex(to: result.start)
-            return .read(bytes, result.cached)
+            let (bytes, cached) = try file.read(extent.range)
+            return .read(bytes, cached)
         } catch {
             store.noteFailure(error, reading: extent.copy)
             environment.log.error("cannot read a local block", metadata: ["error": "\(error)"])

@@ -2,6 +2,8 @@ import Multiformats
 import PosixIO
 import Synchronization
 
+import struct NIOCore.ByteBuffer
+
 /// Reads of byte ranges that span several blocks.
 extension ShardFile {
     private static let alignment = SegmentWriter.alignment
@@ -9,36 +11,36 @@ extension ShardFile {
     /// Bounds `directReads` in a very large file.
     private static let directReadLimit = 1024
 
-    /// The buffer size that `read` needs, including slack for alignment.
-    package static func spaceByteCount(toRead range: Range<Int>) -> Int {
-        range.count + (range.count >= directByteCount ? 3 * alignment : 0)
-    }
-
     /// Reads a range without verifying it.
     ///
     /// The first read of a large range bypasses the page cache: filling the cache costs more CPU than
     /// hashing, and most bulk data is read once. Repeated reads use it.
     ///
-    /// - Returns: The offset of the bytes in `space`, and a record if they are in the page cache.
-    package func read(
-        _ range: Range<Int>, into space: UnsafeMutableRawBufferPointer
-    ) throws -> (start: Int, cached: CachedRead?) {
-        if range.count >= Self.directByteCount, let direct = descriptor(forFirstReadOf: range) {
-            let padding = -Int(bitPattern: space.baseAddress) & (Self.alignment - 1)
-            let aligned = UnsafeMutableRawBufferPointer(rebasing: space[padding...])
-            return (padding + (try readAligned(range, from: direct, into: aligned)), nil)
-        }
-        let target = UnsafeMutableRawBufferPointer(rebasing: space[..<range.count])
+    /// - Returns: The bytes, and a record if they are in the page cache.
+    package func read(_ range: Range<Int>) throws -> (bytes: ByteBuffer, cached: CachedRead?) {
         guard range.count >= VerifiedBlocks.leastByteCount else {
-            try file.readAll(into: target, at: range.lowerBound)
-            return (0, nil)
+            var bytes = ByteBuffer()
+            try bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: range.count) {
+                try file.readAll(into: .init(rebasing: $0[..<range.count]), at: range.lowerBound)
+                return range.count
+            }
+            return (bytes, nil)
         }
+        if range.count >= Self.directByteCount, let direct = descriptor(forFirstReadOf: range) {
+            let space = AlignedBuffer.pooled(byteCount: range.count + 2 * Self.alignment)
+            let start = try readAligned(range, from: direct, into: space.bytes)
+            var bytes = ByteBuffer(sharing: space, byteCount: start + range.count)
+            bytes.moveReaderIndex(to: start)
+            return (bytes, nil)
+        }
+        let space = AlignedBuffer.pooled(byteCount: range.count)
         let changeTime = try file.loadChangeTime()
-        if !file.readCached(into: target, at: range.lowerBound) {
+        if !file.readCached(into: space.bytes, at: range.lowerBound) {
             verified.remove(overlapping: range)
-            try file.readAll(into: target, at: range.lowerBound)
+            try file.readAll(into: space.bytes, at: range.lowerBound)
         }
-        return (0, CachedRead(verified: verified, changeTime: changeTime))
+        let cached = CachedRead(verified: verified, changeTime: changeTime)
+        return (ByteBuffer(sharing: space, byteCount: range.count), cached)
     }
 
     /// Reads the aligned range around `range`, as direct I/O requires.
@@ -67,12 +69,13 @@ extension ShardFile {
     }
 
     private func descriptor(forFirstReadOf range: Range<Int>) -> FileDescriptor? {
-        let isFirst = directReads.withLock { starts in
-            if starts.count >= Self.directReadLimit { starts.removeAll() }
-            return starts.insert(range.lowerBound).inserted
+        directReads.withLock { reads in
+            if reads.starts.count >= Self.directReadLimit { reads.starts.removeAll() }
+            guard reads.starts.insert(range.lowerBound).inserted else { return nil }
+            // Without direct I/O the read is only slower.
+            if reads.file == nil { reads.file = try? file.reopen(isDirect: true) }
+            return reads.file
         }
-        // Without direct I/O the read is only slower.
-        return isFirst ? try? file.reopen(isDirect: true) : nil
     }
 }
 

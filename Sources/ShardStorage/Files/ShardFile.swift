@@ -32,8 +32,8 @@ package final class ShardFile: Sendable {
     private let header: CARv2.Header
     private let index: MultihashIndex
     let verified = VerifiedBlocks()
-    /// Start offsets of the ranges that were read with direct I/O, on any worker.
-    let directReads = Mutex<Set<Int>>([])
+    /// Start offsets of the ranges that were read with direct I/O, and the descriptor for it.
+    let directReads = Mutex<(starts: Set<Int>, file: FileDescriptor?)>(([], nil))
     private let onClose = Mutex<(@Sendable () -> Void)?>(nil)
 
     package init(path: String, copy: ShardCopyID, serial: UInt32) throws {
