@@ -30,6 +30,9 @@ package struct BlockBatch<Block: VerifiableBlock> {
 
     package var isEmpty: Bool { blocks.isEmpty }
 
+    /// Whether all blocks can share the lanes. Verifying such a batch does not throw.
+    package var isAllSHA256: Bool { blocks.allSatisfy { Self.isSHA256($0.cid) } }
+
     /// `BatchSHA256.batchByteCount` for the mean size of the blocks so far.
     package var preferredByteCount: Int {
         BatchSHA256.batchByteCount(

@@ -6,11 +6,10 @@ import PosixIO
 import Spill
 import Testing
 
-@testable import ShardReading
 @testable import ShardStorage
 @testable import StorageTestSupport
 
-/// Intake, scrub and reads batch their blocks for the 16 lanes of AVX-512, whatever runs the tests.
+/// Intake and scrub batch their blocks for the 16 lanes of AVX-512, whatever runs the tests.
 struct WideBatchTests {
     private static let blockByteCount = 256 << 10
 
@@ -120,16 +119,6 @@ struct WideBatchTests {
         let inspection = try ShardInspection(try shard.open(), description, laneCount: laneCount)
         #expect(try inspection.advance() / Self.blockByteCount == batchSize)
         while try inspection.advance() > 0 {}
-    }
-
-    @Test func aReadDoublesItsBatchOnlyIfThatFillsTheLanes() {
-        let leaves = [Int](repeating: Self.blockByteCount, count: 20)
-        #expect(BlockStream.batchScale(for: [100] + leaves, stripeWidth: 1, laneCount: 16) == 2)
-        #expect(BlockStream.batchScale(for: leaves, stripeWidth: 1, laneCount: 2) == 1)
-        #expect(BlockStream.batchScale(for: leaves, stripeWidth: 4, laneCount: 16) == 3)
-        #expect(
-            BlockStream.batchScale(for: [1 << 20, 1 << 20], stripeWidth: 1, laneCount: 16) == 1)
-        #expect(BlockStream.batchScale(for: [4096, 4096], stripeWidth: 1, laneCount: 16) == 1)
     }
 
     private func corruptArchive(block number: Int) -> [UInt8] {

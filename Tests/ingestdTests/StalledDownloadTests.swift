@@ -23,6 +23,22 @@ import Testing
         func finish(_ trailingHeaders: HTTPFields?) async throws {}
     }
 
+    @Test(arguments: ["raw-leaves=true", "raw-leaves=false"])
+    func aFileOfSeveralBatchesArrivesIntact(options: String) async throws {
+        try await InProcessAPI.run { api in
+            let padding = String(repeating: "x", count: 10_000)
+            let content = (0..<1300).map(String.init).joined(separator: padding)
+            let root = try await api.add(
+                ["a": content], options + "&chunker=size-262144&shard-size=5000000")
+            // The first read bypasses the page cache, the second fills it, and the third uses it.
+            for _ in 0..<3 {
+                let client = Client(expecting: ByteBuffer(string: content)) {}
+                try await api.respond(.get, "/ipfs/\(root)/a").body.write(client)
+                #expect(client.expected.readableBytes == 0)
+            }
+        }
+    }
+
     /// Each case has enough clients to exhaust the read budget.
     @Test(
         .timeLimit(.minutes(2)),

@@ -94,6 +94,9 @@ package struct ListenerServices: Sendable {
         }
         let (status, isRead) = (response.status.code, [.get, .head].contains(request.method))
         if request.method == .head { APIResponder.removeBody(of: &response) }
+        if request.method == .get, response.body.contentLength ?? 0 > 256 << 10 {
+            response = response.paced(on: context.channel)
+        }
         if !isRead {
             // The query can hold a signature. Rejected requests could flood the log.
             let path = (request.head.path ?? "").prefix { $0 != "?" }.prefix(4096)

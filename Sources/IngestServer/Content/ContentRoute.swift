@@ -47,7 +47,7 @@ struct ContentRoute: Sendable {
         // A single block or a short range is written together with the head.
         let isShort = response.body.contentLength ?? .max <= ShortRead.byteCountLimit
         return isShort || query.format == .raw
-            ? response : response.paced(on: call.context.channel.eventLoop)
+            ? response : response.paced(on: call.context.channel)
     }
 
     private func respond(

@@ -38,7 +38,7 @@ struct KuboContentRoutes: Sendable {
             confined.reader = reader.confined(to: call.token)
             var response = try await handler(confined, parameters(of: call))
             response.headers[.xContentTypeOptions] = "nosniff"
-            return response.paced(on: call.context.channel.eventLoop)
+            return response.paced(on: call.context.channel)
         }
     }
 

@@ -20,8 +20,7 @@ package struct PeerResponder: HTTPResponder {
     package typealias Reads = @Sendable (ByteBuffer) async throws -> [ByteBuffer]
     package typealias Forwarded = @Sendable (Request, RequestTarget, APIContext) async -> Response
 
-    /// Few writes, each with less than 1 MiB of ciphertext: a connection keeps its largest buffer.
-    private static let pieceByteCount = 960 << 10
+    private static let pieceByteCount = [ByteBuffer].encryptedWriteByteCount
     private static let readRequestByteCountLimit = 1 << 20
     /// Enough for half a million shards.
     private static let receiptByteCountLimit = 64 << 20
@@ -70,7 +69,7 @@ package struct PeerResponder: HTTPResponder {
             info.stateFormat = UInt64(try await peer.driver.read { $0.clusterVersion })
             info.disk = peer.reconciler.diskStatus
             return try .json(info)
-        case .state: return try await state().paced(on: context.channel.eventLoop)
+        case .state: return try await state().paced(on: context.channel)
         case .appliedIndex: return Self.ok(ByteBuffer(string: "\(peer.driver.position.applied)"))
         case .signReceipt: return Self.ok(try await signature(request))
         case .block(let cid, let index): return Self.ok(try await block(cid, minimumIndex: index))
@@ -104,18 +103,8 @@ package struct PeerResponder: HTTPResponder {
     private func read(_ request: Request) async throws -> Response {
         let message = try await request.body.collect(upTo: Self.readRequestByteCountLimit)
         let buffers = try await reads(message)
-        let byteCount = buffers.reduce(0) { $0 + $1.readableBytes }
-        let body = ResponseBody(contentLength: byteCount) { writer in
-            if byteCount <= Self.pieceByteCount {
-                try await writer.write(contentsOf: buffers)
-            } else {
-                for var rest in buffers {
-                    while let piece = rest.readSlice(length: Self.pieceByteCount) {
-                        try await writer.write(piece)
-                    }
-                    if rest.readableBytes > 0 { try await writer.write(rest) }
-                }
-            }
+        let body = ResponseBody(contentLength: buffers.byteCount) { writer in
+            for slices in buffers.writes() { try await writer.write(contentsOf: slices) }
             try await writer.finish(nil)
         }
         return Response(status: .ok, body: body)

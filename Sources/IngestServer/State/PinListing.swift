@@ -40,7 +40,7 @@ struct PinListing<Line: Encodable & Sendable>: Sendable {
             try await writer.finish(nil)
         }
         return Response(status: .ok, headers: [.contentType: APIField.jsonLines], body: body)
-            .paced(on: context.channel.eventLoop)
+            .paced(on: context.channel)
     }
 
     private func page(after cursor: PinCursor?, limit: Int) async throws -> (

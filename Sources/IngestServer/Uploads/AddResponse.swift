@@ -42,7 +42,7 @@ struct AddResponse: Sendable {
                 problem.map { [.streamError: Redaction.redact($0.headerText)] })
         }
         return Response(status: .ok, headers: [.trailer: "X-Stream-Error"], body: body)
-            .paced(on: context.channel.eventLoop)
+            .paced(on: context.channel)
     }
 
     /// Runs the upload until it has spooled more output (false) or is committed (true).

@@ -57,7 +57,7 @@ struct BaseRoutes: Sendable {
             try await writer.finish(nil)
         }
         return Response(status: .ok, headers: headers, body: body)
-            .paced(on: call.context.channel.eventLoop)
+            .paced(on: call.context.channel)
     }
 
     private func lookUp(_ call: APICall) async throws -> Response {

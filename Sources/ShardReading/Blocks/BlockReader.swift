@@ -15,7 +15,7 @@ package struct BlockReader: Sendable {
 
     package private(set) var shards: ShardReader
     package let indexes: IndexCatalog
-    let budget = ReadBudget(limit: 160 << 20, readAheadLimit: 32 << 20)
+    let budget = ReadBudget(.current)
     let listNodes = DerivedListNodes()
     let rootsInUse = RootsInUse()
     /// These two hold facts that follow from a CID, and grant no access to its block.
@@ -48,10 +48,10 @@ package struct BlockReader: Sendable {
     /// Whether readers hold so much memory that read-ahead has stopped.
     package var isShortOfMemory: Bool { budget.isUnderPressure }
 
-    /// How many bytes a response may join into one write, given the memory that readers hold.
+    /// How many bytes a response may copy into one write, given the memory that readers hold.
     package var writeByteCount: Int {
         if budget.grantsRevocableMemory { return Self.smallestWriteByteCount }
-        return isShortOfMemory ? 128 << 10 : 1 << 20
+        return isShortOfMemory ? 128 << 10 : 512 << 10
     }
 
     /// A reader whose `open` and `block` find only blocks that are reachable from a root which the

@@ -5,34 +5,24 @@ import NIOCore
 
 /// Delivers the verified blocks of a DAG in depth-first order, reading batches ahead concurrently.
 package final class BlockStream {
-    private struct Batch {
-        let task: Task<[PlannedBlock], any Error>
-        let memory: ReadBudget.Reservation
-    }
-
     private enum LastBlock {
         case inBatch(CID, byteCount: Int)
         case separate(ByteBuffer)
     }
 
-    private static let batchByteCount = BatchSHA256.usualBatchByteCount
-    /// The batch size when there is no memory for read-ahead.
-    private static let smallBatchByteCount = 256 << 10
     /// Counts the gaps that coalescing reads, and limits the number of tiny blocks in a batch.
     private static let blockOverheadByteCount = CoalescedRanges.maximumGap
-    private static let maximumBatchScale = 3
-    private static let maximumWindow = 10
     /// Only links to empty parts of files are skipped, so more indicates a pathological DAG.
     private static let skipLimit = 4096
 
     private let dataset: DatasetReader
     private let planner: ReadPlanner
     private var planned: [PlannedBlock] = []
-    private var batches: [Batch] = []
-    /// Grows with each batch consumed, so that a stalled client holds little.
-    private var window = 6
-    /// The size of the last batch, as a multiple of `batchByteCount`. Larger batches are fewer.
-    private var scale = 1
+    private let readAhead: ReadAhead
+    private var window: ReadWindow
+    /// When the current batch arrived, and how long the stream had waited for it.
+    private var arrival: (time: ContinuousClock.Instant, waiting: Duration, byteCount: Int)?
+    private var batchNumber = 0
     private var current: HeldBatch?
     private var last: LastBlock?
     private var isAbandoned = false
@@ -51,11 +41,17 @@ package final class BlockStream {
             seed: UInt64.random(in: 0...UInt64.max))
         self.dataset = dataset
         planner = ReadPlanner(walk, known: (root, rootBlock), in: dataset)
+        readAhead = ReadAhead(budget: dataset.reader.budget)
+        window = ReadWindow(limit: dataset.reader.budget.windowLimit)
     }
 
-    deinit {
-        for batch in batches { batch.task.cancel() }
+    /// Identifies the batch of the last block, if slices of it may wait for a client. They count
+    /// against the budget only until the stream moves on to the next batch.
+    package var sharedBatch: Int? {
+        if case .inBatch = last, current?.isRevocable == false { batchNumber } else { nil }
     }
+
+    package var isAtEndOfBatch: Bool { current?.isAtLastBlock ?? true }
 
     /// The next block, or `nil` at the end. Throws when it reaches a block that is unreadable.
     package func next() async throws -> (cid: CID, byteCount: Int)? {
@@ -131,19 +127,25 @@ package final class BlockStream {
     private func nextPlanned() async throws -> PlannedBlock? {
         last = nil
         if let block = current?.next() { return block }
+        let start = ContinuousClock.now
+        if let (time, waiting, byteCount) = arrival.take() {
+            window.didSend(byteCount, waiting: waiting, sending: start - time)
+        }
+        planned.insert(contentsOf: readAhead.endSending(), at: 0)
+        defer { readAhead.beginSending() }
         releaseCurrent()
         try await startBatches()
-        guard !batches.isEmpty else {
+        guard let batch = readAhead.popFirst() else {
             try planner.end?.get()
             return nil
         }
-        let batch = batches.removeFirst()
         let blocks = try await withTaskCancellationHandler {
             try await batch.task.value
         } onCancel: { [task = batch.task] in
             task.cancel()
         }
-        window = min(window + 3, Self.maximumWindow)
+        let now = ContinuousClock.now
+        arrival = (now, now - start, batch.memory.byteCount)
         current = HeldBatch(blocks, memory: batch.memory)
         return blocks.first
     }
@@ -152,37 +154,53 @@ package final class BlockStream {
     private func releaseCurrent() {
         planned.insert(contentsOf: current?.remaining ?? [], at: 0)
         current = nil
+        batchNumber += 1
     }
 
     private func startBatches() async throws {
         try Task.checkCancellation()
         let budget = dataset.reader.budget
-        while batches.count < window / scale {
+        while true {
             if planned.isEmpty { planned = try await planner.plan() }
             if planned.isEmpty { return }
-            scale = Self.batchScale(
-                for: planned.lazy.map(\.byteCount), stripeWidth: dataset.hints.stripeWidth)
-            let full = nextBatch(reaching: scale * Self.batchByteCount)
-            if let memory = budget.reserveAhead(full.byteCount) {
-                start(full.blockCount, memory: memory)
-            } else if batches.isEmpty {
-                let small = nextBatch(reaching: Self.smallBatchByteCount)
-                return start(small.blockCount, memory: try await budget.reserve(small.byteCount))
-            } else {
-                return
+            if unstartedByteCount > ReadWindow.usualBatchByteCount { readAhead.claimShare() }
+            let allowance = min(window.byteCount, budget.shareByteCount)
+            let size = ReadWindow.batchByteCount(
+                allowance: allowance, stripeWidth: dataset.hints.stripeWidth)
+            guard readAhead.count > 0 else {
+                guard try await startFirstBatch(reaching: size) else { return }
+                continue
             }
+            // The slack covers the blocks' overhead, and the count bounds batches of tiny blocks.
+            let batch = nextBatch(reaching: size)
+            guard readAhead.byteCount + size <= allowance + size / 8,
+                readAhead.count < 2 * allowance / size,
+                let memory = budget.reserveAhead(batch.byteCount)
+            else { return }
+            start(batch.blockCount, memory: memory)
         }
     }
 
-    /// The size of the batch that begins with these blocks, as a multiple of `batchByteCount`.
-    static func batchScale(
-        for blockByteCounts: some Sequence<Int>, stripeWidth: Int,
-        laneCount: Int = BatchSHA256.laneCount
-    ) -> Int {
-        let hashed = BatchSHA256.batchByteCount(
-            blockByteCount: blockByteCounts.prefix(laneCount).max() ?? 0, laneCount: laneCount)
-        // A batch of a coded shard is split among k peers, and small requests cost more CPU per byte.
-        return min(max(stripeWidth, hashed / batchByteCount), maximumBatchScale)
+    /// Starts the batch that is needed now, with a smaller size if memory is short.
+    ///
+    /// - Returns: Whether other batches may follow it.
+    private func startFirstBatch(reaching limit: Int) async throws -> Bool {
+        let budget = dataset.reader.budget
+        let batch = nextBatch(reaching: limit)
+        if let memory = budget.reserveAhead(batch.byteCount) {
+            start(batch.blockCount, memory: memory)
+            return true
+        }
+        if limit > ReadWindow.smallestBatchByteCount {
+            return try await startFirstBatch(reaching: limit / 2)
+        }
+        start(batch.blockCount, memory: try await budget.reserve(batch.byteCount))
+        return false
+    }
+
+    /// `Int.max` until the walk is complete.
+    private var unstartedByteCount: Int {
+        planner.end == nil ? .max : planned.reduce(0) { $0 + $1.byteCount }
     }
 
     private func nextBatch(reaching limit: Int) -> (blockCount: Int, byteCount: Int) {
@@ -194,22 +212,30 @@ package final class BlockStream {
 
     private func start(_ blockCount: Int, memory: ReadBudget.Reservation) {
         let blocks = Array(planned.prefix(blockCount))
+        // A batch waits for others to fill the SHA-256 lanes only if enough of them are in progress,
+        // assuming that each download holds as much as this one.
+        let held = min(readAhead.byteCount + memory.byteCount, unstartedByteCount)
+        let lanesByteCount = BatchSHA256.laneCount * (blocks.map(\.byteCount).max() ?? 0)
+        let mayWait =
+            held * memory.budget.downloadCount >= lanesByteCount * 3 / 2 && readAhead.hasShare
         planned.removeFirst(blockCount)
-        let source = dataset
-        // Unstructured, because it outlives this call. `deinit` cancels it.
-        let task = Task { @Sendable in try await BlockStream.fetch(blocks, from: source) }
-        batches.append(Batch(task: task, memory: memory))
+        // Unstructured, because it outlives this call. `ReadAhead` cancels it.
+        let task = Task { @Sendable [dataset] in
+            try await BlockStream.fetch(blocks, from: dataset, mayWait: mayWait)
+        }
+        readAhead.append(ReadAhead.Batch(blocks: blocks, task: task, memory: memory))
     }
 
     /// Blocks that fail are left without bytes, and are retried when the stream reaches them.
-    private static func fetch(_ planned: [PlannedBlock], from dataset: DatasetReader) async throws
+    private static func fetch(_ planned: [PlannedBlock], from dataset: DatasetReader, mayWait: Bool)
+        async throws
         -> [PlannedBlock]
     {
         var blocks = planned
         let missing = planned.indices.filter { planned[$0].bytes == nil }
         let located = missing.filter { planned[$0].location != nil }
         let outcomes = try await dataset.reader.shards.outcomes(
-            of: located.compactMap { planned[$0].location })
+            of: located.compactMap { planned[$0].location }, mayWait: mayWait)
         for case (let number, .success(let bytes)) in zip(located, outcomes) {
             blocks[number].bytes = bytes
         }

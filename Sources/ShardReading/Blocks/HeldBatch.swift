@@ -39,7 +39,7 @@ final class HeldBatch {
     }
 
     /// A client that takes nothing for a whole interval is stalled.
-    private static let checkInterval = Duration.milliseconds(500)
+    static let checkInterval = Duration.milliseconds(500)
 
     private let shared: Shared
     private let eviction: Task<Void, any Error>?
@@ -75,6 +75,8 @@ final class HeldBatch {
             return state.current
         }
     }
+
+    var isAtLastBlock: Bool { shared.state.withLock { $0.remaining.isEmpty } }
 
     /// The blocks after the current one.
     var remaining: [PlannedBlock] { shared.state.withLock { $0.remaining.reversed() } }

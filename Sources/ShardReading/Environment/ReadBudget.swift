@@ -1,10 +1,12 @@
 import AsyncSupport
+import PosixIO
 import Synchronization
 
 /// Bounds the bytes that all readers together have fetched and not yet sent.
 ///
-/// Read-ahead gets memory only while little is in use. Bytes that a reader needs now wait their turn.
-/// Memory beyond half the limit is revocable, so stalled clients cannot hold all of it.
+/// Downloads divide the memory up to `readAheadLimit` equally. Beyond it, a reader gets only the
+/// bytes that it needs now, and waits its turn. The last third of the memory is revocable, so
+/// stalled clients cannot hold all of it.
 final class ReadBudget: Sendable {
     /// Memory that returns to the budget with the last reference.
     final class Reservation: Sendable {
@@ -22,15 +24,28 @@ final class ReadBudget: Sendable {
         deinit { budget.release(byteCount) }
     }
 
+    /// Counts one download until the last reference is gone.
+    final class Share: Sendable {
+        private let budget: ReadBudget
+
+        fileprivate init(of budget: ReadBudget) { self.budget = budget }
+
+        deinit { budget.state.withLock { $0.downloadCount -= 1 } }
+    }
+
     private typealias Grant = OneShot<Reservation, CancellationError>
 
     private struct State {
         var usedByteCount = 0
+        var downloadCount = 0
+        var refusalCount = 0
         var waiting: [(byteCount: Int, grant: Grant)] = []
     }
 
     /// Smaller reads cost no more than their connection, and never wait behind stalled downloads.
     private static let exemptByteCount = 64 << 10
+    /// 80 ms at 25 Gbit/s.
+    private static let largestWindowByteCount = 256 << 20
 
     private let limit: Int
     private let readAheadLimit: Int
@@ -42,16 +57,37 @@ final class ReadBudget: Sendable {
         self.readAheadLimit = readAheadLimit
     }
 
-    private var irrevocableLimit: Int { limit / 2 }
+    convenience init(_ memory: MemoryBudget) {
+        let limit = memory.scaled(144 << 20)
+        self.init(limit: limit, readAheadLimit: limit / 2)
+    }
+
+    private var irrevocableLimit: Int { limit / 3 * 2 }
+
+    /// The most that one download reads ahead. It leaves memory for the next one to start with.
+    var windowLimit: Int { min(readAheadLimit / 3 * 2, Self.largestWindowByteCount) }
+    var downloadCount: Int { state.withLock { $0.downloadCount } }
+    /// The read-ahead that each download is entitled to.
+    var shareByteCount: Int { readAheadLimit / max(1, downloadCount) }
+    /// How often `reserveAhead` has failed.
+    var refusalCount: Int { state.withLock { $0.refusalCount } }
 
     var usedByteCount: Int { state.withLock { $0.usedByteCount } }
     var grantsRevocableMemory: Bool { usedByteCount > irrevocableLimit }
     var hasWaiters: Bool { state.withLock { $0.waiting.contains { !$0.grant.isDone } } }
     var isUnderPressure: Bool { usedByteCount > readAheadLimit }
 
+    func addDownload() -> Share {
+        state.withLock { $0.downloadCount += 1 }
+        return Share(of: self)
+    }
+
     func reserveAhead(_ byteCount: Int) -> Reservation? {
         let isGranted = state.withLock { state in
-            guard state.usedByteCount + byteCount <= readAheadLimit else { return false }
+            guard state.usedByteCount + byteCount <= readAheadLimit else {
+                state.refusalCount += 1
+                return false
+            }
             state.usedByteCount += byteCount
             return true
         }

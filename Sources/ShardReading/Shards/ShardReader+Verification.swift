@@ -23,8 +23,10 @@ package struct LocatedBlock: Equatable, Sendable {
 
 /// Reads that check their bytes and try other files after a mismatch.
 extension ShardReader {
-    /// Runs on a hashing thread and returns which ranges are intact. `number` identifies the range.
-    typealias Check = @Sendable ([(number: Int, fetched: Fetched)]) throws -> [Bool]
+    /// `number` identifies the range.
+    typealias Candidate = (number: Int, fetched: Fetched)
+    /// Returns which ranges are intact.
+    typealias Check = @Sendable ([Candidate]) async throws -> [Bool]
     typealias Verified = Result<ByteBuffer, ReadFailure>
 
     /// Reads blocks and verifies them against their CIDs. A batch of 2 to 4 MiB is efficient.
@@ -34,14 +36,15 @@ extension ShardReader {
         }
     }
 
-    func outcomes(of wanted: [LocatedBlock]) async throws -> [Verified] {
+    /// - Parameter mayWait: Whether hashing may be delayed to share a pass with other reads.
+    func outcomes(of wanted: [LocatedBlock], mayWait: Bool = false) async throws -> [Verified] {
         if let large = wanted.first(where: { $0.byteCount > ReadingLimits.maximumBlockByteCount }) {
             throw BlockReadError.tooLarge(large.cid, byteCount: large.byteCount)
         }
-        let (outcomes, masked) = try await read(
+        let (outcomes, masked) = try await readWithRetries(
             wanted.map { ShardRange(shard: $0.shard, range: $0.range) }
         ) {
-            try Self.verify($0.map { (wanted[$0.number], $0.fetched) })
+            try await verify($0.map { (wanted[$0.number], $0.fetched) }, mayWait: mayWait)
         }
         for block in masked.map({ wanted[$0] }) {
             environment.whenDamaged(BlockReadError.corrupt(block.cid, shard: block.shard))
@@ -49,8 +52,17 @@ extension ShardReader {
         return outcomes
     }
 
-    /// - Returns: The outcomes, and which ranges are corrupt locally but were read elsewhere.
+    /// - Parameter check: Runs on a hashing thread and returns which ranges are intact.
     func read(
+        _ ranges: [ShardRange], check: @escaping @Sendable ([Candidate]) throws -> [Bool]
+    ) async throws -> (outcomes: [Verified], masked: [Int]) {
+        try await readWithRetries(ranges) { candidates in
+            try await environment.storage.hashers.run { try check(candidates) }
+        }
+    }
+
+    /// - Returns: The outcomes, and which ranges are corrupt locally but were read elsewhere.
+    private func readWithRetries(
         _ ranges: [ShardRange], check: @escaping Check
     ) async throws -> (outcomes: [Verified], masked: [Int]) {
         guard !ranges.isEmpty else { return ([], []) }
@@ -97,7 +109,7 @@ extension ShardReader {
         _ check: @escaping Check,
         _ outcomes: inout [Verified]
     ) async throws -> (intact: [Int], wrong: [Int: Set<StoredFile>]) {
-        var candidates: [(number: Int, fetched: Fetched)] = []
+        var candidates: [Candidate] = []
         for (number, outcome) in zip(
             numbers, try await fetch(numbers.map { ranges[$0] }, at: placement))
         {
@@ -106,9 +118,7 @@ extension ShardReader {
             case .failure(let failure): outcomes[number] = .failure(failure)
             }
         }
-        let verdicts = try await environment.storage.hashers.run { [candidates] in
-            try check(candidates)
-        }
+        let verdicts = try await check(candidates)
         var intact: [Int] = []
         var wrong: [Int: Set<StoredFile>] = [:]
         for ((number, fetched), isIntact) in zip(candidates, verdicts) {
@@ -123,29 +133,23 @@ extension ShardReader {
         return (intact, wrong)
     }
 
-    private static func verify(_ blocks: [(block: LocatedBlock, fetched: Fetched)]) throws -> [Bool]
+    private func verify(_ blocks: [(block: LocatedBlock, fetched: Fetched)], mayWait: Bool)
+        async throws -> [Bool]
     {
         var verdicts = blocks.map {
             $0.fetched.cached?.isVerified($0.block.cid, at: $0.block.range) == true
         }
         let unknown = blocks.indices.filter { !verdicts[$0] }
-        let batch = BlockBatch(
-            unknown.map { FetchedBlock(cid: blocks[$0].block.cid, bytes: blocks[$0].fetched.bytes) }
-        )
-        for (number, isIntact) in zip(unknown, try batch.verdicts()) {
+        let batch = unknown.map {
+            FetchedBlock(cid: blocks[$0].block.cid, bytes: blocks[$0].fetched.bytes)
+        }
+        for (number, isIntact) in zip(
+            unknown, try await verifier.verdicts(of: batch, mayWait: mayWait))
+        {
             let (block, fetched) = blocks[number]
             verdicts[number] = isIntact
             fetched.cached?.record(block.cid, at: block.range, isIntact: isIntact)
         }
         return verdicts
-    }
-}
-
-private struct FetchedBlock: VerifiableBlock {
-    let cid: CID
-    let bytes: ByteBuffer
-
-    func withBytes<Value>(_ body: (UnsafeRawBufferPointer) -> Value) -> Value {
-        bytes.withUnsafeReadableBytes(body)
     }
 }

@@ -39,11 +39,13 @@ package struct ShardReader: Sendable {
     }
 
     var environment: ReadEnvironment
+    let verifier: VerificationQueue
     private let latencies = PeerLatencies()
     private let assembler = RangeAssembler()
 
     init(_ environment: ReadEnvironment) {
         self.environment = environment
+        verifier = VerificationQueue(hashers: environment.storage.hashers)
     }
 
     var files: FileRangeReader { FileRangeReader(environment: environment, latencies: latencies) }

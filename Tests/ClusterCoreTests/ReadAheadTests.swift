@@ -1,0 +1,79 @@
+import Multiformats
+import PosixIO
+import Testing
+
+@testable import ShardReading
+
+struct ReadAheadTests {
+    private let budget = ReadBudget(MemoryBudget(byteCount: 256 << 20))
+
+    @Test func sixteenDownloadsEachGetAFullBatch() {
+        var shares = (0..<16).map { _ in budget.addDownload() }
+        let size = ReadWindow.batchByteCount(allowance: budget.shareByteCount, stripeWidth: 4)
+        #expect(size == 4 << 20)
+        let batches = shares.compactMap { _ in budget.reserveAhead(size + (32 << 10)) }
+        #expect(batches.count == 16)
+        shares.removeLast(15)
+        #expect(budget.shareByteCount >= budget.windowLimit)
+        withExtendedLifetime(shares) {}
+    }
+
+    @Test(arguments: [(256, 48), (128, 24), (1024, 192), (4096, 256)])
+    func aFastClientsWindowGrowsWithTheBudget(mebibytes: Int, expected: Int) {
+        let budget = ReadBudget(MemoryBudget(byteCount: mebibytes << 20))
+        var window = ReadWindow(limit: budget.windowLimit)
+        for _ in 0..<6 { window.didSend(4 << 20, waiting: .zero, sending: .milliseconds(1)) }
+        #expect(window.byteCount == expected << 20)
+    }
+
+    @Test func theWindowShrinksForASlowClientButNotForASlowSource() {
+        var window = ReadWindow(limit: 48 << 20)
+        window.didSend(4 << 20, waiting: .seconds(1), sending: .seconds(1))
+        #expect(window.byteCount == 16 << 20)
+        window.didSend(4 << 20, waiting: .milliseconds(1), sending: .seconds(1))
+        #expect(window.byteCount == 1 << 20)
+        window.didSend(1 << 20, waiting: .zero, sending: .seconds(60))
+        #expect(window.byteCount == ReadWindow.smallestBatchByteCount)
+    }
+
+    @Test(arguments: [(48 << 20, 1, 4096), (48 << 20, 4, 8192), (3 << 20, 4, 2048), (1, 1, 256)])
+    func batchesFitTheAllowance(allowance: Int, stripeWidth: Int, kibibytes: Int) {
+        let size = ReadWindow.batchByteCount(allowance: allowance, stripeWidth: stripeWidth)
+        #expect(size == kibibytes << 10)
+    }
+
+    @Test func aStalledStreamYieldsItsBatchesOnlyWhenAnotherReaderNeedsMemory() throws {
+        let (readAhead, cids) = try startedBatches()
+        readAhead.beginSending()
+        for _ in 0..<3 { #expect(readAhead.checkForStall()) }
+        #expect(budget.downloadCount == 0)
+        #expect(budget.usedByteCount == 60 << 20)
+
+        #expect(budget.reserveAhead(20 << 20) == nil)
+        #expect(!readAhead.checkForStall())
+        #expect(budget.usedByteCount == 0)
+        #expect(readAhead.endSending().map(\.cid) == cids)
+    }
+
+    @Test func aStreamThatWaitsForDataKeepsItsBatches() throws {
+        let (readAhead, cids) = try startedBatches()
+        #expect(budget.reserveAhead(20 << 20) == nil)
+        for _ in 0..<3 { #expect(readAhead.checkForStall()) }
+        #expect(readAhead.count == cids.count)
+        #expect(budget.downloadCount == 1)
+    }
+
+    private func startedBatches() throws -> (ReadAhead, [CID]) {
+        let readAhead = ReadAhead(budget: budget)
+        readAhead.claimShare()
+        let cids = try (UInt8(0)..<3).map {
+            try BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, [$0])
+        }
+        for cid in cids {
+            let blocks = [PlannedBlock(cid: cid)]
+            let memory = try #require(budget.reserveAhead(20 << 20))
+            readAhead.append(ReadAhead.Batch(blocks: blocks, task: Task { blocks }, memory: memory))
+        }
+        return (readAhead, cids)
+    }
+}
