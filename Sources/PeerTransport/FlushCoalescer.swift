@@ -14,7 +14,8 @@ final class FlushCoalescer: ChannelOutboundHandler {
     static let flushByteCount = 256 << 10
     /// Above the size of a piece. With the default of 64 KiB, every piece suspends the producer even
     /// if the socket accepts it immediately.
-    private static let waterMark = WriteBufferWaterMark(low: 512 << 10, high: 1 << 20)
+    private static let waterMark = ChannelOptions.Types.WriteBufferWaterMark(
+        low: 512 << 10, high: 1 << 20)
 
     private var unflushedByteCount = 0
     private var isFlushPending = false

@@ -41,9 +41,15 @@ struct WideBatchTests {
     }
 
     /// The only hasher is blocked, so `take` returns only if it does not wait for verification.
-    @Test(arguments: [(laneCount: 16, batchSize: 16), (laneCount: 2, batchSize: 8)])
+    @Test(arguments: [
+        (blockByteCount: 256 << 10, laneCount: 16, batchSize: 16),
+        (blockByteCount: 256 << 10, laneCount: 2, batchSize: 8),
+        (blockByteCount: 1 << 20, laneCount: 16, batchSize: 16),
+        (blockByteCount: 1 << 20, laneCount: 2, batchSize: 2),
+        (blockByteCount: 2 << 20, laneCount: 16, batchSize: 1),
+    ])
     func aReceiverContinuesWhileABatchThatFillsTheLanesIsHashed(
-        laneCount: Int, batchSize: Int
+        blockByteCount: Int, laneCount: Int, batchSize: Int
     ) async throws {
         let hashers = try WorkerPool(name: "hash", threadCount: 1)
         let (isBlocked, gate) = (Completion<Void>(), DispatchSemaphore(value: 0))
@@ -52,21 +58,27 @@ struct WideBatchTests {
             gate.wait()
         }
         try await isBlocked.value()
-        let receiver = try await makeReceiver(
-            laneCount: laneCount, pool: SegmentPool(spareCount: 12), hashers: hashers)
-        let corrupt = corruptArchive(block: 0)
-        let end = batchSize * Self.blockByteCount
-        try await receiver.take(ByteBuffer(bytes: corrupt[..<end]))
-        #expect(hashers.waitingCount == 0)
-        let resumed = end + 4 * Self.blockByteCount
-        try await receiver.take(ByteBuffer(bytes: corrupt[end..<resumed]))
-        #expect(hashers.waitingCount == 1)
-        gate.signal()
-        await #expect(throws: ShardContentError.self) {
-            try await receiver.take(ByteBuffer(bytes: corrupt[resumed...]))
-            _ = try await receiver.finish()
+        let writer = try await makeWriter(pool: SegmentPool(spareCount: 12))
+        let receiver = ShardReceiver(
+            .stream, writer: writer, hashers: hashers, laneCount: laneCount
+        ) { $0 }
+        var waitingCounts: [Int] = []
+        for block in blocks[...batchSize] {
+            var section: [UInt8] = []
+            CARWriter.appendSectionHead(block.cid, blockByteCount: blockByteCount, to: &section)
+            section += [UInt8](repeating: 255, count: blockByteCount)
+            try await receiver.take(ByteBuffer(bytes: section))
+            waitingCounts.append(hashers.waitingCount)
         }
+        #expect(waitingCounts == [Int](repeating: 0, count: batchSize) + [1])
+        gate.signal()
+        try await receiver.take(ByteBuffer(bytes: ShardFraming.finalFrame(shard: shard.cid)))
+        let error = await #expect(throws: ShardContentError.self) { try await receiver.finish() }
         await receiver.abandon()
+        guard case .wrongHash(blocks[0].cid, _) = error else {
+            Issue.record("expected a wrong hash, got \(String(describing: error))")
+            return
+        }
     }
 
     @Test func aReceiverWithoutSparesVerifiesEachSegmentBeforeTheNext() async throws {
@@ -136,14 +148,17 @@ struct WideBatchTests {
     private func makeReceiver(
         laneCount: Int, pool: SegmentPool, hashers: WorkerPool
     ) async throws -> ShardReceiver {
-        let path = fixture.directory + "/received"
-        let writer = try await ShardWriter(
-            path: path, file: try FileDescriptor(path, for: .create),
-            pool: pool, workers: fixture.workers,
-            scratch: MemoryScratch())
+        let writer = try await makeWriter(pool: pool)
         writer.reservedByteCount = shard.fileByteCount
         return ShardReceiver(
             .archive(shard: shard.cid, blockCount: blocks.count), writer: writer,
             hashers: hashers, laneCount: laneCount)
+    }
+
+    private func makeWriter(pool: SegmentPool) async throws -> ShardWriter {
+        let path = fixture.directory + "/received"
+        return try await ShardWriter(
+            path: path, file: try FileDescriptor(path, for: .create), pool: pool,
+            workers: fixture.workers, scratch: MemoryScratch())
     }
 }

@@ -22,7 +22,7 @@ package final class ShardReceiver {
 
     private let framing: ShardFraming
     private let writer: ShardWriter
-    private let verifier: SectionVerifier?
+    private let verifier: SegmentVerifier?
     private let reservation: ReservationLookup?
     private var phase: Phase
     private var headerReader = CARReader()
@@ -41,7 +41,7 @@ package final class ShardReceiver {
         self.writer = writer
         self.reservation = reservation
         verifier = hashers.map {
-            SectionVerifier(pool: writer.pool, hashers: $0, laneCount: laneCount)
+            SegmentVerifier(pool: writer.pool, hashers: $0, laneCount: laneCount)
         }
         switch framing {
         case .archive(let shard, let blockCount):

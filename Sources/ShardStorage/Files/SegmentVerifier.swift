@@ -6,8 +6,11 @@ import PosixIO
 ///
 /// Each full segment that waits for its verification counts as a spare of the pool. Without a
 /// spare, the caller waits instead.
-final class SectionVerifier {
+final class SegmentVerifier {
     private typealias Batch = BlockBatch<BorrowedSection>
+
+    /// Enough for sixteen blocks of 1 MiB.
+    private static let batchSegmentLimit = 8
 
     private let spares: Quota
     private let hashers: WorkerPool
@@ -42,10 +45,8 @@ final class SectionVerifier {
     /// - Throws: The error of an earlier batch.
     func prepareForSection(inNewSegment: Bool) async throws {
         if inNewSegment, !batch.isEmpty {
-            guard spares.acquire() else { return try await finish() }
-            spareCount += 1
-            let fillsLanes = batch.preferredByteCount <= spareCount * SegmentPool.segmentByteCount
-            if fillsLanes { try await startBatch() }
+            guard try await acquireSpare() else { return try await finish() }
+            if !shouldExtendBatch { try await startBatch() }
         }
         if batch.blocks.count >= Batch.maximumBlockCount { try await startBatch() }
     }
@@ -54,6 +55,23 @@ final class SectionVerifier {
     func finish() async throws {
         if !batch.isEmpty { try await startBatch() }
         while !inFlight.isEmpty { try await inFlight.removeFirst().value() }
+    }
+
+    /// Whether lanes are idle, and more segments like those so far would fill them within the limit.
+    private var shouldExtendBatch: Bool {
+        let blockCount = batch.blocks.count
+        return blockCount < laneCount
+            && segments.count * laneCount <= Self.batchSegmentLimit * blockCount
+    }
+
+    /// Waits for the spares of earlier batches, which is cheaper than hashing with idle lanes.
+    private func acquireSpare() async throws -> Bool {
+        while !spares.acquire() {
+            guard !inFlight.isEmpty else { return false }
+            try await inFlight.removeFirst().value()
+        }
+        spareCount += 1
+        return true
     }
 
     private func startBatch() async throws {
