@@ -36,7 +36,8 @@ class CeilingTests(unittest.TestCase):
 
     def test_tasks_give_a_range_and_each_peer_has_its_own_cores(self):
         self.assertEqual(
-            self.ceiling({'DispatchWorker': 0.5}, {'NIO-SGLTN-0-#0': 0.25}, {'NIO-SGLTN-0-#0': 0.2}),
+            self.ceiling({'oot.default-qos': 0.3, '-qos.overcommit': 0.1, 'DispatchWorker': 0.1},
+                         {'NIO-SGLTN-0-#0': 0.25}, {'NIO-SGLTN-0-#0': 0.2}),
             '2.0 GB/s (coordinator: Swift tasks) to 4.0 GB/s (busiest other peer: busiest event loop)')
 
 

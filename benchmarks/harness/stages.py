@@ -20,7 +20,8 @@ Costs = dict[str, list[float]]
 def stage_name(thread_name: str) -> str:
     if thread_name.startswith("NIO-"):
         return EVENT_LOOPS
-    if thread_name == "DispatchWorker":
+    # Dispatch renames a worker to the last 15 characters of its queue, such as com.apple.root.default-qos.overcommit.
+    if thread_name == "DispatchWorker" or "-qos" in thread_name:
         return TASKS
     return re.sub(r"-\d+$", "", thread_name) + " threads"
 
