@@ -37,6 +37,10 @@ struct PathPattern: Equatable, Sendable {
         left.segments == right.segments
     }
 
+    var firstLiteral: [UInt8]? {
+        if case .literal(let bytes) = segments.first { bytes } else { nil }
+    }
+
     /// The values of the placeholders, or `nil` if the path does not match.
     func match(_ path: [[UInt8]]) -> (argument: String, subpath: [[UInt8]])? {
         var values: [[UInt8]] = []

@@ -11,6 +11,8 @@ struct RouteTable: Sendable {
 
     /// Routes grouped by pattern, the most specific pattern first.
     private var resources: [(pattern: PathPattern, routes: [Route])] = []
+    /// Positions in `resources`, by the literal that a pattern begins with.
+    private let positions: [[UInt8]?: [Int]]
 
     init(_ routes: [Route]) {
         for route in routes {
@@ -23,6 +25,8 @@ struct RouteTable: Sendable {
             resources[index].routes.append(route)
         }
         resources.sort { $0.pattern.isMoreSpecific(than: $1.pattern) }
+        let literals = resources.map(\.pattern.firstLiteral)
+        positions = Dictionary(grouping: literals.indices) { literals[$0] }
     }
 
     var routes: [Route] { resources.flatMap { $0.routes } }
@@ -39,7 +43,8 @@ struct RouteTable: Sendable {
     ///
     /// - Throws: A `Problem` for an unknown path, or for a method that the path does not allow.
     func match(_ method: HTTPRequest.Method, _ path: [[UInt8]]) throws -> Match {
-        for (pattern, routes) in resources {
+        for position in positions[path.first, default: []] + positions[nil, default: []] {
+            let (pattern, routes) = resources[position]
             guard let (argument, subpath) = pattern.match(path) else { continue }
             let exact = routes.first { $0.method == method }
             guard let route = exact ?? routes.first(where: { method == .head && $0.method == .get })
