@@ -72,7 +72,8 @@ struct ReadAheadTests {
         for cid in cids {
             let blocks = [PlannedBlock(cid: cid)]
             let memory = try #require(budget.reserveAhead(20 << 20))
-            readAhead.append(ReadAhead.Batch(blocks: blocks, task: Task { blocks }, memory: memory))
+            readAhead.append(
+                ReadAhead.Batch(blocks: blocks, task: Task { blocks }, ticket: nil, memory: memory))
         }
         return (readAhead, cids)
     }

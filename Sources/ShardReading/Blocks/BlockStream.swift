@@ -139,15 +139,23 @@ package final class BlockStream {
             try planner.end?.get()
             return nil
         }
-        let blocks = try await withTaskCancellationHandler {
-            try await batch.task.value
-        } onCancel: { [task = batch.task] in
-            task.cancel()
-        }
+        let blocks = try await wait(for: batch)
         let now = ContinuousClock.now
         arrival = (now, now - start, batch.memory.byteCount)
         current = HeldBatch(blocks, memory: batch.memory)
         return blocks.first
+    }
+
+    private func wait(for batch: ReadAhead.Batch) async throws -> [PlannedBlock] {
+        // With many downloads of one or two batches, the others will soon fill the lanes.
+        let isUrgent = readAhead.count >= 2 || dataset.reader.budget.downloadCount == 1
+        return try await dataset.reader.shards.verifier.hurrying(isUrgent ? batch.ticket : nil) {
+            try await withTaskCancellationHandler {
+                try await batch.task.value
+            } onCancel: {
+                batch.task.cancel()
+            }
+        }
     }
 
     /// The rest of an evicted batch is fetched next: no batch is started after a revocable one.
@@ -214,20 +222,26 @@ package final class BlockStream {
         let blocks = Array(planned.prefix(blockCount))
         // A batch waits for others to fill the SHA-256 lanes only if enough of them are in progress,
         // assuming that each download holds as much as this one.
-        let held = min(readAhead.byteCount + memory.byteCount, unstartedByteCount)
+        let held = readAhead.byteCount + memory.byteCount
         let lanesByteCount = BatchSHA256.laneCount * (blocks.map(\.byteCount).max() ?? 0)
         let mayWait =
             held * memory.budget.downloadCount >= lanesByteCount * 3 / 2 && readAhead.hasShare
+        let verifier = dataset.reader.shards.verifier
+        let ticket = mayWait ? verifier.makeTicket() : nil
         planned.removeFirst(blockCount)
         // Unstructured, because it outlives this call. `ReadAhead` cancels it.
         let task = Task { @Sendable [dataset] in
-            try await BlockStream.fetch(blocks, from: dataset, mayWait: mayWait)
+            defer { ticket.map(verifier.withdraw) }
+            return try await BlockStream.fetch(blocks, from: dataset, ticket: ticket)
         }
-        readAhead.append(ReadAhead.Batch(blocks: blocks, task: task, memory: memory))
+        readAhead.append(
+            ReadAhead.Batch(blocks: blocks, task: task, ticket: ticket, memory: memory))
     }
 
     /// Blocks that fail are left without bytes, and are retried when the stream reaches them.
-    private static func fetch(_ planned: [PlannedBlock], from dataset: DatasetReader, mayWait: Bool)
+    private static func fetch(
+        _ planned: [PlannedBlock], from dataset: DatasetReader, ticket: VerificationQueue.Ticket?
+    )
         async throws
         -> [PlannedBlock]
     {
@@ -235,7 +249,7 @@ package final class BlockStream {
         let missing = planned.indices.filter { planned[$0].bytes == nil }
         let located = missing.filter { planned[$0].location != nil }
         let outcomes = try await dataset.reader.shards.outcomes(
-            of: located.compactMap { planned[$0].location }, mayWait: mayWait)
+            of: located.compactMap { planned[$0].location }, ticket: ticket)
         for case (let number, .success(let bytes)) in zip(located, outcomes) {
             blocks[number].bytes = bytes
         }

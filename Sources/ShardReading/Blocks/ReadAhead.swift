@@ -9,6 +9,7 @@ final class ReadAhead: Sendable {
         /// As they were planned.
         let blocks: [PlannedBlock]
         let task: Task<[PlannedBlock], any Error>
+        let ticket: VerificationQueue.Ticket?
         let memory: ReadBudget.Reservation
     }
 

@@ -36,15 +36,17 @@ extension ShardReader {
         }
     }
 
-    /// - Parameter mayWait: Whether hashing may be delayed to share a pass with other reads.
-    func outcomes(of wanted: [LocatedBlock], mayWait: Bool = false) async throws -> [Verified] {
+    /// - Parameter ticket: Allows hashing to be delayed, to share a pass with other reads.
+    func outcomes(of wanted: [LocatedBlock], ticket: VerificationQueue.Ticket? = nil) async throws
+        -> [Verified]
+    {
         if let large = wanted.first(where: { $0.byteCount > ReadingLimits.maximumBlockByteCount }) {
             throw BlockReadError.tooLarge(large.cid, byteCount: large.byteCount)
         }
         let (outcomes, masked) = try await readWithRetries(
             wanted.map { ShardRange(shard: $0.shard, range: $0.range) }
         ) {
-            try await verify($0.map { (wanted[$0.number], $0.fetched) }, mayWait: mayWait)
+            try await verify($0.map { (wanted[$0.number], $0.fetched) }, ticket: ticket)
         }
         for block in masked.map({ wanted[$0] }) {
             environment.whenDamaged(BlockReadError.corrupt(block.cid, shard: block.shard))
@@ -133,7 +135,9 @@ extension ShardReader {
         return (intact, wrong)
     }
 
-    private func verify(_ blocks: [(block: LocatedBlock, fetched: Fetched)], mayWait: Bool)
+    private func verify(
+        _ blocks: [(block: LocatedBlock, fetched: Fetched)], ticket: VerificationQueue.Ticket?
+    )
         async throws -> [Bool]
     {
         var verdicts = blocks.map {
@@ -144,7 +148,7 @@ extension ShardReader {
             FetchedBlock(cid: blocks[$0].block.cid, bytes: blocks[$0].fetched.bytes)
         }
         for (number, isIntact) in zip(
-            unknown, try await verifier.verdicts(of: batch, mayWait: mayWait))
+            unknown, try await verifier.verdicts(of: batch, ticket: ticket))
         {
             let (block, fetched) = blocks[number]
             verdicts[number] = isIntact

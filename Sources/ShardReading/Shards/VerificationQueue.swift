@@ -18,16 +18,28 @@ struct FetchedBlock: VerifiableBlock, Sendable {
 /// Sixteen blocks of 1 MiB cost half as much per byte as four, but not every download can have a
 /// batch of 16 MiB.
 final class VerificationQueue: Sendable {
+    /// Identifies a batch that may wait up to `maximumDelay` for others.
+    struct Ticket: Hashable, Sendable {
+        fileprivate let number: Int
+    }
+
     private struct Request: Sendable {
+        let ticket: Ticket
         let blocks: [FetchedBlock]
         let verdicts = Completion<[Bool]>()
     }
 
-    private struct Group {
+    private struct State {
+        var ticketCount = 0
+        /// The tickets whose blocks have not arrived yet.
+        var fetching: Set<Ticket> = []
+        /// The tickets without which a download cannot continue.
+        var urgent: Set<Ticket> = []
         var requests: [Request] = []
         var timer: Task<Void, any Error>?
 
         var blockCount: Int { requests.reduce(0) { $0 + $1.blocks.count } }
+        var isBlocked: Bool { fetching.isEmpty && requests.contains { urgent.contains($0.ticket) } }
     }
 
     /// Hashing this much costs less than the hand-off to another thread and back.
@@ -37,7 +49,7 @@ final class VerificationQueue: Sendable {
     private let laneCount: Int
     private let maximumDelay: Duration
     /// A lock, because an actor would add a hand-off to each batch.
-    private let waiting = Mutex(Group())
+    private let state = Mutex(State())
 
     init(
         hashers: WorkerPool, laneCount: Int = BatchSHA256.laneCount,
@@ -48,41 +60,66 @@ final class VerificationQueue: Sendable {
         self.maximumDelay = maximumDelay
     }
 
-    var waitingBlockCount: Int { waiting.withLock { $0.blockCount } }
+    var waitingBlockCount: Int { state.withLock { $0.blockCount } }
 
-    /// Whether each block matches its CID.
-    ///
-    /// - Parameter mayWait: Whether the blocks may wait up to `maximumDelay` for others.
-    func verdicts(of blocks: [FetchedBlock], mayWait: Bool) async throws -> [Bool] {
-        guard !blocks.isEmpty else { return [] }
+    /// Announces a batch that is being fetched. The caller must call `withdraw` afterwards.
+    func makeTicket() -> Ticket {
+        state.withLock { state in
+            state.ticketCount += 1
+            let ticket = Ticket(number: state.ticketCount)
+            state.fetching.insert(ticket)
+            return ticket
+        }
+    }
+
+    func withdraw(_ ticket: Ticket) { update { $0.fetching.remove(ticket) } }
+
+    /// While `body` runs, the batch waits only for batches that are already being fetched.
+    func hurrying<Value>(_ ticket: Ticket?, _ body: () async throws -> Value) async rethrows
+        -> Value
+    {
+        guard let ticket else { return try await body() }
+        update { $0.urgent.insert(ticket) }
+        defer { update { $0.urgent.remove(ticket) } }
+        return try await body()
+    }
+
+    /// Whether each block matches its CID. Without a ticket, the blocks are hashed immediately.
+    func verdicts(of blocks: [FetchedBlock], ticket: Ticket?) async throws -> [Bool] {
         let batch = BlockBatch(blocks)
         if batch.byteCount <= Self.inlineByteCount { return try batch.verdicts() }
         // A CID that cannot be verified throws, and must not fail the batches of other reads.
-        guard mayWait, blocks.count < laneCount, batch.isAllSHA256 else {
+        guard let ticket, blocks.count < laneCount, batch.isAllSHA256 else {
             return try await hashers.run { try batch.verdicts() }
         }
-        let request = Request(blocks: blocks)
-        let isFull = waiting.withLock { group in
-            group.requests.append(request)
-            if group.blockCount >= laneCount { return true }
-            // Unstructured, because the group belongs to no single read. `dispatch` cancels it.
-            group.timer =
-                group.timer
-                ?? Task {
-                    try await Task.sleep(for: maximumDelay)
-                    dispatch()
-                }
-            return false
+        let request = Request(ticket: ticket, blocks: blocks)
+        update { state in
+            state.fetching.remove(ticket)
+            state.requests.append(request)
         }
-        if isFull { dispatch() }
         return try await request.verdicts.value()
     }
 
-    private func dispatch() {
-        let group = waiting.withLock { exchange(&$0, with: Group()) }
-        group.timer?.cancel()
-        guard !group.requests.isEmpty else { return }
-        hashers.submit { [requests = group.requests] in
+    /// Changes the state, and then hashes the waiting blocks if they have no reason to wait longer.
+    private func update(isOverdue: Bool = false, _ change: (inout State) -> Void = { _ in }) {
+        let due = state.withLock { state -> (requests: [Request], timer: Task<Void, any Error>?)? in
+            change(&state)
+            guard !state.requests.isEmpty else { return nil }
+            if isOverdue || state.blockCount >= laneCount || state.isBlocked {
+                return (exchange(&state.requests, with: []), state.timer.take())
+            }
+            if state.timer == nil {
+                // Unstructured, because the blocks belong to several reads.
+                state.timer = Task {
+                    try await Task.sleep(for: maximumDelay)
+                    update(isOverdue: true)
+                }
+            }
+            return nil
+        }
+        guard let (requests, timer) = due else { return }
+        timer?.cancel()
+        hashers.submit {
             let verdicts = Result { try BlockBatch(requests.flatMap(\.blocks)).verdicts() }
             var start = 0
             for request in requests {
