@@ -23,6 +23,22 @@ import Testing
         }
     }
 
+    @Test(arguments: [1000, 1 << 60])
+    func anUploadOpensWhetherOrNotItsFirstShardFits(byteCount: Int) async throws {
+        try await StandalonePeer.run { peer in
+            let id = UploadID.random()
+            let command = Command.catalog(
+                .openAndReserve(id, try peer.destination().options, byteCount: byteCount))
+            #expect(try Command(decoding: command.encoded) == command)
+            var state = try await peer.state()
+            _ = state.apply(
+                command, requestID: peer.peer.driver.makeRequestID(), logTime: state.logTime,
+                logIndex: LogIndex(rawValue: state.appliedIndex.rawValue + 1))
+            #expect(state.upload(id)?.isOpen == true && state.checkInvariants().isEmpty)
+            #expect(state.reservation(id, number: 0)?.byteCount == (byteCount == 1000 ? 1000 : nil))
+        }
+    }
+
     @Test func anAcknowledgedWriteHasARecord() async throws {
         try await StandalonePeer.run { peer in
             try await peer.write("one", at: "a")

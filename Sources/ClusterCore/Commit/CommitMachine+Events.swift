@@ -14,6 +14,8 @@ extension CommitMachine {
         package var quotaByteCount: Int?
         /// Whether another process may have to continue the upload.
         package var isResumable = false
+        /// Saves a command for an upload that is certain to write a shard. Needs cluster version 3.
+        package var reservesOnOpening = false
 
         package init(upload: UploadID, options: UploadOptions) {
             self.upload = upload

@@ -10,6 +10,14 @@ extension CommitMachine {
     /// Covers the framing of a full shard of large blocks.
     private static let framingByteCount = 1 << 20
 
+    mutating func opening() -> Command {
+        guard plan.reservesOnOpening else { return .openUpload(plan.upload, plan.options) }
+        let fileByteCount = firstReservation(after: 0)
+        openingReservation = fileByteCount
+        let byteCount = byteCountPerPeer(forFile: fileByteCount)
+        return .catalog(.openAndReserve(plan.upload, plan.options, byteCount: byteCount))
+    }
+
     mutating func beginShard(
         storedByteCount: Int, isReplay: Bool, in state: PinsetState
     ) throws(CommitError) -> [Action] {
@@ -22,6 +30,10 @@ extension CommitMachine {
             return [.startWriter(number: number, .replay)]
         }
         if let reservation = state.reservation(plan.upload, number: number) {
+            if number == 0, let fileByteCount = openingReservation {
+                try checkQuota(adding: Charge(overheadByteCount: Charge.itemByteCount), in: state)
+                return try startReservedShard(fileByteCount, in: state)
+            }
             open(on: reservation.peers, fileByteCount: fileByteCount(coveredBy: reservation))
             return [.startWriter(number: number, isReplay ? .replay : .replace)]
         }

@@ -43,6 +43,8 @@ package struct CommitMachine: Sendable {
     /// Whether a `JointCommit` proposes the commit.
     var defersCommit = false
     var prepared: PreparedCommit?
+    /// The file length that the opening command has tried to reserve.
+    var openingReservation: Int?
 
     package init(_ plan: Plan, gracePeriod: Duration) {
         self.plan = plan
@@ -60,7 +62,7 @@ package struct CommitMachine: Sendable {
             phase = .opening
             updateAllowance(in: state)
             try allowance.check(Charge(recordOf: plan.options))
-            return [.register, .perform(.openUpload(plan.upload, plan.options))]
+            return [.register, .perform(opening())]
         case .beginShard(let storedByteCount, let isReplay):
             return try beginShard(storedByteCount: storedByteCount, isReplay: isReplay, in: state)
         case .resume:

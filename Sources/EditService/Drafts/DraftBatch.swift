@@ -88,7 +88,9 @@ final class DraftBatch {
             payloads.reduce(check.changeCount * DraftMerge.changeByteCount) {
                 $0 + $1.memoryByteCount
             }
-        let layer = LayerBuilder(batch.plan(), peer: peer, reader: reader.blocks)
+        var plan = batch.plan()
+        plan.reservesOnOpening = true
+        let layer = LayerBuilder(plan, peer: peer, reader: reader.blocks)
         try await layer.open()
         builder = layer
         for case .blocks(let blocks) in payloads {

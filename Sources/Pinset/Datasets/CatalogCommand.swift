@@ -1,4 +1,5 @@
 import Multiformats
+import ShardPlanner
 
 /// The commands on claims, datasets, drafts, layers and owners. All need cluster version 3.
 ///
@@ -35,6 +36,8 @@ package enum CatalogCommand: Equatable, Sendable {
     case discardDraft(DraftID, ifSequence: Int? = nil)
     /// Replaces layers and flat layouts, which then no longer use the `retiring` shards.
     case switchLayers([LayerSwitch], layouts: [LayoutSwitch], retiring: [CID])
+    /// Opens an upload and, if that is possible, reserves its first shard.
+    case openAndReserve(UploadID, UploadOptions, byteCount: Int)
 }
 
 extension PinsetState {
@@ -70,6 +73,10 @@ extension PinsetState {
         case .discardDraft(let id, let sequence): try discardDraft(id, ifSequence: sequence)
         case .switchLayers(let layers, let layouts, let retiring):
             return try switchLayouts(layouts, layers: layers, retiring: retiring)
+        case .openAndReserve(let id, let options, let byteCount):
+            _ = try openUpload(id, options)
+            // Without a reservation the coordinator sends `reserveShard`, and gets this refusal.
+            _ = try? reserveShard(id, number: 0, byteCount: byteCount)
         }
         return .done
     }

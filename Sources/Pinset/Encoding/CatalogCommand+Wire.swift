@@ -28,6 +28,8 @@ extension CatalogCommand: WireValue {
             case .discardDraft(let id, let sequence): [16.wire, id.wire, sequence?.wire ?? .null]
             case .switchLayers(let layers, let layouts, let retiring):
                 [17.wire, layers.wire, layouts.wire, retiring.wire]
+            case .openAndReserve(let id, let options, let byteCount):
+                [18.wire, id.wire, options.wire, byteCount.wire]
             }
         return .array(items)
     }
@@ -57,6 +59,7 @@ extension CatalogCommand: WireValue {
         case 16: self = try .discardDraft(values.take(), ifSequence: values.takeNullable())
         case 17:
             self = try .switchLayers(values.take(), layouts: values.take(), retiring: values.take())
+        case 18: self = try .openAndReserve(values.take(), values.take(), byteCount: values.take())
         case let number: throw .unknownTag(what: "catalog command", tag: UInt64(number.magnitude))
         }
         try values.finish()

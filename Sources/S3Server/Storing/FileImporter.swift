@@ -68,7 +68,7 @@ struct FileImporter: Sendable {
                 return (file, summary)
             }
         }
-        let writer = makeWriter(expecting: byteCount, holding: [])
+        let writer = makeWriter(expecting: byteCount, holding: nil)
         return try await finishing(writer) {
             // Space and quota are checked before the client sends the body.
             if byteCount != nil { _ = try await writer.layer() }
@@ -131,11 +131,15 @@ struct FileImporter: Sendable {
         }
     }
 
-    private func makeWriter(expecting byteCount: Int?, holding holders: [UploadID]) -> PayloadWriter
+    /// - Parameter holders: `nil` if all blocks are new.
+    private func makeWriter(expecting byteCount: Int?, holding holders: [UploadID]?)
+        -> PayloadWriter
     {
         var own = destination
-        (own.options.expectedByteCount, own.options.sources) = (byteCount, holders)
-        return PayloadWriter(own.plan(), peer: store.maker.peer, reader: store.services.reader)
+        (own.options.expectedByteCount, own.options.sources) = (byteCount, holders ?? [])
+        var plan = own.plan()
+        plan.reservesOnOpening = holders == nil
+        return PayloadWriter(plan, peer: store.maker.peer, reader: store.services.reader)
     }
 
     private func write(

@@ -119,7 +119,9 @@ final class SimulatedDrafts: Adapter {
         var options = given
         options.request?.isBatch = true
         (options.sources, options.expectedByteCount) = (absorbed.map(\.upload), blocks.byteCount)
-        let layer = SimulatedWriter(options: options, in: daemon)
+        var plan = CommitMachine.Plan(upload: world.makeUploadID(), options: options)
+        plan.reservesOnOpening = true
+        let layer = SimulatedWriter(plan, in: daemon)
         writer = layer
         world.edits.requests[layer.upload] = entries.map(\.request)
         try await layer.request(.open)
