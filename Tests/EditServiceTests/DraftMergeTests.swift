@@ -97,5 +97,20 @@ import Testing
         }
     }
 
+    @Test func aMergeOfFewWritesWaitsOnlyWhileTheDraftIsBusy() async throws {
+        try await StandalonePeer.run { peer in
+            for number in 1...32 {
+                try await peer.write("\(number)", at: "\(number)")
+                guard number >= 8 else { continue }
+                let state = try await peer.state()
+                let now = state.allDrafts[0].updatedAt
+                let later = LogTime(millisecondsSinceEpoch: now.millisecondsSinceEpoch + 1000)
+                let merge = DraftMerge.due(in: state.allDrafts, of: state, at: now)[0]
+                #expect(merge.isPremature(in: state, at: now) == (number < 32))
+                #expect(!merge.isPremature(in: state, at: later))
+            }
+        }
+    }
+
     private func filler(_ number: Int) -> String { String(repeating: "\(number)", count: 10_000) }
 }

@@ -13,6 +13,9 @@ package struct DraftMerge: Equatable, Sendable {
     /// Milliseconds without a write after which an internal draft is merged whole.
     private static let idleTime: UInt64 = 30_000
     private static let smallDraftChangeCount = 4096
+    /// Milliseconds without a write after which a draft is no longer busy.
+    private static let quietTime: UInt64 = 1000
+    private static let busyWriteCount = 32
 
     package let draft: DraftID
     /// Oldest first.
@@ -48,6 +51,17 @@ package struct DraftMerge: Equatable, Sendable {
             return groups.map { DraftMerge($0, of: draft) }
         }
         return merges.sorted { $0.weight < $1.weight }
+    }
+
+    /// Whether the draft is being written to and has few writes from the first of these on. A later
+    /// merge then covers more writes with the same commands, and copies their files only once.
+    package func isPremature(in state: PinsetState, at now: LogTime) -> Bool {
+        guard let current = state.draft(draft),
+            let start = current.writes.firstIndex(where: { $0.id == writes[0].id })
+        else { return false }
+        return current.writes.count - start < Self.busyWriteCount
+            && now.millisecondsSinceEpoch < current.updatedAt.millisecondsSinceEpoch
+                + Self.quietTime
     }
 
     /// The upload that writes the merged run.

@@ -17,7 +17,7 @@ final class DraftMerger: BackgroundWorker {
 
     /// Several, so that a long merge does not hold up those of the newest writes.
     private static let concurrencyLimit = 3
-    /// Lets a busy draft collect enough writes to fill a shard that is never copied again.
+    /// Between two examinations of the drafts that have changed.
     private static let pause = Duration.milliseconds(250)
     private static let intervalsAfterFailure = 4
 
@@ -67,13 +67,19 @@ final class DraftMerger: BackgroundWorker {
             defer { work.changed = [] }
             return (work.changed, work.excluded)
         }
-        let due = try await peer.driver.read { [id = peer.id] state -> [DraftMerge] in
-            guard CompactionMachine.isResponsible(id, in: state) else { return [] }
+        let (due, postponed) = try await peer.driver.read {
+            [id = peer.id, now = LogTime.wallClock()] state -> ([DraftMerge], [DraftID]) in
+            guard CompactionMachine.isResponsible(id, in: state) else { return ([], []) }
             let drafts = changed?.compactMap(state.draft) ?? state.allDrafts
-            return DraftMerge.due(in: drafts, of: state, at: .wallClock(), excluding: excluded)
+            let all = DraftMerge.due(in: drafts, of: state, at: now, excluding: excluded)
+            return (
+                all.filter { !$0.isPremature(in: state, at: now) },
+                all.filter { $0.isPremature(in: state, at: now) }.map(\.draft)
+            )
         }
+        if !postponed.isEmpty { examine(Set(postponed)) }
         return work.withLock { work in
-            monitor.setBacklog(work.runningCount + due.count)
+            monitor.setBacklog(work.runningCount + due.count + postponed.count)
             let claimed = due.prefix(Self.concurrencyLimit - work.runningCount)
             work.changed?.formUnion(due.dropFirst(claimed.count).map(\.draft))
             work.excluded.formUnion(claimed.flatMap(\.writes).map(\.id))

@@ -6,13 +6,28 @@ struct DraftQueue {
         let request: DraftRequest
         let destination: EditDestination
         let result = OneShot<DraftWriteResult, any Error>()
+
+        /// Whether its payload is in memory, and it can join a batch for this destination.
+        fileprivate func isSmall(for other: EditDestination) -> Bool {
+            request.sharesBatch && request.payload.upload == nil && destination == other
+        }
+    }
+
+    /// A wait for the clients of the previous batch.
+    private struct Pause {
+        let destination: EditDestination
+        var missingCount: Int
+        let end = OneShot<Void, CancellationError>()
     }
 
     private static let batchRequestLimit = 256
     private static let batchByteLimit = 16 << 20
+    /// From this size on, the bytes of a batch cost more than its commands and flushes.
+    private static let largeBatchByteCount = 4 << 20
 
     /// Has a key for each draft that a task is serving.
     private var lanes: [DraftAddress: [Entry]] = [:]
+    private var pauses: [DraftAddress: Pause] = [:]
     private(set) var isClosed = false
     private(set) var count = 0
 
@@ -21,13 +36,41 @@ struct DraftQueue {
         let isNew = lanes[address] == nil
         lanes[address, default: []].append(entry)
         count += 1
+        pauses[address]?.missingCount -= 1
+        if let pause = pauses[address],
+            pause.missingCount == 0 || !entry.isSmall(for: pause.destination)
+                || lanes[address]?.count == Self.batchRequestLimit
+        {
+            pause.end.resolve(.success(()))
+        }
         return isNew
+    }
+
+    /// Expects as many new requests as a completed batch had, until the next `takeBatch`.
+    ///
+    /// - Returns: Resolved when they have arrived, or one that cannot join them has. `nil` if
+    ///   waiting would gain nothing.
+    mutating func pause(_ address: DraftAddress, after batch: [Entry])
+        -> OneShot<Void, CancellationError>?
+    {
+        guard let destination = batch.first?.destination, let waiting = lanes[address] else {
+            return nil
+        }
+        let all = batch + waiting
+        guard waiting.count < Self.batchRequestLimit,
+            all.allSatisfy({ $0.isSmall(for: destination) }),
+            all.reduce(0, { $0 + $1.request.payload.memoryByteCount }) < Self.largeBatchByteCount
+        else { return nil }
+        let pause = Pause(destination: destination, missingCount: batch.count)
+        pauses[address] = pause
+        return pause.end
     }
 
     /// Takes the oldest request and those that can share its upload.
     ///
     /// - Returns: `nil` if none is waiting. The serving task must then end.
     mutating func takeBatch(of address: DraftAddress) -> [Entry]? {
+        pauses[address] = nil
         guard let waiting = lanes.removeValue(forKey: address), let first = waiting.first else {
             return nil
         }

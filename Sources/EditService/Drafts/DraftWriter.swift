@@ -78,13 +78,28 @@ package final class DraftWriter: BackgroundWorker {
         try Task.checkCancellation()
     }
 
+    private static let pauseLimit = Duration.milliseconds(200)
     private static let stopping = LogError.closed(cause: "the daemon is stopping")
 
     private func serve(_ address: DraftAddress) async {
         await withDiscardingTaskGroup { responses in
             while let entries = updateQueue({ $0.takeBatch(of: address) }) {
+                let start = ContinuousClock.now
                 await commit(entries[...], &responses)
+                await awaitClients(of: entries, at: address, atMost: .now - start)
             }
+        }
+    }
+
+    /// Most clients send their next request after a response. If the next batch began now, they
+    /// would alternate between two batches, each with all the commands and flushes of one.
+    private func awaitClients(
+        of batch: [DraftQueue.Entry], at address: DraftAddress, atMost limit: Duration
+    ) async {
+        guard let arrival = updateQueue({ $0.pause(address, after: batch) }) else { return }
+        // Only cancellation throws, and the next batch reports that.
+        try? await withTimeout(min(limit, Self.pauseLimit)) {
+            try await arrival.value(ifCancelled: CancellationError())
         }
     }
 
