@@ -58,7 +58,8 @@ let package = Package(
             ]),
         .target(name: "IngestAPI", dependencies: ["CShims", "Importer", "Multiformats"]),
         .target(
-            name: "S3Protocol", dependencies: ["CLibcrypto", "CZlib", "IngestAPI", "Multiformats"]),
+            name: "S3Protocol",
+            dependencies: ["CLibcrypto", "CSHA256", "CZlib", "IngestAPI", "Multiformats"]),
         .target(
             name: "ImportPipeline",
             dependencies: ["Chunker", "Importer", "Multiformats", "PosixIO", "Spill"]),
@@ -205,7 +206,7 @@ let package = Package(
             dependencies: [
                 "AsyncSupport", "Chunker", "DatasetEditing", "EditService", "ImportPipeline",
                 "Importer", "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset",
-                "S3Protocol", "ShardPlanner", "ShardReading", "UploadService",
+                "PosixIO", "S3Protocol", "ShardPlanner", "ShardReading", "UploadService",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "NIOCore", package: "swift-nio"),

@@ -20,7 +20,8 @@ __attribute__((constructor)) static void detect_features(void) {
     unsigned a, b, c, d, basic, extended;
     if (!__get_cpuid(1, &a, &b, &basic, &d) || !__get_cpuid_count(7, 0, &a, &extended, &c, &d)) return;
     if ((basic & bit_SSE4_1) && (extended & bit_SHA)) available_features |= INGESTD_SHA256_SHA_NI;
-    if ((extended & bit_AVX512F) && (extended & bit_AVX512BW) && (basic & bit_OSXSAVE) && saves_avx512_registers()) {
+    const unsigned avx512 = bit_AVX512F | bit_AVX512BW | bit_AVX512VL;
+    if ((extended & avx512) == avx512 && (basic & bit_OSXSAVE) && saves_avx512_registers()) {
         available_features |= INGESTD_SHA256_AVX512;
     }
 }

@@ -10,7 +10,7 @@ struct ImportTests {
         "Chunker": [],
         "Importer": ["Chunker", "Multiformats", "Spill"],
         "DatasetIndex": ["Multiformats", "Spill"],
-        "S3Protocol": ["CLibcrypto", "CZlib", "IngestAPI", "Multiformats"],
+        "S3Protocol": ["CLibcrypto", "CSHA256", "CZlib", "IngestAPI", "Multiformats"],
         "ShardPlanner": ["Multiformats"],
         "Pinset": ["Multiformats", "ShardPlanner"],
     ]

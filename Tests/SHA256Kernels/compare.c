@@ -1,4 +1,5 @@
-// Compares the SHA-256 kernels with libcrypto, for every subset of the processor's features.
+// Compares the SHA-256 and MD5 kernels with libcrypto, for every subset of the processor's features.
+#include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +8,7 @@
 #include <unistd.h>
 
 #include "CSHA256.h"
+#include "md5_lanes.h"
 
 enum { input_size = 1 << 19, batch_limit = 70 };
 
@@ -80,6 +82,34 @@ static void framed_chunks_with_a_short_last_one(unsigned features) {
     compare(features, messages, 19);
 }
 
+/// Each message first gets a prefix of its own, so that the lanes have different partial blocks.
+static void md5_lanes_at_any_offset(unsigned features) {
+    for (int round = 0; round < 2000; round++) {
+        size_t count = 1 + round % INGESTD_MD5_LANES, byte_count = 1 + random() % 1000;
+        ingestd_md5 *states[INGESTD_MD5_LANES];
+        ingestd_sha256_part messages[INGESTD_MD5_LANES];
+        const void *rests[INGESTD_MD5_LANES];
+        for (size_t n = 0; n < count; n++) {
+            size_t prefix_count = random() % 130;
+            messages[n] = make_part(prefix_count + byte_count);
+            states[n] = ingestd_md5_new();
+            ingestd_md5_update(features, &states[n], &messages[n].start, 1, prefix_count);
+            rests[n] = (const uint8_t *)messages[n].start + prefix_count;
+        }
+        ingestd_md5_update(features, states, rests, count, byte_count);
+        for (size_t n = 0; n < count; n++) {
+            uint8_t actual[16], expected[16];
+            ingestd_md5_digest(states[n], actual);
+            ingestd_md5_free(states[n]);
+            if (!EVP_Digest(messages[n].start, messages[n].count, expected, NULL, EVP_md5(), NULL) ||
+                memcmp(actual, expected, 16) != 0) {
+                fprintf(stderr, "features %u: MD5 of message %zu of %zu differs\n", features, n, count);
+                exit(1);
+            }
+        }
+    }
+}
+
 int main(void) {
     static const char *names[] = {"libcrypto only", "SHA-NI", "AVX-512", "SHA-NI and AVX-512"};
     unsigned available = ingestd_sha256_available_features();
@@ -95,6 +125,7 @@ int main(void) {
         every_padding_case_in_every_lane(features);
         unequal_messages_in_batches_of_every_size(features);
         framed_chunks_with_a_short_last_one(features);
+        md5_lanes_at_any_offset(features);
         printf("  %s: matches libcrypto\n", names[features]);
     }
 }

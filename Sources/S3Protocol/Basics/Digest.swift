@@ -1,15 +1,15 @@
 import CLibcrypto
 
-/// A running MD5, SHA-1 or SHA-256.
+/// A running SHA-1 or SHA-256.
 final class Digest {
     /// An implementation, looked up once because the lookup costs more than hashing a request.
     /// libcrypto's are immutable and may be shared between threads.
     struct Function: @unchecked Sendable {
-        static let md5 = Function("MD5"), sha1 = Function("SHA1"), sha256 = Function("SHA2-256")
+        static let sha1 = Function("SHA1"), sha256 = Function("SHA2-256")
 
         fileprivate let implementation: OpaquePointer?
 
-        /// S3 uses MD5 to detect corruption, which is allowed where FIPS mode is the default.
+        /// S3 uses SHA-1 to detect corruption, which is allowed where FIPS mode is the default.
         private init(_ name: String) { implementation = EVP_MD_fetch(nil, name, "-fips") }
 
         func hash(_ bytes: some Sequence<UInt8>) -> [UInt8] {
@@ -23,7 +23,7 @@ final class Digest {
 
     init(_ function: Function) {
         let result = EVP_DigestInit_ex2(context, function.implementation, nil)
-        precondition(result == 1, "libcrypto lacks MD5, SHA-1 or SHA-256")
+        precondition(result == 1, "libcrypto lacks SHA-1 or SHA-256")
     }
 
     deinit { EVP_MD_CTX_free(context) }

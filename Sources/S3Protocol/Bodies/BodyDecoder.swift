@@ -110,10 +110,11 @@ package struct BodyDecoder {
     private var hasher: ContentHasher
     private let sha256: Digest?
 
-    package init(_ expected: BodyDescription) {
+    /// - Parameter md5: If given, the caller passes the content to it before `finish`.
+    package init(_ expected: BodyDescription, md5: MD5? = nil) {
         self.expected = expected
         chunks = expected.isChunked ? ChunkedDecoder(chain: expected.chain) : nil
-        hasher = ContentHasher(expected.algorithm)
+        hasher = ContentHasher(expected.algorithm, md5: md5)
         sha256 = expected.sha256.map { _ in Digest(.sha256) }
     }
 
@@ -158,21 +159,27 @@ package struct BodyDecoder {
 
 /// Computes the ETag and the checksum of an object or part.
 package struct ContentHasher {
-    private let md5 = Digest(.md5)
+    private let md5: MD5
+    private let updatesMD5: Bool
     private var checksum: ChecksumHasher?
     fileprivate var byteCount = 0
 
-    package init(_ algorithm: ChecksumAlgorithm?) { checksum = algorithm.map(ChecksumHasher.init) }
+    /// - Parameter md5: If given, the caller updates it.
+    package init(_ algorithm: ChecksumAlgorithm?, md5: MD5? = nil) {
+        self.md5 = md5 ?? MD5()
+        updatesMD5 = md5 == nil
+        checksum = algorithm.map(ChecksumHasher.init)
+    }
 
     package mutating func update(_ bytes: UnsafeRawBufferPointer) {
-        md5.update(bytes)
+        if updatesMD5 { md5.update(bytes) }
         checksum?.update(bytes)
         byteCount += bytes.count
     }
 
     package func finish() -> BodySummary {
         BodySummary(
-            byteCount: byteCount, etag: Hexadecimal.text(md5.finish()), checksum: checksum?.finish()
+            byteCount: byteCount, etag: Hexadecimal.text(md5.digest), checksum: checksum?.finish()
         )
     }
 }

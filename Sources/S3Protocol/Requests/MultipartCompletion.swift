@@ -72,7 +72,9 @@ package struct MultipartCompletion: Sendable {
     /// The ETag of the object, which follows from the listed parts alone.
     package var etag: String {
         let digests = parts.flatMap { Hexadecimal.bytes($0.etag) ?? [] }
-        return "\(Hexadecimal.text(Digest.Function.md5.hash(digests)))-\(parts.count)"
+        let md5 = MD5()
+        digests.withUnsafeBytes(md5.update)
+        return "\(Hexadecimal.text(md5.digest))-\(parts.count)"
     }
 
     /// Checks the listed parts against the stored ones, and adds what follows from them.

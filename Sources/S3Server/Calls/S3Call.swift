@@ -1,3 +1,4 @@
+import EditService
 import HTTPTypes
 import Hummingbird
 import IngestServer
@@ -32,7 +33,29 @@ struct S3Call: Sendable {
     func receive(_ expected: BodyDescription, into take: FileImporter.Sink) async throws
         -> BodySummary
     {
-        var decoder = BodyDecoder(expected)
+        // Only these bodies hold an upload slot, which bounds the number of rings.
+        guard [.putObject, .uploadPart].contains(request.operation),
+            request.key.last != ObjectKey.slash, expected.byteCount ?? .max > SmallFile.byteLimit
+        else {
+            var decoder = BodyDecoder(expected)
+            try await receive(through: &decoder, into: take)
+            return try decoder.finish()
+        }
+        let lanes = store.md5Lanes
+        return try await lanes.withBody { body in
+            var decoder = BodyDecoder(expected, md5: body.md5)
+            try await receive(through: &decoder) {
+                try await take($0)
+                await lanes.append($0, to: body)
+            }
+            await lanes.finish(body)
+            return try decoder.finish()
+        }
+    }
+
+    private func receive(through decoder: inout BodyDecoder, into take: FileImporter.Sink)
+        async throws
+    {
         try await store.services.receive(http, context: context) { piece in
             for range in try piece.withUnsafeReadableBytes({ try decoder.decode($0) }) {
                 var content = piece
@@ -41,7 +64,6 @@ struct S3Call: Sendable {
                 try await take(content)
             }
         }
-        return try decoder.finish()
     }
 
     func receiveDocument() async throws -> [UInt8] {
