@@ -59,11 +59,19 @@ struct InterimHandlerTests {
         #expect(try connection.takeSent() == [goOn])
     }
 
-    @Test func aClientThatIsBeingAnsweredIsNotTold() throws {
+    @Test func aResponseInsteadOfContinueEndsTheConnection() throws {
         let connection = try asked()
         connection.send(answerHead)
         connection.acceptBody()
-        #expect(try connection.takeSent() == [answerHead])
+        let closing = HTTPResponse(status: .ok, headerFields: [.connection: "close"])
+        #expect(try connection.takeSent() == [.head(closing)])
+    }
+
+    @Test func anEmptyBodyGetsContinueAndKeepsTheConnection() throws {
+        let connection = try asked()
+        try connection.receive(requestEnd)
+        connection.send(answerHead)
+        #expect(try connection.takeSent() == [goOn, answerHead])
     }
 
     @Test func aClientThatSendsTheBodyUnaskedIsNotTold() throws {

@@ -140,13 +140,23 @@ final class InterimHandler: ChannelDuplexHandler, RemovableChannelHandler {
         case .head(let request):
             isOpen = true
             isExpected = request.headerFields[.expect]?.lowercased() == "100-continue"
-        case .body, .end:
+        case .body:
+            isExpected = false
+        case .end:
+            // The body is empty. Without a 100, botocore misreads the connection's next response.
+            if isExpected { tell(HTTPResponse(status: .continue), context) }
             isExpected = false
         }
         context.fireChannelRead(data)
     }
 
     func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
+        var data = data
+        if isExpected, case .head(var response) = unwrapOutboundIn(data) {
+            // The client withholds the body, so its next request would be read as that body.
+            response.headerFields[.connection] = "close"
+            data = wrapOutboundOut(.head(response))
+        }
         isExpected = false
         isOpen = false
         context.write(data, promise: promise)
