@@ -154,6 +154,20 @@ struct S3ObjectTests {
         }
     }
 
+    @Test func anotherOwnerCannotShadowAVersionOrARoot() async throws {
+        try await InProcessAPI.run { api in
+            let root = try await api.addTree(["a": "real"], "name=data&cid-version=1")
+            try await api.signed("PUT /data--1", as: "ingest")
+            try await api.signed("PUT /data--1/a", "fake", as: "ingest")
+            #expect(try await api.signed("GET /data--1/a").body.lossyText == "real")
+            #expect(
+                try await api.trySigned("GET /data--1/a", as: "read").s3Code == "InvalidRequest")
+            #expect(try await api.signed("GET /").values(of: "Name") == ["data"])
+            #expect(
+                try await api.trySigned("PUT /\(root)", as: "ingest").s3Code == "InvalidBucketName")
+        }
+    }
+
     @Test func anIdleDraftIsCommittedAfterItsDelay() async throws {
         try await InProcessAPI.run { api in
             try await api.signed("PUT /data")

@@ -12,27 +12,36 @@ enum Bucket: Sendable {
     /// What clients are told. Signatures for any region are accepted.
     static let region = "us-east-1"
 
-    /// An exact name wins over `NAME--VERSION` and over a CID.
+    /// A CID always means a root. Otherwise the caller's own dataset wins, and among the datasets of
+    /// one owner, an exact name wins over `NAME--VERSION`. No owner can shadow another's version.
     ///
     /// - Returns: `nil` if there is no such bucket, or the token may not see it.
     init?(named name: String, for token: TokenRecord?, in state: PinsetState) throws {
-        if let dataset = try Self.dataset(named: name, for: token, in: state) {
-            self = .current(dataset)
+        if let cid = Self.root(named: name) {
+            guard let record = state.root(cid, seenBy: token) else { return nil }
+            self = .root(record)
             return
         }
-        for reading in BucketName.versionReadings(of: name) {
+        var meanings =
+            try Self.dataset(named: name, for: token, in: state).map { [Self.current($0)] } ?? []
+        func isOwn(_ bucket: Bucket) -> Bool { bucket.dataset?.owner == token?.owner }
+        for reading in BucketName.versionReadings(of: name) where !meanings.contains(where: isOwn) {
             guard let selector = VersionSelector(reading.version),
                 let dataset = try Self.dataset(named: reading.name, for: token, in: state),
                 let claim = state.version(selector, of: dataset.id)
             else { continue }
-            self = .version(claim, of: dataset)
-            return
+            meanings.append(.version(claim, of: dataset))
         }
+        guard let meaning = meanings.first(where: isOwn) ?? meanings.first else { return nil }
+        guard isOwn(meaning) || meanings.allSatisfy({ $0.owner == meaning.owner }) else {
+            throw Self.ambiguity(of: name, owners: Set(meanings.map(\.owner)).sorted())
+        }
+        self = meaning
+    }
+
+    static func root(named name: String) -> CID? {
         // A name that is no CID means no root.
-        guard let cid = try? CID(name), let record = state.root(cid, seenBy: token) else {
-            return nil
-        }
-        self = .root(record)
+        try? CID(name)
     }
 
     var dataset: Dataset? {
@@ -52,10 +61,14 @@ enum Bucket: Sendable {
             return dataset.isRemoved ? nil : dataset
         } catch {
             guard case .severalOwners(_, let owners) = error else { return nil }
-            throw S3Error(
-                .invalidRequest,
-                "the name '\(name)' has several owners (\(owners.joined(separator: ", "))); use "
-                    + "one owner's token, or a root's CID as the bucket")
+            throw ambiguity(of: name, owners: owners)
         }
+    }
+
+    private static func ambiguity(of name: String, owners: [String]) -> S3Error {
+        S3Error(
+            .invalidRequest,
+            "the name '\(name)' has several owners (\(owners.joined(separator: ", "))); use "
+                + "one owner's token, or a root's CID as the bucket")
     }
 }

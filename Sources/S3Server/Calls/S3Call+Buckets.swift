@@ -18,7 +18,8 @@ extension S3Call {
                 return !dataset.isRemoved && name.starts(with: prefix ?? [])
                     && (after ?? []).lexicographicallyPrecedes(name)
                     && BucketName.isValid(dataset.name)
-                    && (try? state.resolveDataset(dataset.name, for: token))?.id == dataset.id
+                    && (try? Bucket(named: dataset.name, for: token, in: state))?.dataset?.id
+                        == dataset.id
             }
         }
         return .xml("ListAllMyBucketsResult") { xml in
@@ -57,10 +58,11 @@ extension S3Call {
             throw S3Error(
                 .bucketAlreadyExists, "'\(name)' is another owner's bucket, a version or a root")
         case nil:
-            guard BucketName.isValid(name) else {
+            guard BucketName.isValid(name), Bucket.root(named: name) == nil else {
                 throw S3Error(
                     .invalidBucketName,
-                    "a bucket name has 3 to 63 lower-case letters, digits, dots and hyphens")
+                    "a bucket name has 3 to 63 lower-case letters, digits, dots and hyphens, "
+                        + "and is not a CID")
             }
             guard token?.admits(name: name) != false else {
                 throw S3Error(.accessDenied, "the token is restricted to other datasets")
