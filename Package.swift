@@ -420,7 +420,8 @@ let package = Package(
         .testTarget(
             name: "ShardReadingTests",
             dependencies: [
-                "Multiformats", "Pinset", "PosixIO", "ShardPlanner", "ShardReading", "ShardStorage",
+                "ErasureCoding", "Multiformats", "Pinset", "PosixIO", "ShardPlanner",
+                "ShardReading", "ShardStorage",
                 "Spill", "StorageTestSupport",
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
