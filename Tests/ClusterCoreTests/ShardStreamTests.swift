@@ -98,7 +98,9 @@ struct ShardStreamTests {
             return try await OneShot<SignedReceipt, CancellationError>()
                 .value(ifCancelled: CancellationError())
         }
-        await stream.write(ByteBuffer(repeating: 1, count: reason == .idle ? 1 << 18 : 2 << 20))
+        await stream.write(contentsOf: [
+            ByteBuffer(repeating: 1, count: reason == .idle ? 1 << 18 : 2 << 20)
+        ])
         if reason == .idle { await exited.value() }
         await #expect(throws: reason) { try await stream.finish(as: StoreFixture.block("x").cid) }
         #expect(budget.acquire(1 << 20) == (reason != .overBudget))

@@ -16,7 +16,7 @@ final class ReplicaTap: ShardTap {
         guard !wanted.isEmpty,
             let slice = segment.getSlice(at: wanted.lowerBound - start, length: wanted.count)
         else { return }
-        for stream in streams { await stream.write(slice) }
+        for stream in streams { await stream.write(contentsOf: [slice]) }
     }
 
     func endBlocks(at offset: Int) { sections = sections.lowerBound..<offset }

@@ -52,9 +52,6 @@ final class ShardStream: Sendable {
 
     var isOpen: Bool { !queue.status.isClosed }
 
-    /// Waits while the queue is full.
-    func write(_ buffer: ByteBuffer) async { await write(contentsOf: [buffer]) }
-
     /// Queues the buffers without copying them, and waits while the queue is full. Buffers that are
     /// written together cost one wake-up of the connection.
     func write(contentsOf buffers: [ByteBuffer]) async {
