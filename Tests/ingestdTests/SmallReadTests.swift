@@ -68,7 +68,7 @@ import Testing
             try Self.corrupt(at: 50_000, api)
             let intact = try await Self.read(20_000..<30_000, of: path, api)
             #expect(intact.elementsEqual(Self.content[20_000..<30_000]))
-            await #expect(throws: BlockDamaged.self) {
+            await #expect(throws: BlockReadError.self) {
                 try await Self.read(49_990..<50_010, of: path, api)
             }
             // `verify` requests blocks in this form.
@@ -89,7 +89,8 @@ import Testing
         }
     }
 
-    @Test func cachedBlocksAreHiddenFromOtherTokensAndAfterRemoval() async throws {
+    @Test(.timeLimit(.minutes(1)))
+    func cachedBlocksAreHiddenFromOtherTokensAndAfterRemoval() async throws {
         try await InProcessAPI.run { api in
             let root = try await api.add(["a": Self.text], "name=other&" + Self.options)
             let own = try await api.add(
@@ -103,7 +104,11 @@ import Testing
                 #expect(try await guest.send(.get, "/ipfs/" + target).status == 404, "\(target)")
             }
             #expect(try await api.send(.delete, "/catalog/other/versions/1").status == 200)
-            try await api.daemon.peer.reconciler.makeReadable()
+            // The block catalogue finds the blocks until the reconciler has dropped their shards.
+            let store = api.daemon.peer.storage.store
+            while try store.locate(CID(root)) != nil || store.locate(leaf) != nil {
+                try await Task.sleep(for: .milliseconds(10))
+            }
             for target in targets {
                 #expect(try await api.send(.get, "/ipfs/" + target).status == 404, "\(target)")
             }
