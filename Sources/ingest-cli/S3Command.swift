@@ -62,6 +62,9 @@ struct S3Command: AsyncParsableCommand {
             guard let slash = path.firstIndex(of: ObjectKey.slash), slash > 0,
                 slash < path.count - 1
             else { throw ValidationError("name the object as BUCKET/KEY") }
+            guard !path[..<slash].contains(UInt8(ascii: "@")) else {
+                throw ValidationError("the bucket of the version NAME@VERSION is NAME--VERSION")
+            }
             let found = try await service.withClient { try await $0.s3Credentials() }
             let target = try Signer.presignedTarget(
                 method: put ? "PUT" : "GET",

@@ -27,6 +27,11 @@ struct ArgumentTests {
         #expect(try sent("a", "--shard-size", "1.5 GB") == "shard-size=1500000000")
     }
 
+    @Test func presignRejectsAVersionReference() async throws {
+        let command = try S3Command.Presign.parse(["photos@1/a", "--api", "http://127.0.0.1:1"])
+        await #expect(throws: ValidationError.self) { try await command.run() }
+    }
+
     @Test func flagsUseTheSharedParsers() throws {
         #expect(try FlagValue.rate("1.5 MB/s", flag: "--limit-upload") == 1_500_000)
         #expect(try FlagValue.duration("7d", flag: "--retry-for") == .seconds(604_800))

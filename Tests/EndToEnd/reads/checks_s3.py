@@ -13,6 +13,18 @@ from s3_clients import AWS, DATA_TOOLS, SecureService, listening, rclone
 
 PAGE = 'docs/guides/s3.md'
 
+# botocore sends `Expect: 100-continue`, and reuses the connection after an empty or a refused body.
+REUSED_CONNECTION = '''
+import boto3, botocore.config
+s3 = boto3.client('s3', config=botocore.config.Config(retries={'total_max_attempts': 1}, read_timeout=20))
+s3.put_object(Bucket='notes', Key='empty', Body=b'')
+try:
+    s3.put_object(Bucket='notes', Key='empty', Body=b'other', IfNoneMatch='*')
+except s3.exceptions.ClientError as error:
+    assert error.response['Error']['Code'] == 'PreconditionFailed', error
+assert s3.get_object(Bucket='notes', Key='empty')['Body'].read() == b''
+'''
+
 
 @mark('ci')
 def the_aws_cli_and_boto3_sync_sign_and_presign(bench):
@@ -23,6 +35,8 @@ def the_aws_cli_and_boto3_sync_sign_and_presign(bench):
     again = service.run('aws s3 sync --delete dataset s3://photos; aws s3 sync --delete s3://photos restored', AWS)
     expect(again == '', 'a second run transfers: %s', again)
     expect(service.python(examples(PAGE, 'boto3', ['python'])[0], AWS).startswith('bafk'), 'the object has no CID')
+
+    service.python(REUSED_CONNECTION, AWS)
 
     def status(url):
         return service.run(f"curl -s --cacert $AWS_CA_BUNDLE -o fetched -w '%{{http_code}}' '{url}'")
