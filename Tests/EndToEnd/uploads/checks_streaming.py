@@ -145,8 +145,9 @@ def a_streamed_upload_resumes_after_its_coordinator_is_killed(bench):
     with streaming_cluster(bench, 3) as cluster:
         coordinator = cluster.peers[0]
         for redundancy in copies(3), CODED:
-            files, offset = dataset(redundancy, 20 * MIB), 13 * MIB
-            upload, body = open_form(coordinator, entries(files), shard_size=8 * MIB, **redundancy)
+            # The open shard must exceed the batches of rows that the encoder may still hold.
+            files, offset = dataset(redundancy, 36 * MIB), 30 * MIB
+            upload, body = open_form(coordinator, entries(files), shard_size=16 * MIB, **redundancy)
             expect(upload.patch(0, body[:offset]).status == 204, 'the first part is rejected')
             eventually(lambda: receivers(cluster), 'the open shard is not streamed')
             coordinator.kill()
