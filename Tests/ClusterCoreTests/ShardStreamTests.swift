@@ -145,6 +145,21 @@ struct ShardStreamTests {
         }
     }
 
+    @Test(.timeLimit(.minutes(1))) func anEncodedBatchIsSentWithoutFurtherInput() async throws {
+        let started = OneShot<Void, CancellationError>()
+        let stream = ShardStream(queueByteCount: 1 << 20, budget: budget, interval: .seconds(600)) {
+            _ in
+            started.resolve(.success(()))
+            throw CancellationError()
+        }
+        let tap = try FragmentTap(
+            ErasureScheme(parsing: "4+2"), streams: [5: stream], hashers: fixture.workers
+        ) { _ in }
+        defer { tap.cancel() }
+        try await tap.append(ByteBuffer(repeating: 1, count: 3 << 20))
+        try await started.value(ifCancelled: CancellationError())
+    }
+
     @Test func aReceiverWithoutHashersWritesTheSameFragment() async throws {
         let staged = try await write(2, of: 700_001, ReplicaTap(streams: []))
         let body = try SpooledFragment(

@@ -11,19 +11,14 @@ import ShardStorage
 /// One batch is encoded while the writer fills the next. More run concurrently, up to one for each
 /// hashing thread, if the budget of all uploads has memory for them.
 final class FragmentTap: ShardTap {
-    private struct Encoding {
-        let blocks: Completion<[[FragmentBlock]]>
-        /// Acquired from the budget.
-        let byteCount: Int
-    }
-
-    private let streams: [Int: ShardStream]
-    private let framers: [FragmentFramer]
+    private let output: FragmentStreams
     private let hashers: WorkerPool
     private let budget: Quota
     private let whenEncoded: ([ShardDescription]) -> Void
     private var encoder: FragmentEncoder
-    private var inFlight: [Encoding] = []
+    /// Unstructured, because a batch is sent when it is ready, even if the client has paused. Each
+    /// task awaits its predecessor, `finish` awaits the last, and `cancel` releases them.
+    private var inFlight: [Task<Void, any Error>] = []
 
     /// - Parameters:
     ///   - streams: By fragment number. Fragments without a stream are still hashed.
@@ -33,22 +28,16 @@ final class FragmentTap: ShardTap {
         _ scheme: ErasureScheme, streams: [Int: ShardStream], hashers: WorkerPool,
         budget: Quota = Quota(0), whenEncoded: @escaping ([ShardDescription]) -> Void
     ) throws {
-        self.streams = streams
+        output = FragmentStreams(streams, fragmentCount: scheme.fragmentCount)
         self.hashers = hashers
         self.budget = budget
         self.whenEncoded = whenEncoded
-        framers = (0..<scheme.fragmentCount).map { _ in FragmentFramer() }
         encoder = FragmentEncoder(
             try ErasureCodec(dataCount: scheme.dataCount, parityCount: scheme.parityCount))
     }
 
-    deinit {
-        for encoding in inFlight { budget.release(encoding.byteCount) }
-    }
-
     func append(_ segment: ByteBuffer) async throws {
         for batch in encoder.append(segment) { try await start(batch) }
-        while inFlight.first?.blocks.isDone == true { try await forwardOldest() }
     }
 
     /// Fragments cover the whole file, including its list nodes and index.
@@ -59,36 +48,63 @@ final class FragmentTap: ShardTap {
         guard layout.shardByteCount >= ErasureScheme.smallestShardByteCount else { return }
         let (batch, trailers) = try encoder.finish(header: header)
         if let batch { try await start(batch) }
-        while !inFlight.isEmpty { try await forwardOldest() }
-        try await forward(trailers.map { [$0] })
-        whenEncoded(framers.map { $0.finish(layout) })
+        while !inFlight.isEmpty { try await awaitOldest() }
+        try await output.forward(trailers.map { [$0] })
+        whenEncoded(await output.describe(layout))
     }
 
-    func cancel() {
-        for stream in streams.values { stream.cancel() }
-    }
+    func cancel() { output.cancel() }
 
     private func start(_ batch: RowBatch) async throws {
+        var spareByteCount = 0
         while !inFlight.isEmpty {
-            if inFlight.count < hashers.threadCount, budget.acquire(batch.byteCount) { break }
-            try await forwardOldest()
+            if inFlight.count < hashers.threadCount, budget.acquire(batch.byteCount) {
+                spareByteCount = batch.byteCount
+                break
+            }
+            try await awaitOldest()
         }
+        let blocks = hashers.start { batch.encode() }
         inFlight.append(
-            Encoding(
-                blocks: hashers.start { batch.encode() },
-                byteCount: inFlight.isEmpty ? 0 : batch.byteCount))
+            Task { [output, budget, spareByteCount, previous = inFlight.last] in
+                defer { budget.release(spareByteCount) }
+                try await previous?.value
+                try await output.forward(blocks.value())
+            })
     }
 
-    private func forwardOldest() async throws {
+    private func awaitOldest() async throws {
         let oldest = inFlight.removeFirst()
-        defer { budget.release(oldest.byteCount) }
-        try await forward(oldest.blocks.value())
+        try await withTaskCancellationHandler {
+            try await oldest.value
+        } onCancel: { [output] in
+            output.cancel()
+        }
+    }
+}
+
+/// Frames the blocks of all fragments and writes them to their streams. Calls must not overlap.
+private actor FragmentStreams {
+    private let streams: [Int: ShardStream]
+    private let framers: [FragmentFramer]
+
+    init(_ streams: [Int: ShardStream], fragmentCount: Int) {
+        self.streams = streams
+        framers = (0..<fragmentCount).map { _ in FragmentFramer() }
     }
 
-    private func forward(_ fragments: [[FragmentBlock]]) async throws {
+    func forward(_ fragments: [[FragmentBlock]]) async throws {
         for (number, blocks) in fragments.enumerated() {
             let pieces = try blocks.flatMap(framers[number].pieces(of:))
             await streams[number]?.write(contentsOf: pieces)
         }
+    }
+
+    func describe(_ layout: FragmentLayout) -> [ShardDescription] {
+        framers.map { $0.finish(layout) }
+    }
+
+    nonisolated func cancel() {
+        for stream in streams.values { stream.cancel() }
     }
 }
