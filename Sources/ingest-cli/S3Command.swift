@@ -53,18 +53,24 @@ struct S3Command: AsyncParsableCommand {
 
         @OptionGroup(title: "Service options") var service: ServiceOptions
 
+        private var path: [UInt8] {
+            Array(object.utf8.dropFirst(object.hasPrefix("s3://") ? 5 : 0))
+        }
+
+        func validate() throws {
+            if path.prefix(while: { $0 != ObjectKey.slash }).contains(UInt8(ascii: "@")) {
+                throw ValidationError("the bucket of the version NAME@VERSION is NAME--VERSION")
+            }
+        }
+
         func run() async throws {
             let seconds = try FlagValue.duration(expireIn, flag: "--expire-in").components.seconds
             guard (1...S3Limits.presignedSeconds).contains(seconds) else {
                 throw ValidationError("--expire-in must be between 1s and 7d")
             }
-            let path = Array(object.utf8.dropFirst(object.hasPrefix("s3://") ? 5 : 0))
             guard let slash = path.firstIndex(of: ObjectKey.slash), slash > 0,
                 slash < path.count - 1
             else { throw ValidationError("name the object as BUCKET/KEY") }
-            guard !path[..<slash].contains(UInt8(ascii: "@")) else {
-                throw ValidationError("the bucket of the version NAME@VERSION is NAME--VERSION")
-            }
             let found = try await service.withClient { try await $0.s3Credentials() }
             let target = try Signer.presignedTarget(
                 method: put ? "PUT" : "GET",

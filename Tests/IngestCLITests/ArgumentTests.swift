@@ -27,9 +27,9 @@ struct ArgumentTests {
         #expect(try sent("a", "--shard-size", "1.5 GB") == "shard-size=1500000000")
     }
 
-    @Test func presignRejectsAVersionReference() async throws {
-        let command = try S3Command.Presign.parse(["photos@1/a", "--api", "http://127.0.0.1:1"])
-        await #expect(throws: ValidationError.self) { try await command.run() }
+    @Test func presignRejectsAVersionReference() throws {
+        #expect(throws: (any Error).self) { try S3Command.Presign.parse(["photos@1/a"]) }
+        #expect(try S3Command.Presign.parse(["photos--1/a@b"]).object == "photos--1/a@b")
     }
 
     @Test func flagsUseTheSharedParsers() throws {
