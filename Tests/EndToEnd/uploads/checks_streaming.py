@@ -49,18 +49,30 @@ def receivers(cluster):
 class PausedUpload:
     """An upload through the first peer that pauses inside its only shard, once a stream has started."""
 
-    def __init__(self, cluster, seed, size=20 * MIB, **parameters):
+    def __init__(self, cluster, seed, size=40 * MIB, **parameters):
         self.cluster, self.files = cluster, dataset(seed, size)
         form = Form(entries(self.files))
         self.body = form.bytes
         self.exchange = Exchange(
             cluster.peers[0].api, 'POST', query('/add', **ONE_SHARD, **parameters),
             [form.header, ('Content-Length', str(len(self.body)))])
-        self.exchange.send(self.body[:16 * MIB])
-        self.receiver = eventually(lambda: receivers(cluster), 'the open shard is not streamed')[0]
+        self.sent, self.limit = 0, size - 4 * MIB
+        self.send_until(16 * MIB)
+        self.receiver = eventually(self.find_receivers, 'the open shard is not streamed')[0]
+
+    def find_receivers(self):
+        """Continues the upload while there are none: hashed batches advance only when more input arrives."""
+        if not (found := receivers(self.cluster)):
+            self.send_until(min(self.sent + MIB // 4, self.limit))
+        return found
+
+    def send_until(self, end):
+        if end > self.sent:
+            self.exchange.send(self.body[self.sent:end])
+            self.sent = end
 
     def send_rest(self):
-        self.exchange.send(self.body[16 * MIB:])
+        self.send_until(len(self.body))
 
     def expect_stored(self):
         with self.exchange:
