@@ -112,5 +112,27 @@ import Testing
         }
     }
 
+    @Test func oneCommandConfirmsTheDropsOfSeveralShards() async throws {
+        try await StandalonePeer.run { peer in
+            for number in 0..<8 { try await peer.write("\(number)", at: "\(number)") }
+            var state = try await peer.state()
+            func apply(_ command: Command) throws {
+                #expect(try Command(decoding: command.encoded) == command)
+                _ = state.apply(
+                    command, requestID: peer.peer.driver.makeRequestID(), logTime: state.logTime,
+                    logIndex: LogIndex(rawValue: state.appliedIndex.rawValue + 1))
+            }
+            let id = peer.peer.commits.id
+            let drops = try await peer.writes().flatMap(\.layers).flatMap(
+                state.shardCIDs(ofUpload:)
+            )
+            .map { DroppedShard(shard: $0, generation: .max) }
+            try apply(.catalog(.discardDraft(state.allDrafts[0].id)))
+            #expect(state.peer(id)?.droppingByteCount != 0)
+            try apply(.catalog(.confirmDrops(id, drops)))
+            #expect(state.peer(id)?.droppingByteCount == 0 && state.checkInvariants().isEmpty)
+        }
+    }
+
     private func filler(_ number: Int) -> String { String(repeating: "\(number)", count: 10_000) }
 }

@@ -3,12 +3,6 @@ import Pinset
 import ShardPlanner
 import ShardStorage
 
-/// Every file of a shard whose generation is below the drop number `generation`.
-package struct DroppedShard: Hashable, Sendable {
-    package let shard: CID
-    package let generation: Int
-}
-
 extension ReconcileWorkflow {
     /// What this process is doing. It must not be older than the state that it is passed with.
     package struct Activity: Sendable {

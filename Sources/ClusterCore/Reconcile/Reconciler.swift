@@ -13,6 +13,7 @@ package final class Reconciler: BackgroundWorker {
 
     private static let auditInterval = Duration.seconds(5)
     private static let retryDelay = Duration.seconds(1)
+    private static let confirmationDelay = Duration.milliseconds(50)
 
     package let monitor = WorkerMonitor(name: "reconcile")
     /// A worker of its own, because its first pass over all records would delay deletions.
@@ -290,10 +291,24 @@ package final class Reconciler: BackgroundWorker {
     }
 
     private func confirm(_ drop: DroppedShard) async throws {
-        try await driver.appendPersistently(
-            .confirmDropped(peer, shard: drop.shard, generation: drop.generation), logger: log)
-        unconfirmedDrops.withLock { _ = $0.remove(drop) }
+        if unconfirmedDrops.withLock({ $0.contains(drop) }) {
+            let others = try await drops(toConfirmWith: drop)
+            try await driver.appendPersistently(
+                others.isEmpty
+                    ? .confirmDropped(peer, shard: drop.shard, generation: drop.generation)
+                    : .catalog(.confirmDrops(peer, [drop] + others)), logger: log)
+            unconfirmedDrops.withLock { $0.subtract([drop] + others) }
+        }
         monitor.recordSuccess()
         try await handle(.confirmed(drop))
+    }
+
+    /// A merge drops many shards, and a command for each would cost more than writing them did.
+    private func drops(toConfirmWith drop: DroppedShard) async throws -> [DroppedShard] {
+        guard try await driver.read(.committed, { $0.clusterVersion >= 3 }) else { return [] }
+        try await Task.sleep(for: Self.confirmationDelay)
+        return unconfirmedDrops.withLock {
+            Array($0.lazy.filter { $0 != drop }.prefix(PinsetState.sliceLimit))
+        }
     }
 }

@@ -38,6 +38,8 @@ package enum CatalogCommand: Equatable, Sendable {
     case switchLayers([LayerSwitch], layouts: [LayoutSwitch], retiring: [CID])
     /// Opens an upload and, if that is possible, reserves its first shard.
     case openAndReserve(UploadID, UploadOptions, byteCount: Int)
+    /// `confirmDropped` for several shards.
+    case confirmDrops(PeerID, [DroppedShard])
 }
 
 extension PinsetState {
@@ -73,6 +75,10 @@ extension PinsetState {
         case .discardDraft(let id, let sequence): try discardDraft(id, ifSequence: sequence)
         case .switchLayers(let layers, let layouts, let retiring):
             return try switchLayouts(layouts, layers: layers, retiring: retiring)
+        case .confirmDrops(let peer, let drops):
+            for drop in drops {
+                _ = try confirmDropped(peer, shard: drop.shard, generation: drop.generation)
+            }
         case .openAndReserve(let id, let options, let byteCount):
             _ = try openUpload(id, options)
             // Without a reservation the coordinator sends `reserveShard`, and gets this refusal.

@@ -30,6 +30,7 @@ extension CatalogCommand: WireValue {
                 [17.wire, layers.wire, layouts.wire, retiring.wire]
             case .openAndReserve(let id, let options, let byteCount):
                 [18.wire, id.wire, options.wire, byteCount.wire]
+            case .confirmDrops(let peer, let drops): [19.wire, peer.wire, drops.wire]
             }
         return .array(items)
     }
@@ -60,8 +61,19 @@ extension CatalogCommand: WireValue {
         case 17:
             self = try .switchLayers(values.take(), layouts: values.take(), retiring: values.take())
         case 18: self = try .openAndReserve(values.take(), values.take(), byteCount: values.take())
+        case 19: self = try .confirmDrops(values.take(), values.take())
         case let number: throw .unknownTag(what: "catalog command", tag: UInt64(number.magnitude))
         }
+        try values.finish()
+    }
+}
+
+extension DroppedShard: WireValue {
+    var wire: CBOR { .array([shard.wire, generation.wire]) }
+
+    init(wire: CBOR) throws(WireError) {
+        var values = ArgumentReader(wire.arrayValue ?? [], "dropped shard")
+        try self.init(shard: values.take(), generation: values.take())
         try values.finish()
     }
 }
