@@ -39,6 +39,30 @@ import Testing
         }
     }
 
+    @Test func anOpenUploadBecomesTheWriteUnlessItsChangesConflict() async throws {
+        try await StandalonePeer.run { peer in
+            func write(_ text: String, at path: String) async throws -> UploadID {
+                let (file, destination) = (try StandalonePeer.file(text), try peer.destination())
+                let payload = PayloadWriter(
+                    destination.plan(), peer: peer.peer.commits, reader: peer.reader)
+                return try await payload.ending {
+                    let layer = try await payload.layer()
+                    for block in file.blocks { try await layer.append(block.cid, block.bytes) }
+                    try await peer.drafts.writer.write(
+                        put(text, path).changes, completing: layer, to: destination)
+                    return layer.id
+                }
+            }
+            let id = try await write("1", at: "a")
+            await #expect(throws: EditError.self) { try await write("2", at: "a/b") }
+            let state = try await peer.state()
+            #expect(try await peer.writes().map(\.layers) == [[id]])
+            #expect(state.shardCount == 1 && state.allOpenUploads.isEmpty)
+            #expect(peer.peer.storage.roots.contains(id))
+            #expect(try await peer.text(at: "a") == "1")
+        }
+    }
+
     @Test func anAcknowledgedWriteHasARecord() async throws {
         try await StandalonePeer.run { peer in
             try await peer.write("one", at: "a")

@@ -20,9 +20,16 @@ final class DraftBatch {
     private let destination: EditDestination
     private let reader: DraftReader
     private let check: DraftCheck
+    /// The caller's open upload, which takes the place of a new one. The caller aborts it.
+    private let given: LayerBuilder?
+    private var isGivenSealed = false
     private var builder: LayerBuilder?
 
-    init(_ requests: [DraftRequest], to destination: EditDestination, reader: DraftReader) {
+    init(
+        _ requests: [DraftRequest], to destination: EditDestination, reader: DraftReader,
+        into given: LayerBuilder? = nil
+    ) {
+        self.given = given
         self.requests = requests
         self.destination = destination
         self.reader = reader
@@ -81,18 +88,7 @@ final class DraftBatch {
     private func write() async throws -> DraftCommit {
         let payloads = check.accepted.map { requests[$0].payload }
         let absorbed = payloads.compactMap(\.upload)
-        var batch = destination
-        batch.options.request?.isBatch = true
-        batch.options.sources = absorbed.map(\.upload)
-        batch.options.expectedByteCount =
-            payloads.reduce(check.changeCount * DraftMerge.changeByteCount) {
-                $0 + $1.memoryByteCount
-            }
-        var plan = batch.plan()
-        plan.reservesOnOpening = true
-        let layer = LayerBuilder(plan, peer: peer, reader: reader.blocks)
-        try await layer.open()
-        builder = layer
+        let layer = try await openLayer(for: payloads)
         for case .blocks(let blocks) in payloads {
             for block in blocks { try await layer.append(block.cid, block.bytes) }
         }
@@ -106,11 +102,35 @@ final class DraftBatch {
             absorbed: absorbed, intent: destination.intent)
     }
 
+    private func openLayer(for payloads: [Payload]) async throws -> LayerBuilder {
+        if let given {
+            // Its run cannot be replaced.
+            guard !isGivenSealed else { throw Refusal.catalog(.draftChanged) }
+            isGivenSealed = true
+            return given
+        }
+        var batch = destination
+        batch.options.request?.isBatch = true
+        batch.options.sources = payloads.compactMap(\.upload?.upload)
+        batch.options.expectedByteCount =
+            payloads.reduce(check.changeCount * DraftMerge.changeByteCount) {
+                $0 + $1.memoryByteCount
+            }
+        var plan = batch.plan()
+        plan.reservesOnOpening = true
+        let layer = LayerBuilder(plan, peer: peer, reader: reader.blocks)
+        try await layer.open()
+        builder = layer
+        return layer
+    }
+
     private func propose(_ command: Command) async throws -> DraftWriteMachine.Event {
-        guard let builder else { preconditionFailure("a proposal follows a write") }
+        guard let layer = given ?? builder else {
+            preconditionFailure("a proposal follows a write")
+        }
         do {
-            try await builder.finish(with: command)
-            self.builder = nil
+            try await layer.finish(with: command)
+            builder = nil
             return .done
         } catch let error as CommandRefused {
             if error.refusal == .catalog(.draftChanged) {

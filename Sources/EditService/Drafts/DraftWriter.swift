@@ -48,6 +48,20 @@ package final class DraftWriter: BackgroundWorker {
         }
     }
 
+    /// Like `write`, but outside any batch: the run goes into the open upload that has the files,
+    /// which saves a second upload. After an error the caller aborts it.
+    ///
+    /// - Parameter changes: Must be the same in every view that accepts them.
+    package func write(
+        _ changes: DraftRequest.Changes, completing layer: LayerBuilder,
+        to destination: EditDestination
+    ) async throws {
+        let entry = DraftQueue.Entry(request: DraftRequest(changes), destination: destination)
+        let batch = DraftBatch([entry.request], to: destination, reader: reader, into: layer)
+        await respond(to: [entry], with: try await batch.run())
+        _ = try await entry.result.value()
+    }
+
     /// Reports what `write` would do now, and changes nothing.
     package func check(_ request: DraftRequest, in destination: EditDestination) async throws
         -> DraftWriteResult

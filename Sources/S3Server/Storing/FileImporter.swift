@@ -73,7 +73,13 @@ struct FileImporter: Sendable {
             // Space and quota are checked before the client sends the body.
             if byteCount != nil { _ = try await writer.layer() }
             let (file, summary) = try await runPipeline(into: writer, startingWith: [], content)
-            try await write(changes(file, summary), of: file, from: writer)
+            // An object's conditions can depend on the view, so only a part skips the batch.
+            if byteCount != nil, destination.draft != AttributeTable.objectDraft {
+                try await store.drafts.writer.write(
+                    changes(file, summary), completing: writer.layer(), to: destination)
+            } else {
+                try await write(changes(file, summary), of: file, from: writer)
+            }
             return (file, summary)
         }
     }
