@@ -30,6 +30,8 @@ package struct EtcdStatus: Equatable, Sendable {
     package var fileByteCount: Int
     package var usedByteCount: Int
     package var isLearner: Bool
+    /// The member has no leader, or an alarm is active on any member.
+    package var hasErrors: Bool
 }
 
 /// Who votes, and how full the members are.
@@ -181,12 +183,14 @@ private struct StatusAnswer: Decodable {
     var leader: String?
     var dbSize: String?
     var dbSizeInUse: String?
+    var errors: [String]?
     var isLearner: Bool?
 
     func status() throws -> EtcdStatus {
         EtcdStatus(
             memberID: try number(header.memberId), leader: try number(leader),
             revision: try number(header.revision), fileByteCount: Int(try number(dbSize)),
-            usedByteCount: Int(try number(dbSizeInUse)), isLearner: isLearner ?? false)
+            usedByteCount: Int(try number(dbSizeInUse)), isLearner: isLearner ?? false,
+            hasErrors: errors?.isEmpty == false)
     }
 }

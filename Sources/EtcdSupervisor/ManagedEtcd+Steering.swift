@@ -90,10 +90,17 @@ extension ManagedEtcd {
 
     /// Keeps room in etcd while this peer's member leads, until the task is cancelled. Without room no
     /// peer can start, so this waits for none to be ready.
+    ///
+    /// Listing alarms is a Raft proposal that every member fsyncs, so the other members are checked
+    /// only rarely unless the leader's own status gives a reason.
     func keepRoom() async throws {
-        while true {
+        for round in 0... {
             do {
-                if try await leadingMember() != nil { try await careForSpace() }
+                if let own = try await leadingMember(),
+                    own.hasErrors || Self.isLoose(own) || round.isMultiple(of: 30)
+                {
+                    try await careForSpace()
+                }
             } catch let error as EtcdError {
                 log.debug("cannot check etcd's disk usage", metadata: ["error": "\(error)"])
             }
@@ -213,6 +220,10 @@ extension ManagedEtcd {
         }
     }
 
+    private static func isLoose(_ status: EtcdStatus) -> Bool {
+        status.fileByteCount > looseByteCount && status.usedByteCount < status.fileByteCount / 2
+    }
+
     /// One member at a time: it answers nothing while its file is made anew.
     private func careForSpace() async throws {
         let members = try await client.listMembers(at: settings.clientURL)
@@ -229,10 +240,7 @@ extension ManagedEtcd {
         for url in members.compactMap(\.clientURLs.first) {
             do {
                 let status = try await client.status(of: url)
-                let isLoose =
-                    status.fileByteCount > Self.looseByteCount
-                    && status.usedByteCount < status.fileByteCount / 2
-                guard isLoose || !full.isEmpty else { continue }
+                guard Self.isLoose(status) || !full.isEmpty else { continue }
                 log.notice("defragmenting etcd", metadata: ["member": "\(url)"])
                 try await client.defragment(url)
             } catch let error as EtcdError {
