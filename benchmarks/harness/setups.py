@@ -1,13 +1,14 @@
 """The deployments in which benchmarks transfer one large file, and that file."""
 
 import argparse
+import json
 import os
 import re
 from pathlib import Path
 from typing import NamedTuple
 
 from harness import subjects
-from harness.rig import MIB, Rig, http, wait_for
+from harness.rig import MIB, Rig, Server, http, wait_for
 
 MODES = ("single", "cluster", "erasure")
 # Smaller than a chunk or an erasure cell of any compared system.
@@ -25,6 +26,10 @@ class Setup(NamedTuple):
         servers = rig.cluster(self.node_count) if self.node_count > 1 else [rig.solo()]
         wait_for(lambda: re.search(rb'"cluster_version": ?[2-9]', http(servers[0].url + "/health/report")[1]),
                  "cluster version 2")
+        if self.node_count > 1:
+            # Voters join one at a time, and each starts an etcd process.
+            voter_count = min(5, (self.node_count - 1) | 1)
+            wait_for(lambda: _working_voter_count(servers[0]) >= voter_count, f"{voter_count} voters")
         return subjects.ingestd(servers, self.query)
 
 
@@ -58,6 +63,10 @@ class InputFile:
             for offset in range(0, self.byte_count, STAMP_INTERVAL):
                 os.pwrite(file.fileno(), os.urandom(16), offset)
         os.sync()
+
+
+def _working_voter_count(server: Server) -> int:
+    return sum((json.loads(http(server.url + "/health/report")[1]).get("voters") or {}).values())
 
 
 def _erasure_scheme(text: str) -> tuple[int, int]:
