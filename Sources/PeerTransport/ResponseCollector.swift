@@ -23,7 +23,8 @@ final class ResponseCollector: ChannelInboundHandler {
                 .recvAllocator,
                 value: AdaptiveRecvByteBufferAllocator(
                     minimum: 2048, initial: 16 << 10, maximum: 256 << 10))
-            try channel.syncOptions?.setOption(.maxMessagesPerRead, value: 3)
+            // A connection keeps a buffer for each of these reads, and one for all their plaintext.
+            try channel.syncOptions?.setOption(.maxMessagesPerRead, value: 1)
             let pipeline = channel.pipeline.syncOperations
             let decoder = try pipeline.handler(type: ByteToMessageHandler<HTTPResponseDecoder>.self)
             try pipeline.addHandler(ResponseCollector(), position: .after(decoder))

@@ -30,10 +30,10 @@ struct RangeReadingTests {
         #expect(coalesced.runNumbers.map { coalesced.runs[$0].range } == expected)
     }
 
-    @Test func aFullBatchWithItsSectionHeadsIsOneRun() {
+    @Test func sectionHeadsDoNotSplitARunOfTwoMebibytes() {
         let starts = (0..<4).map { $0 * ((1 << 20) + 39) }
         let ranges = starts.map { FileRange(file: files[0], range: $0..<$0 + (1 << 20)) }
-        #expect(CoalescedRanges(ranges).runs.count == 1)
+        #expect(CoalescedRanges(ranges).runNumbers == [0, 0, 1, 1])
     }
 
     @Test func aDegradedReadFetchesOnlyTheBytesItDecodes() throws {

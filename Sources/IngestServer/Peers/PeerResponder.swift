@@ -20,7 +20,8 @@ package struct PeerResponder: HTTPResponder {
     package typealias Reads = @Sendable (ByteBuffer) async throws -> [ByteBuffer]
     package typealias Forwarded = @Sendable (Request, RequestTarget, APIContext) async -> Response
 
-    private static let pieceByteCount = [ByteBuffer].encryptedWriteByteCount
+    /// A connection keeps its largest ciphertext buffer, and each batch in progress has a connection.
+    private static let pieceByteCount = 480 << 10
     private static let readRequestByteCountLimit = 1 << 20
     /// Enough for half a million shards.
     private static let receiptByteCountLimit = 64 << 20
@@ -104,7 +105,9 @@ package struct PeerResponder: HTTPResponder {
         let message = try await request.body.collect(upTo: Self.readRequestByteCountLimit)
         let buffers = try await reads(message)
         let body = ResponseBody(contentLength: buffers.byteCount) { writer in
-            for slices in buffers.writes() { try await writer.write(contentsOf: slices) }
+            for slices in buffers.writes(ofAtMost: Self.pieceByteCount) {
+                try await writer.write(contentsOf: slices)
+            }
             try await writer.finish(nil)
         }
         return Response(status: .ok, body: body)

@@ -41,8 +41,10 @@ package final class BlockStream {
             seed: UInt64.random(in: 0...UInt64.max))
         self.dataset = dataset
         planner = ReadPlanner(walk, known: (root, rootBlock), in: dataset)
-        readAhead = ReadAhead(budget: dataset.reader.budget)
-        window = ReadWindow(limit: dataset.reader.budget.windowLimit)
+        let budget = dataset.reader.budget
+        let isStandalone = dataset.reader.environment.network == nil
+        readAhead = ReadAhead(budget: budget)
+        window = ReadWindow(limit: isStandalone ? budget.standaloneWindowLimit : budget.windowLimit)
     }
 
     /// Identifies the batch of the last block, if slices of it may wait for a client. They count

@@ -1,4 +1,5 @@
 import AsyncSupport
+import Multiformats
 import PosixIO
 import Synchronization
 
@@ -66,6 +67,11 @@ final class ReadBudget: Sendable {
 
     /// The most that one download reads ahead. It leaves memory for the next one to start with.
     var windowLimit: Int { min(readAheadLimit / 3 * 2, Self.largestWindowByteCount) }
+    /// A local disk responds sooner than a peer, and each further buffer costs page faults and cache
+    /// misses. Two groups of 1 MiB blocks must still fit, to fill the SHA-256 lanes.
+    var standaloneWindowLimit: Int {
+        min(windowLimit, max(windowLimit / 3, 2 * BatchSHA256.laneCount << 20))
+    }
     var downloadCount: Int { state.withLock { $0.downloadCount } }
     /// The read-ahead that each download is entitled to.
     var shareByteCount: Int { readAheadLimit / max(1, downloadCount) }

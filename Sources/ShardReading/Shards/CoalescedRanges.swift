@@ -2,8 +2,8 @@
 struct CoalescedRanges {
     /// Covers section heads, and the small nodes between the leaves of neighbouring files.
     static let maximumGap = 2 << 10
-    /// A batch of 4 MiB with its section heads. It still fits into a pooled buffer of that class.
-    static let maximumRunByteCount = (4 << 20) + (8 << 10)
+    /// 2 MiB of blocks with their section heads. Reads and uploads then reuse each other's buffers.
+    static let maximumRunByteCount = (2 << 20) + (8 << 10)
 
     private(set) var runs: [FileRange] = []
     /// For each original range, the run that contains it.

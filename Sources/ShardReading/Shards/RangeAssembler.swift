@@ -1,5 +1,6 @@
 import ErasureCoding
 import NIOCore
+import PosixIO
 import ShardPlanner
 import ShardStorage
 
@@ -23,23 +24,42 @@ struct RangeAssembler: Sendable {
 
     private let matrices = DecodingMatrices()
 
-    /// Returns the bytes of each range. Those that need joining share one pooled buffer.
+    /// Returns the bytes of each range.
     func assemble(_ inputs: [Input]) throws -> [ByteBuffer] {
-        let split = inputs.filter(\.needsJoining)
-        let byteCount = split.reduce(0) { $0 + $1.byteCount }
-        var joined = ByteBuffer()
-        if byteCount > 0 {
-            joined = try ByteBuffer(pooledByteCount: byteCount) { space in
-                var rest = space[...]
-                for input in split {
-                    try join(input, into: .init(rebasing: rest.prefix(input.byteCount)))
-                    rest = rest.dropFirst(input.byteCount)
-                }
+        var rest = inputs.filter(\.needsJoining)[...]
+        let limit = Self.bufferByteCount(for: rest)
+        var joined: [ByteBuffer] = []
+        while !rest.isEmpty {
+            var total = 0
+            let fitting = rest.prefix {
+                total += $0.byteCount
+                return total <= limit
+            }
+            let count = max(1, fitting.count)
+            joined += try joinInOneBuffer(rest.prefix(count))
+            rest.removeFirst(count)
+        }
+        var remaining = joined[...]
+        return inputs.map { $0.needsJoining ? remaining.removeFirst() : $0.parts[0] }
+    }
+
+    /// The size class of one peer's response, so that responses and results reuse the same memory.
+    private static func bufferByteCount(for inputs: ArraySlice<Input>) -> Int {
+        guard case .fragments(let layout, _)? = inputs.first?.route else { return 0 }
+        return MappingPool.capacity(for: inputs.reduce(0) { $0 + $1.byteCount } / layout.dataCount)
+    }
+
+    private func joinInOneBuffer(_ inputs: ArraySlice<Input>) throws -> [ByteBuffer] {
+        let byteCount = inputs.reduce(0) { $0 + $1.byteCount }
+        guard byteCount > 0 else { return inputs.map { _ in ByteBuffer() } }
+        var joined = try ByteBuffer(pooledByteCount: byteCount) { space in
+            var rest = space[...]
+            for input in inputs {
+                try join(input, into: .init(rebasing: rest.prefix(input.byteCount)))
+                rest = rest.dropFirst(input.byteCount)
             }
         }
-        return inputs.map {
-            $0.needsJoining ? joined.readSlice(length: $0.byteCount)! : $0.parts[0]
-        }
+        return inputs.map { joined.readSlice(length: $0.byteCount)! }
     }
 
     private func join(_ input: Input, into space: UnsafeMutableRawBufferPointer) throws {
