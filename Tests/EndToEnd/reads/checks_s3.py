@@ -13,16 +13,15 @@ from s3_clients import AWS, DATA_TOOLS, SecureService, listening, rclone
 
 PAGE = 'docs/guides/s3.md'
 
-# botocore sends `Expect: 100-continue`, and reuses the connection after an empty or a refused body.
+# botocore sends `Expect: 100-continue`, and reuses the connection after a refusal unless it is closed.
 REUSED_CONNECTION = '''
 import boto3, botocore.config
 s3 = boto3.client('s3', config=botocore.config.Config(retries={'total_max_attempts': 1}, read_timeout=20))
-s3.put_object(Bucket='notes', Key='empty', Body=b'')
 try:
-    s3.put_object(Bucket='notes', Key='empty', Body=b'other', IfNoneMatch='*')
-except s3.exceptions.ClientError as error:
-    assert error.response['Error']['Code'] == 'PreconditionFailed', error
-assert s3.get_object(Bucket='notes', Key='empty')['Body'].read() == b''
+    s3.put_object(Bucket='absent', Key='a', Body=b'refused')
+    raise SystemExit('a bucket that does not exist accepts a put')
+except s3.exceptions.NoSuchBucket:
+    assert s3.get_object(Bucket='notes', Key='2025/a.txt')['Body'].read() == b'first'
 '''
 
 
