@@ -76,7 +76,7 @@ extension AddParameters {
         let merged = try AddParameters(
             parsing: own + inherited.filter { item in !own.contains { $0.name == item.name } },
             now: .zero)
-        if let recorded,
+        if let recorded, !own.isEmpty,
             try merged.importOptions() != AddParameters(cidOptions: recorded).importOptions()
         {
             throw CIDOptionsDiffer(requested: merged.cidOptions, recorded: recorded)
