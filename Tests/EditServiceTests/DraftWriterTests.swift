@@ -53,11 +53,12 @@ import Testing
                     return layer.id
                 }
             }
+            try await peer.write("0", at: "first")
             let id = try await write("1", at: "a")
             await #expect(throws: EditError.self) { try await write("2", at: "a/b") }
             let state = try await peer.state()
-            #expect(try await peer.writes().map(\.layers) == [[id]])
-            #expect(state.shardCount == 1 && state.allOpenUploads.isEmpty)
+            #expect(try await peer.writes().dropFirst().map(\.layers) == [[id]])
+            #expect(state.shardCount == 2 && state.allOpenUploads.isEmpty)
             #expect(peer.peer.storage.roots.contains(id))
             #expect(try await peer.text(at: "a") == "1")
         }
@@ -164,6 +165,25 @@ import Testing
             #expect(
                 try events.map { try machine.step($0, in: state) }
                     == [.check, .write, .check, .propose(proposal)])
+        }
+    }
+
+    @Test func anExtendingWriteIsProposedDespiteAConcurrentOne() async throws {
+        try await StandalonePeer.run { peer in
+            try await peer.write("1", at: "a")
+            let state = try await peer.state()
+            let outdated = DraftPosition(version: 0, sequence: 1)
+            var commit = DraftCommit(
+                upload: .random(), run: .emptyInline, shardCount: 1, changeCount: 1, byteCount: 0)
+            commit.extendsDraft = true
+            var machine = DraftWriteMachine(options: try peer.destination().options)
+            let events: [DraftWriteMachine.Event] = [
+                .start, .checked(.init(position: outdated, accepted: [0], run: nil)),
+                .written(commit),
+            ]
+            #expect(
+                try events.map { try machine.step($0, in: state) }
+                    == [.check, .write, .propose(.catalog(.writeDraft(commit, after: nil)))])
         }
     }
 

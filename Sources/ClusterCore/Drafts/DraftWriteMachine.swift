@@ -106,6 +106,10 @@ package struct DraftWriteMachine: Sendable {
             self.written = nil
             return .abort
         }
+        if written.commit.extendsDraft {
+            phase = .proposing
+            return .propose(.catalog(.writeDraft(written.commit, after: nil)))
+        }
         // The log would refuse the write, and a check costs less than finding that out.
         if position(in: state) != check.position, attemptCount < Self.attemptLimit / 2 {
             attemptCount += 1

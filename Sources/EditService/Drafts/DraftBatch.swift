@@ -96,10 +96,12 @@ final class DraftBatch {
         let sealed = try await layer.seal(root: run.root)
         try await layer.writer.checkQuota()
         check.noteStored(sealed)
-        return DraftCommit(
+        var commit = DraftCommit(
             upload: sealed.upload, run: run.root, shardCount: sealed.shardCount,
             changeCount: run.changeCount, byteCount: run.fileByteCount,
             absorbed: absorbed, intent: destination.intent)
+        commit.extendsDraft = given != nil
+        return commit
     }
 
     private func openLayer(for payloads: [Payload]) async throws -> LayerBuilder {

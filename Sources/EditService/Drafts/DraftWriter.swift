@@ -51,7 +51,8 @@ package final class DraftWriter: BackgroundWorker {
     /// Like `write`, but outside any batch: the run goes into the open upload that has the files,
     /// which saves a second upload. After an error the caller aborts it.
     ///
-    /// - Parameter changes: Must be the same in every view that accepts them.
+    /// - Parameter changes: Must fail without the draft, and otherwise be the same and valid in every
+    ///   view. They are not checked against concurrent writes.
     package func write(
         _ changes: DraftRequest.Changes, completing layer: LayerBuilder,
         to destination: EditDestination

@@ -79,6 +79,8 @@ package struct DraftCommit: Equatable, Sendable {
     package var absorbed: [SealedUpload]
     /// Options that the request specified become the dataset's, as with an add.
     package var intent: AddIntent?
+    /// The write is refused if it would create the draft.
+    package var extendsDraft = false
 
     package init(
         upload: UploadID, run: CID, shardCount: Int, changeCount: Int, byteCount: Int,

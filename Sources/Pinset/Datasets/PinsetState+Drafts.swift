@@ -30,9 +30,8 @@ extension PinsetState {
         }
         try checkRequest(of: options)
         var write = try planWrite(commit, of: upload)
-        if let position,
-            position != draftPosition(of: name, dataset: options.name, owner: options.owner)
-        {
+        let current = draftPosition(of: name, dataset: options.name, owner: options.owner)
+        guard position ?? current == current, current.sequence > 0 || !commit.extendsDraft else {
             throw .catalog(.draftChanged)
         }
         var dataset = datasetToWrite(named: options.name, owner: options.owner)

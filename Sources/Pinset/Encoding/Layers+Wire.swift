@@ -151,6 +151,7 @@ extension DraftCommit: WireValue {
         fields.put("bytes", byteCount)
         fields.put("absorbed", nonEmpty: absorbed)
         fields.put("intent", optional: intent)
+        fields.put("extends", flag: extendsDraft)
         return fields.wire
     }
 
@@ -163,6 +164,7 @@ extension DraftCommit: WireValue {
         byteCount = try fields.takeCount("bytes")
         absorbed = try fields.takeOptional("absorbed") ?? []
         intent = try fields.takeOptional("intent")
+        extendsDraft = try fields.takeOptional("extends") ?? false
         try fields.finish()
     }
 }

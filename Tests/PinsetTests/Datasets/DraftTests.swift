@@ -29,6 +29,17 @@ struct DraftTests {
         #expect(cluster.writes.count == 2)
     }
 
+    @Test mutating func anExtendingWriteRequiresOnlyThatItsDraftExists() throws {
+        var commit = try cluster.prepareWrite("part")
+        commit.extendsDraft = true
+        let command = Command.catalog(.writeDraft(commit, after: nil))
+        #expect(try Command(decoding: command.encoded) == command)
+        #expect(throws: Refusal.catalog(.draftChanged)) { try cluster.run(command) }
+        try cluster.write("description")
+        try cluster.run(command)
+        #expect(cluster.writes.count == 2)
+    }
+
     @Test mutating func aWriteThatRacesWithACommitStaysInTheDraft() throws {
         try cluster.add("v1", ["s"])
         try cluster.write("committed")
