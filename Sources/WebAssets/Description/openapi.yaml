@@ -1004,8 +1004,8 @@ paths:
         - *owner
       responses:
         "200":
-          description: One draft per line.
-          content: {application/json: {schema: {$ref: '#/components/schemas/Draft'}}}
+          description: One Draft per line.
+          content: {application/json: {}}
         4XX: *failure
         5XX: *unable
     delete:
