@@ -114,8 +114,9 @@ def an_acknowledged_put_survives_a_kill_and_the_loss_of_a_peer(bench):
             peer.kill()
         for peer in cluster.peers[1:]:
             peer.spawn()
-        for peer, listener in zip(cluster.peers[1:], listeners[1:]):
+        for peer in cluster.peers[1:]:
             peer.wait_until_listening()
+        for listener in listeners[1:]:
             expect_objects(listener)
         call(listeners[1], 'POST', f'/parts?uploadId={upload}',
              f'<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>'.encode())
