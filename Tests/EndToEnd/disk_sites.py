@@ -13,7 +13,8 @@ SCOPE = re.compile(r'\b(?:func (\w+)|(init|deinit)[(<? ]|var (\w+)[^=]*\{$)')
 NOT_REACHED = {
     'a peer of a cluster alone does it': (
         'SnapshotFiles takeTransient: removeFile', 'PeerClient saveState: FileDescriptor', 'PeerClient saveState: writeAll',
-        'PeerClient saveState: synchronize', 'ClusterFile save: saveFile', 'InitCommand create: saveFile'),
+        'PeerClient saveState: synchronize', 'ClusterFile save: saveFile', 'InitCommand create: saveFile',
+        'RemovalMarker save: saveFile'),
     'an etcd that the daemon starts has files of its own around it': (
         'Ballast keep: removeFile', 'Ballast keep: FileDescriptor', 'Ballast keep: preallocate', 'EtcdProcess savePlace: saveFile',
         'EtcdProcess beginAnother: removeTree', 'EtcdProcess beginAnother: FileDescriptor', 'EtcdProcess beginAnother: rename',
@@ -152,6 +153,8 @@ def call_sites():
     for path in sorted(SOURCES.rglob('*.swift')):
         if {'ingest-cli', 'IngestClient', 'FileImport'} & set(path.parts) or path.name == 'DiskUndo.swift':
             continue        # another program, and the seam itself
+        if path.is_relative_to(SOURCES / 'Pinset'):
+            continue        # It does not depend on the seam, but has a method with one of its names.
         text = without_comments(path.read_text())
         for match in call.finditer(text):
             given, end = arguments(text, match.end())
