@@ -11,7 +11,7 @@ import re
 import shutil
 import signal
 
-from archives import FormatError, archive_of_file
+from archives import FormatError, archive_of_file, cid_from_text
 from catalog import mark
 from cluster import Cluster, copies
 from daemon import CheckFailed, CheckSkipped, Daemon, TookTooLong, eventually, expect
@@ -199,6 +199,14 @@ class Ingest:
 
     # ---- afterwards
 
+    def verify_records(self):
+        """Call it before a start, because the daemon rewrites missing and corrupt root records from its state."""
+        records = [path.read_bytes() for path in self.daemon.directory.glob('roots/*.car')]
+        expect(all(records), 'a root record is empty')
+        for name, root in self.roots.items():
+            if name != 'removed' or not self.removed:
+                expect(any(cid_from_text(root) in record for record in records), '%s has no root record', name)
+
     def verify(self, roots):
         """On a disk that works again. `roots`: what every content's root is."""
         settings = (self.daemon.directory / 'ingestd.yaml').read_text()
@@ -317,9 +325,7 @@ def run(program, directory, fault=None, roots=None, lie=None, then=None, is_long
         if roots:
             daemon.environment = {}
             try:
-                # Checked before the start, because the daemon rewrites corrupt root records.
-                for record in data.glob('roots/*.car'):
-                    expect(record.stat().st_size, '%s is empty', record.name)
+                ingest.verify_records()
                 daemon.start()
                 ingest.verify(roots)
             except TookTooLong:
@@ -454,9 +460,9 @@ def each_synchronisation_that_is_left_out_loses_something(bench):
     program = debug_daemon(bench)
     points, ingest = run(program, bench.directory / 'without')
     lies = sorted({point.rsplit(' ', 1)[0] for point in points if point.startswith('synchronize ')})
-    # The data of a shard, its name, and the offset of an upload: an early trial finds the loss of each.
-    lies = bench.scaled(
-        lies, reduced=['synchronize /staging/ID/0', 'synchronize /shards', 'synchronize /uploads/ID.journal'])
+    # An early trial finds the loss of a shard's data, its name, a record's name and the offset of an upload.
+    lies = bench.scaled(lies, reduced=[
+        'synchronize /staging/ID/0', 'synchronize /shards', 'synchronize /roots', 'synchronize /uploads/ID.journal'])
     # Power goes when much has been acknowledged, rather than early.
     likely = [point for point in points if point.startswith(('begin', 'commit', 'remove', 'create'))][::-1]
 
