@@ -244,6 +244,8 @@ package struct CompactionMachine: Sendable {
             count(round)
             return .endRound(isSwitched: false)
         }
+        // The versions were removed or replaced during the measurement.
+        guard !round.layouts.isEmpty else { return fail(round) }
         let largest = usages.map(\.largestBlockByteCount).max() ?? 0
         return .rewrite(round.cids, options(for: round, redundancy, largestBlockByteCount: largest))
     }

@@ -98,6 +98,25 @@ import Testing
         }
     }
 
+    @Test func aRoundEndsIfItsVersionsAreRemovedDuringTheMeasurement() async throws {
+        try await StandalonePeer.run { host in
+            let dataset = StackedDataset(host: host)
+            let first = try await dataset.add("abcd", storing: "abcd")
+            let second = try await dataset.add("dx", storing: "x")
+            try await dataset.delete(first)
+            var machine = CompactionMachine(coordinator: host.peer.commits.id)
+            let actions = machine.step(.start(.init(purgesAll: true)), in: try await host.state())
+            guard case .measure(let shards, _, _) = actions.first else {
+                Issue.record("the pass began with \(actions)")
+                return
+            }
+            try await dataset.delete(second)
+            let usages = shards.map { _ in CompactionMachine.Usage(liveByteCount: 1) }
+            let state = try await host.state()
+            #expect(machine.step(.measured(usages), in: state) == [.endRound(isSwitched: false)])
+        }
+    }
+
     @Test func shardsOfAnOpenUploadsBaseArePostponed() async throws {
         try await StandalonePeer.run { host in
             let dataset = StackedDataset(host: host)
