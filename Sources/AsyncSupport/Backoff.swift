@@ -44,4 +44,22 @@ package struct Backoff: Sendable {
             }
         }
     }
+
+    /// Runs `body` until it returns a value, waiting after each `nil`.
+    ///
+    /// - Throws: The first error of `body`, or `CancellationError` during a wait.
+    package func poll<Value>(
+        isolation: isolated (any Actor)? = #isolation, _ body: () async throws -> Value?
+    ) async throws -> Value {
+        var backoff = self
+        while true {
+            if let value = try await body() { return value }
+            try await Task.sleep(for: backoff.next())
+        }
+    }
+
+    /// Like `poll`, for a condition.
+    package func wait(until condition: () async throws -> Bool) async throws {
+        try await poll { try await condition() ? () : nil }
+    }
 }

@@ -70,7 +70,7 @@ package final class ManagedEtcd: Sendable {
             group.addTask { try await self.live() }
             group.addTask { try await self.followMembers(peers) }
             group.addTask { try await self.keepRoom() }
-            group.addTask { await self.waitForOwnVoter() }
+            group.addTask { try await self.waitForOwnVoter() }
             group.addTask {
                 try FileSystem.makeDirectory(self.settings.directory, permissions: 0o700)
                 let path = Ballast.path(in: self.settings.directory)
@@ -141,20 +141,16 @@ package final class ManagedEtcd: Sendable {
         client.use([settings.clientURL])
         let child = try await settings.start(beginning, by: process)
         defer { child.send(signal: SIGKILL) }
-        var backoff = Backoff()
-        while true {
+        try await Backoff().wait {
             guard !child.hasEnded else {
                 let startedEmpty = if case .new = beginning { true } else { false }
                 throw EtcdProcessError.didNotStart(settings.lastWords, startedEmpty: startedEmpty)
             }
             do {
-                let members = try await client.listMembers()
-                guard members.count == 1,
-                    try await client.status(of: settings.clientURL).leader != 0
-                else { throw EtcdError.unreachable(cause: "no leader has been elected yet") }
-                break
+                guard try await client.listMembers().count == 1 else { return false }
+                return try await client.status(of: settings.clientURL).leader != 0
             } catch is EtcdError {
-                guard await backoff.wait() else { throw CancellationError() }
+                return false
             }
         }
         let result = try await body()
@@ -381,10 +377,9 @@ package final class ManagedEtcd: Sendable {
         }
     }
 
-    private func waitForOwnVoter() async {
-        var backoff = Backoff(limit: .milliseconds(250))
-        while await Self.isVoterMissing(settings.name, through: client) {
-            guard await backoff.wait() else { return }
+    private func waitForOwnVoter() async throws {
+        try await Backoff(limit: .milliseconds(250)).wait {
+            await !Self.isVoterMissing(settings.name, through: client)
         }
         hasReturned.store(true, ordering: .relaxed)
     }

@@ -171,50 +171,50 @@ package final class EtcdLog: ClusterLog {
     }
 
     private func proposeRepeatedly(_ proposal: Proposal) async throws(LogError) -> LogIndex? {
-        let key = keys.command(proposal.requestID)
-        let operation = EtcdOperation.put(key, value: EtcdLogKeys.value(of: proposal))
         let deadline = ContinuousClock.now + limits.proposalTimeout
         var mayBeDone = false
-        var backoff = Backoff()
-        while true {
-            guard !isClosed.withLock({ $0 }) else {
-                throw ended(proposal.requestID, mayBeDone, cause: Self.closedCause)
-            }
-            let cause: String
-            // A member that was recovered alone has another log, and may still be asked.
-            let isOwn = self.known.withLock { $0?.generation }.map {
-                EtcdCondition.holds(keys.generation, value: $0)
-            }
-            do {
-                let result = try await client.transact(
-                    if: [.isAbsent(key)] + [isOwn].compactMap(\.self),
-                    then: [operation, .put(keys.head, value: [])],
-                    otherwise: [.range(EtcdRange(.one(key)))],
-                    timeout: limits.answerTimeout)
-                let known = result.ranges.first??.keyValues.first
-                guard result.isDone || known != nil else {
-                    throw EtcdError.unreachable(
-                        cause: "the etcd member holds a different log history")
+        do {
+            return try await Backoff().retry {
+                guard !isClosed.withLock({ $0 }) else {
+                    throw ended(proposal.requestID, mayBeDone, cause: Self.closedCause)
                 }
-                let index = LogIndex(rawValue: known?.createRevision ?? result.revision)
-                note(index)
-                // Not done means that an earlier attempt was, of this call or of another.
-                return result.isDone ? nil : index
-            } catch let error as EtcdError {
+                return try await proposeOnce(proposal)
+            } while: { error in
+                guard let error = error as? EtcdError else { return false }
                 mayBeDone = mayBeDone || error.mayBeDone
-                cause = error.cause
                 switch error {
-                case .unreachable, .noAnswer: break
-                case .refused, .malformed:
-                    throw refusal(proposal.requestID, mayBeDone, cause: cause)
+                case .unreachable, .noAnswer: return .now < deadline
+                case .refused, .malformed: return false
                 }
-            } catch {
-                throw refusal(proposal.requestID, true, cause: String(describing: error))
             }
-            guard ContinuousClock.now < deadline, await backoff.wait() else {
-                throw refusal(proposal.requestID, mayBeDone, cause: cause)
-            }
+        } catch let error as LogError {
+            throw error
+        } catch let error as EtcdError {
+            throw refusal(proposal.requestID, mayBeDone, cause: error.cause)
+        } catch {
+            throw refusal(proposal.requestID, true, cause: String(describing: error))
         }
+    }
+
+    private func proposeOnce(_ proposal: Proposal) async throws -> LogIndex? {
+        let key = keys.command(proposal.requestID)
+        // A member that was recovered alone has another log, and may still be asked.
+        let isOwn = self.known.withLock { $0?.generation }.map {
+            EtcdCondition.holds(keys.generation, value: $0)
+        }
+        let result = try await client.transact(
+            if: [.isAbsent(key)] + [isOwn].compactMap(\.self),
+            then: [.put(key, value: EtcdLogKeys.value(of: proposal)), .put(keys.head, value: [])],
+            otherwise: [.range(EtcdRange(.one(key)))],
+            timeout: limits.answerTimeout)
+        let known = result.ranges.first??.keyValues.first
+        guard result.isDone || known != nil else {
+            throw EtcdError.unreachable(cause: "the etcd member holds a different log history")
+        }
+        let index = LogIndex(rawValue: known?.createRevision ?? result.revision)
+        note(index)
+        // Not done means that an earlier attempt was, of this call or of another.
+        return result.isDone ? nil : index
     }
 
     package func nextEntries(after index: LogIndex) async throws(LogError) -> [LogEntry] {
@@ -330,17 +330,16 @@ package final class EtcdLog: ClusterLog {
     private func persistently<Result: Sendable>(
         _ body: @escaping @Sendable () async throws -> Result
     ) async throws(LogError) -> Result {
-        var backoff = Backoff()
-        while !isClosed.withLock({ $0 }) {
-            do {
+        do {
+            return try await Backoff().retry {
+                if isClosed.withLock({ $0 }) { throw CancellationError() }
                 return try await body()
-            } catch is EtcdError {
-                guard await backoff.wait() else { break }
-            } catch {
-                break
+            } while: {
+                $0 is EtcdError
             }
+        } catch {
+            throw .closed(cause: Self.closedCause)
         }
-        throw .closed(cause: Self.closedCause)
     }
 
     package static func cause(of error: any Error) -> String {

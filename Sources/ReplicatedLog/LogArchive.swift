@@ -46,8 +46,7 @@ package final class LogArchive: StateHistory {
 
     /// Brings a state from any peer that is there; waits for one.
     private func fetchSnapshot() async throws -> PinsetState {
-        var backoff = Backoff()
-        while true {
+        try await Backoff().poll {
             do {
                 for (peer, sign) in try await driver.livePeers() ?? [:] where peer != id {
                     do {
@@ -62,7 +61,7 @@ package final class LogArchive: StateHistory {
             } catch let error as LogError where error.isPassing {
                 log.warning("waiting for the cluster log", metadata: ["cause": "\(error)"])
             }
-            guard await backoff.wait() else { throw CancellationError() }
+            return nil
         }
     }
 

@@ -36,8 +36,7 @@ extension InitCommand {
         let client = PeerClient(
             credentials: try PeerCredentials(secret: secret, identity: PeerIdentity(), now: Date()),
             workers: workers)
-        var backoff = Backoff(first: .milliseconds(250), limit: .seconds(5))
-        while true {
+        return try await Backoff(first: .milliseconds(250), limit: .seconds(5)).poll {
             var isMember: [String: Bool] = [:]
             for address in peers where address != own {
                 do {
@@ -55,7 +54,7 @@ extension InitCommand {
                 log.notice(
                     "waiting for all initial peers before creating a cluster",
                     metadata: ["peers": "\(missing.joined(separator: ","))"])
-                try await Task.sleep(for: backoff.next())
+                return nil
             }
         }
     }

@@ -23,6 +23,29 @@ struct BackoffTests {
         }
     }
 
+    @Test func pollingReturnsTheFirstValue() async throws {
+        var results = [nil, nil, 3, 4]
+        #expect(try await Backoff(first: .zero).poll { results.removeFirst() } == 3)
+        #expect(results == [4])
+    }
+
+    @Test func pollingEndsWithTheFirstError() async {
+        var count = 0
+        await #expect(throws: Failure(attempt: 2)) {
+            try await Backoff(first: .zero).wait {
+                count += 1
+                if count > 1 { throw Failure(attempt: count) }
+                return false
+            }
+        }
+    }
+
+    @Test func pollingEndsWhenCancelled() async {
+        let task = Task { try await Backoff(first: .seconds(3600)).wait { false } }
+        task.cancel()
+        await #expect(throws: CancellationError.self) { try await task.value }
+    }
+
     @Test func cancellationThrowsTheLastError() async {
         let task = Task {
             try await Backoff(first: .seconds(3600)).retry {

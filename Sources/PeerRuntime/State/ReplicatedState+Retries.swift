@@ -42,11 +42,7 @@ extension ReplicatedState {
     package func catchUp(within limit: Duration) async -> Bool {
         // The log reports the causes of failures itself.
         let isCurrent = try? await withTimeout(limit) {
-            var backoff = Backoff()
-            repeat {
-                if (try? await self.read(.linearizable) { _ in true }) == true { return true }
-            } while await backoff.wait()
-            return false
+            try await Backoff().poll { try? await self.read(.linearizable) { _ in true } }
         }
         return isCurrent == true
     }

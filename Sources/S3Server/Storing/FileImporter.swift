@@ -170,13 +170,10 @@ struct FileImporter: Sendable {
     private func takeSlot() async throws -> UploadSlot {
         let owner = try await store.maker.owners.shareHolder(token?.owner, author: token?.id)
         let deadline = ContinuousClock.now + Self.slotTimeout
-        var backoff = Backoff(first: .milliseconds(5), limit: .milliseconds(100))
-        while true {
-            do {
-                return try store.services.slots.take(owner: owner)
-            } catch {
-                guard .now < deadline, await backoff.wait() else { throw error }
-            }
+        return try await Backoff(first: .milliseconds(5), limit: .milliseconds(100)).retry {
+            try store.services.slots.take(owner: owner)
+        } while: { _ in
+            .now < deadline
         }
     }
 

@@ -25,12 +25,12 @@ struct FetchRun: Sendable {
     /// - Returns: The failure, if any.
     /// - Throws: Only on cancellation, which leaves the upload resumable.
     func complete() async throws -> FetchError? {
-        var backoff = Backoff(first: .seconds(1), limit: .seconds(30))
         var (mostBlocks, deadline) = (-1, ContinuousClock.now)
-        while true {
+        var failure: FetchError?
+        try await Backoff(first: .seconds(1), limit: .seconds(30)).wait {
             do {
                 try await attempt()
-                return nil
+                return true
             } catch {
                 try Task.checkCancellation()
                 let message = "\(error)"
@@ -40,14 +40,14 @@ struct FetchRun: Sendable {
                 }
                 if blocks > mostBlocks { (mostBlocks, deadline) = (blocks, .now + timeout) }
                 // If the abort fails, the next attempt meets its cause and reports it.
-                if try await isFinal(error, isOverdue: ContinuousClock.now >= deadline),
+                guard try await isFinal(error, isOverdue: ContinuousClock.now >= deadline),
                     (try? await abort(reason: message)) == true
-                {
-                    return FetchError(Self.code(of: error), message)
-                }
+                else { return false }
+                failure = FetchError(Self.code(of: error), message)
+                return true
             }
-            try await Task.sleep(for: backoff.next())
         }
+        return failure
     }
 
     /// Releases everything that the job has stored.

@@ -37,8 +37,7 @@ final class FetchSources {
     /// - Throws: `FetchError` with the response of each source.
     func block(_ cid: CID) async throws -> [UInt8] {
         let deadline = ContinuousClock.now + timeout
-        var backoff = Backoff(first: .milliseconds(200), limit: .seconds(10))
-        while true {
+        return try await Backoff(first: .milliseconds(200), limit: .seconds(10)).poll {
             var failures = Failures()
             // A search of the cluster for each block would slow a stream down.
             let isStreaming = gateways.first?.isStreaming == true
@@ -53,7 +52,7 @@ final class FetchSources {
             guard failures.isTemporary else { throw FetchError(.blockNotFound, message) }
             guard ContinuousClock.now < deadline else { throw FetchError(.unavailable, message) }
             reportRetry(message)
-            try await Task.sleep(for: backoff.next())
+            return nil
         }
     }
 

@@ -171,13 +171,14 @@ package actor PinFetcher {
     ///
     /// - Throws: A `CodedError` if the job has failed or been cancelled.
     package func wait(for id: UploadID) async throws -> FetchJob {
-        var backoff = Backoff(limit: .milliseconds(250))
-        while let current = try await job(id), current.state != .cancelled {
+        try await Backoff(limit: .milliseconds(250)).poll {
+            guard let current = try await job(id), current.state != .cancelled else {
+                throw FetchError(.uploadGone, "fetch \(id) was cancelled")
+            }
             if current.state == .pinned { return current }
             if let code = current.errorCode { throw FetchError(code, current.error ?? code.title) }
-            try await Task.sleep(for: backoff.next())
+            return nil
         }
-        throw FetchError(.uploadGone, "fetch \(id) was cancelled")
     }
 
     /// Stops a job and releases what it has stored. It has no effect once the root is pinned.
