@@ -57,9 +57,9 @@ package struct ArchiveExport {
         let (source, verifier) = (
             try BlockSource(client, in: dataset, meter, notify: notify), BlockVerifier()
         )
-        let header = CARHeader(roots: [root]).encoded
-        try file.writeAll(header, at: 0)
-        var offset = header.count
+        let output: CARWriter.Output = { try file.writeAll($0, at: $1) }
+        var writer = CARWriter()
+        try writer.writeHeader(roots: [root], to: output)
         var walk = DAGWalk(
             terminal: root, scope: .all, listsDuplicates: false,
             scratch: ImportWorkshop.makeScratch(), seed: UInt64.random(in: 0...UInt64.max))
@@ -68,23 +68,22 @@ package struct ArchiveExport {
             switch try walk.next() {
             case .section(let cid, let mustSupply):
                 let block: [UInt8]
-                if let saved = try Self.savedBlock(cid, in: file, at: offset, verifier) {
+                if let saved = try Self.savedBlock(cid, in: file, at: writer.position, verifier) {
                     block = saved
+                    writer.skipSection(cid, blockByteCount: block.count)
                     source.noteLocal(cid, block)
                     meter.skip(block.count)
                 } else {
                     block = try await source.block(cid)
-                    let head = CARWriter.sectionHead(cid, blockByteCount: block.count)
-                    try file.writeAll(head + block, at: offset)
+                    try writer.writeSection(cid, block, to: output)
                 }
-                offset += CARWriter.sectionByteCount(cid, blockByteCount: block.count)
                 if mustSupply { try block.withUnsafeBytes { try walk.supply($0, for: cid) } }
             case .needBlock(let cid):
                 let block = try await source.probe(cid)
                 try block.withUnsafeBytes { try walk.supply($0, for: cid) }
             case .done:
-                try file.truncate(to: offset)
-                return offset
+                try file.truncate(to: writer.position)
+                return writer.position
             }
         }
     }
@@ -113,11 +112,11 @@ package struct ArchiveExport {
         var completeness = try CARImport(
             roots: [root], scratch: ImportWorkshop.makeScratch(),
             seed: UInt64.random(in: 0...UInt64.max))
-        try emit(CARHeader(roots: [root]).encoded)
+        var writer = CARWriter()
+        try writer.writeHeader(roots: [root]) { bytes, _ in try emit(bytes) }
         while let section = try await nextSection(of: &archive) {
             _ = try section.block.withUnsafeBytes { try completeness.add(section.cid, $0) }
-            try emit(CARWriter.sectionHead(section.cid, blockByteCount: section.block.count))
-            try emit(section.block)
+            try writer.writeSection(section.cid, section.block) { bytes, _ in try emit(bytes) }
         }
         do {
             _ = try completeness.finish()

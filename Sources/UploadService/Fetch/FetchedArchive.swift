@@ -33,16 +33,14 @@ final class FetchedArchive: @unchecked Sendable {
     private let progress: FetchProgress
     private let production = Mutex(Production())
     private var totals = FetchProgress.Value()
-    /// The length of the CAR so far.
-    private var position = 0
-    /// The number of bytes that the upload already has.
-    private let offset: Int
+    /// It omits the bytes that the upload already has. A checkpoint can fall inside a section.
+    private var writer: CARWriter
     /// Why the CAR ended early. The upload reports only that it did.
     private(set) var failure: (any Error)?
 
     init(root: CID, offset: Int, walk: FetchWalk, sources: FetchSources, progress: FetchProgress) {
         self.root = root
-        self.offset = offset
+        writer = CARWriter(from: offset)
         self.walk = walk
         self.sources = sources
         self.progress = progress
@@ -51,7 +49,7 @@ final class FetchedArchive: @unchecked Sendable {
     /// Advances past something that the upload's journal has recorded.
     func replay(_ record: ArchiveRecord) async throws {
         switch record {
-        case .header: position = CARHeader(roots: [root]).encoded.count
+        case .header: writer.writeHeader(roots: [root]) { _, _ in }
         case .block(let cid, let byteCount, let facts):
             try await skip(cid, byteCount: byteCount)
             try await walk.descend(to: facts.links)
@@ -86,22 +84,18 @@ final class FetchedArchive: @unchecked Sendable {
 
     private func produce() async throws -> ByteBuffer? {
         if production.withLock({ $0.isInterrupted }) { throw CancellationError() }
-        let start = position
         var piece = ByteBuffer()
-        if position == 0 {
-            position = piece.writeBytes(CARHeader(roots: [root]).encoded)
+        if writer.position == 0 {
+            writer.writeHeader(roots: [root]) { bytes, _ in piece.writeBytes(bytes) }
         } else {
             guard let cid = try await walk.next() else { return nil }
             progress.value.withLock { $0.waitingSince = $0.waitingSince ?? .now }
             let block = try await sources.block(cid)
             try sources.prefetch(along: walk)
             try await walk.descend(into: cid, block)
-            piece.writeBytes(CARWriter.sectionHead(cid, blockByteCount: block.count))
-            piece.writeBytes(block)
-            count(cid, byteCount: block.count)
+            writer.writeSection(cid, block) { bytes, _ in piece.writeBytes(bytes) }
+            count(byteCount: block.count)
         }
-        // A checkpoint can fall inside a section.
-        piece.moveReaderIndex(forwardBy: min(max(0, offset - start), piece.readableBytes))
         return piece
     }
 
@@ -110,11 +104,11 @@ final class FetchedArchive: @unchecked Sendable {
             throw FetchError(
                 .contentChanged, "the saved progress does not match the DAG; pin again")
         }
-        count(cid, byteCount: byteCount)
+        writer.skipSection(cid, blockByteCount: byteCount)
+        count(byteCount: byteCount)
     }
 
-    private func count(_ cid: CID, byteCount: Int) {
-        position += CARWriter.sectionByteCount(cid, blockByteCount: byteCount)
+    private func count(byteCount: Int) {
         totals.blockCount += 1
         totals.byteCount += byteCount
         progress.value.withLock { [totals] in $0 = totals }
