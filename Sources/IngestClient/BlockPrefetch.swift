@@ -12,6 +12,8 @@ package final class BlockPrefetch {
     private let requests: Lookahead<CID, [UInt8]>
     /// The pending requests, oldest first.
     private var order: [CID] = []
+    /// The block of the last call, if that call threw.
+    private var failed: CID?
 
     package init(_ client: ServiceClient, in dataset: CID?) {
         requests = Lookahead { try await client.loadVerifiedBlock($0, in: dataset) }
@@ -19,6 +21,11 @@ package final class BlockPrefetch {
 
     /// - Parameter soon: What will be wanted after it.
     package func block(_ cid: CID, soon: [CID]) async throws -> [UInt8] {
+        if failed.take() == cid {
+            // This is a retry. Requests from before it have probably failed for the same reason.
+            requests.keep([])
+            order = []
+        }
         let wanted = [cid] + soon.prefix(Self.windowCount - 1)
         for one in wanted where !requests.contains(one) {
             if order.count >= Self.heldLimit,
@@ -30,7 +37,12 @@ package final class BlockPrefetch {
             order.append(one)
         }
         order.removeAll { $0 == cid }
-        return try await requests.response(to: cid)
+        do {
+            return try await requests.response(to: cid)
+        } catch {
+            failed = cid
+            throw error
+        }
     }
 
     /// Visits the entries of a directory in stored order.
@@ -52,12 +64,6 @@ package final class BlockPrefetch {
             case .done: return
             }
         }
-    }
-
-    /// Abandons the pending requests, as releasing the prefetch does.
-    func cancel() {
-        requests.keep([])
-        order = []
     }
 }
 

@@ -67,13 +67,16 @@ package struct Retries: Sendable {
     }
 
     /// Does what does no harm when it is done twice, until it works.
-    mutating func run<Result>(_ attempt: () async throws -> Result) async throws -> Result {
+    mutating func run<Result>(
+        retrying accepts: (ClientError) -> Bool = { _ in true },
+        _ attempt: () async throws -> Result
+    ) async throws -> Result {
         while true {
             do {
                 let result = try await attempt()
                 noteProgress()
                 return result
-            } catch let error as ClientError {
+            } catch let error as ClientError where accepts(error) {
                 try await wait(after: error)
             }
         }

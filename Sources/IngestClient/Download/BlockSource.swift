@@ -2,29 +2,22 @@ import FileImport
 import Importer
 import IngestAPI
 import Multiformats
-import PosixIO
 
-/// Gives verified blocks to whoever walks a DAG depth first: from an archive that comes in the same
-/// order, and some at once where the archive has them elsewhere or has ended early.
+/// Supplies blocks to a restore. It follows the links of each block to know which ones to request
+/// ahead, and waits for a service that is unavailable.
 final class BlockSource: BlockSupply {
     /// Reading past a smaller entry of an archive costs less than giving up the archive.
     private static let discardedByteLimit: UInt64 = 8 << 20
 
-    /// Nil while blocks are requested individually.
-    private var archive: VerifiedArchive?
     private let client: ServiceClient
     private let dataset: CID
-    private let blocks: BlockPrefetch
+    private let downloader: DAGDownloader
     /// What the blocks so far link to and nobody has asked for, the next one last.
     private var upcoming: [CID] = []
     /// The block whose links are at the end of `upcoming`, and their number.
     private var lastExpanded: (cid: CID, linkCount: Int)?
     /// A service that is upgraded is away for a moment.
     private var retries: Retries
-
-    private let workers: WorkerPool
-    private let meter: ProgressMeter
-    private let keepsGoing: Bool
 
     /// - Parameter keepsGoing: A corrupt archive is abandoned, so that only its bad blocks fail.
     init(
@@ -36,20 +29,16 @@ final class BlockSource: BlockSupply {
         self.client = client
         retries = Retries(patience: .seconds(300), waitsForService: true, notify: notify)
         self.dataset = dataset
-        self.meter = meter
-        self.keepsGoing = keepsGoing
-        workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
-        blocks = BlockPrefetch(client, in: dataset)
+        downloader = try DAGDownloader(
+            client, in: dataset, meter: meter, abandonsCorruptArchive: keepsGoing)
     }
 
     func openArchive(_ root: CID, path: [[UInt8]]) async throws {
-        let stream = try await client.openArchive(
-            root, path: path, listsDuplicates: true, in: dataset)
-        archive = VerifiedArchive(stream, workers: workers, meter: meter)
+        try await downloader.openArchive(root, path: path, listsDuplicates: true)
     }
 
     func expectSubtree(_ cid: CID) async throws {
-        guard archive == nil else { return }
+        if downloader.hasArchive { return }
         do {
             try await openArchive(cid, path: [])
         } catch is ClientError {
@@ -63,7 +52,7 @@ final class BlockSource: BlockSupply {
     }
 
     func abandonSubtree(byteCount: UInt64) {
-        if byteCount > Self.discardedByteLimit { archive = nil }
+        if byteCount > Self.discardedByteLimit { downloader.closeArchive() }
     }
 
     func findFiles(among cids: [CID]) async -> Set<CID> {
@@ -122,33 +111,14 @@ final class BlockSource: BlockSupply {
 
     private func load(_ cid: CID, readAhead: Int) async throws -> [UInt8] {
         do {
-            // What is passed over is linked in a way that needs no bytes, such as a link to nothing.
-            while let section = try await archive?.next() {
-                if section.cid == cid { return section.block }
+            return try await retries.run(retrying: \.isOfService) {
+                try await downloader.block(cid) { upcoming.suffix(readAhead).reversed() }
             }
-        } catch ClientError.connectionLost {
-            // The service cuts an archive where a block is damaged; asked for that block, it says so.
-        } catch VerificationError.wrongBytes where keepsGoing {
-            // The corrupt block may belong to a later file.
-        }
-        archive = nil
-        while true {
-            do {
-                let soon = upcoming.suffix(readAhead).reversed()
-                let block = try await blocks.block(cid, soon: Array(soon))
-                retries.noteProgress()
-                meter.add(block.count)
-                return block
-            } catch let error as ClientError where error.isOfService {
-                // The others have failed as well, or will.
-                blocks.cancel()
-                try await retries.wait(after: error)
-            } catch ClientError.refused(let document)
-                where document.type == ErrorCode.internalError.type
-            {
-                // The service refuses to send what it finds damaged.
-                throw DownloadError.corrupt(document)
-            }
+        } catch ClientError.refused(let document)
+            where document.type == ErrorCode.internalError.type
+        {
+            // The service refuses to send what it finds damaged.
+            throw DownloadError.corrupt(document)
         }
     }
 }

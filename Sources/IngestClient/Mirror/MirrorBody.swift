@@ -15,7 +15,7 @@ package struct MirrorSourceError: Error {
 /// `@unchecked Sendable`: the `StreamBody` around it requests one piece at a time.
 final class MirrorBody: SourceBody, @unchecked Sendable {
     private let root: CID
-    private let source: ServiceClient
+    private let source: DAGDownloader
     private let base: BaseBlocks?
     /// Blocks that need no request.
     private let nodes: [CID: [UInt8]]
@@ -23,25 +23,20 @@ final class MirrorBody: SourceBody, @unchecked Sendable {
     private var walk: DAGWalk
     /// The step whose block has not been loaded yet.
     private var step: DAGWalk.Step?
-    private var archive: VerifiedArchive?
-    private let blocks: BlockPrefetch
     private var piece = TransferBuffer(capacity: 0)
     private var sectionCount = 0
-    /// The CAR offsets of the next section and of the first byte to send.
-    private var position: UInt64 = 0
-    private var start: UInt64 = 0
+    private var writer = CARWriter()
 
     init(
         _ root: CID, from source: ServiceClient, base: BaseBlocks?, nodes: [CID: [UInt8]] = [:],
         log: SectionLog,
         scratch: any ScratchSpace
-    ) {
+    ) throws {
         self.root = root
-        self.source = source
+        self.source = try DAGDownloader(source, in: root, meter: ProgressMeter())
         self.base = base
         self.nodes = nodes
         self.log = log
-        blocks = BlockPrefetch(source, in: root)
         walk = DAGWalk(
             terminal: root, scope: .all, listsDuplicates: false, scratch: scratch,
             seed: UInt64.random(in: 0...UInt64.max))
@@ -52,20 +47,16 @@ final class MirrorBody: SourceBody, @unchecked Sendable {
     var omissions: [WalkOmissions] { [] }
 
     func begin(at offset: UInt64) {
-        precondition(position == 0, "a mirror body is read once")
-        start = offset
+        precondition(writer.position == 0, "a mirror body is read once")
+        writer = CARWriter(from: Int(offset))
     }
 
     func next() async throws -> TransferBuffer? {
         do {
-            if position == 0 { try await open() }
+            if writer.position == 0 { try await open() }
             while piece.byteCount < FormReader.pieceByteCount / 2, try await advance() {}
-        } catch {
-            // The requests in flight have probably failed too.
-            blocks.cancel()
-            archive = nil
-            if let cause = error as? ClientError { throw MirrorSourceError(cause: cause) }
-            throw error
+        } catch let cause as ClientError {
+            throw MirrorSourceError(cause: cause)
         }
         defer { piece = TransferBuffer(capacity: 2 * FormReader.pieceByteCount) }
         return piece.byteCount > 0 ? piece : nil
@@ -79,10 +70,10 @@ final class MirrorBody: SourceBody, @unchecked Sendable {
 
     /// If every block is needed, one response provides them in the order of the walk.
     private func open() async throws {
-        if base == nil, start == 0 {
-            archive = try await VerifiedArchive(root, from: source, meter: ProgressMeter())
+        if base == nil, writer.pendingOmission == 0 {
+            try await source.openArchive(root, listsDuplicates: false)
         }
-        emit(CARHeader(roots: [root]).encoded)
+        writer.writeHeader(roots: [root]) { bytes, _ in piece.append(bytes) }
     }
 
     /// - Returns: `false` at the end of the DAG.
@@ -106,39 +97,32 @@ final class MirrorBody: SourceBody, @unchecked Sendable {
     }
 
     private func supply(_ cid: CID) async throws {
-        let block = try await blocks.block(cid, soon: [])
+        let block = try await source.request(cid)
         try block.withUnsafeBytes { try walk.supply($0, for: cid) }
     }
 
     private func addSection(_ cid: CID, mustSupply: Bool) async throws {
-        if position < start, let byteCount = try log.leafByteCount(cid, at: sectionCount) {
-            let end = position + UInt64(CARWriter.sectionByteCount(cid, blockByteCount: byteCount))
-            if end <= start {
-                if mustSupply { walk.skipLinks() }
-                position = end
-                return
-            }
+        if writer.pendingOmission > 0, let byteCount = try log.leafByteCount(cid, at: sectionCount),
+            CARWriter.sectionByteCount(cid, blockByteCount: byteCount) <= writer.pendingOmission
+        {
+            if mustSupply { walk.skipLinks() }
+            return writer.skipSection(cid, blockByteCount: byteCount)
         }
         let block = try await load(cid)
         if try block.withUnsafeBytes({ try DAGLinks.links(of: cid, $0).isEmpty }) {
             try log.recordLeaf(cid, byteCount: block.count, at: sectionCount)
         }
         if mustSupply { try block.withUnsafeBytes { try walk.supply($0, for: cid) } }
-        emit(CARWriter.sectionHead(cid, blockByteCount: block.count))
-        emit(block)
+        writer.writeSection(cid, block) { bytes, _ in piece.append(bytes) }
     }
 
     private func load(_ cid: CID) async throws -> [UInt8] {
-        if let section = try await archive?.next(), section.cid == cid { return section.block }
-        archive = nil
         if let block = nodes[cid] { return block }
-        let soon = position < start ? [] : walk.lookahead(4 * BlockPrefetch.windowCount)
-        let missing = try soon.filter { try nodes[$0] == nil && base?.contains($0) != true }
-        return try await blocks.block(cid, soon: missing)
-    }
-
-    private func emit(_ bytes: [UInt8]) {
-        piece.append(position < start ? Array(bytes.dropFirst(Int(start - position))) : bytes)
-        position += UInt64(bytes.count)
+        return try await source.block(cid) {
+            if writer.pendingOmission > 0 { return [] }
+            return try walk.lookahead(4 * BlockPrefetch.windowCount).filter {
+                try nodes[$0] == nil && base?.contains($0) != true
+            }
+        }
     }
 }

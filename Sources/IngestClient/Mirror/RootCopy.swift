@@ -137,9 +137,9 @@ struct RootCopy {
     private func transfer(_ upload: OpenUpload, _ state: SavedUploads, _ meter: ProgressMeter)
         async throws
     {
-        let body = MirrorBody(
+        let body = try MirrorBody(
             root, from: source, base: upload.base, nodes: upload.nodes,
-            log: try SectionLog(path: state.sectionsPath),
+            log: SectionLog(path: state.sectionsPath),
             scratch: context.workshop.scratch)
         var transfer = ResumingTransfer(
             client: context.client, upload: upload.id, body: StreamBody(body, from: upload.offset),
