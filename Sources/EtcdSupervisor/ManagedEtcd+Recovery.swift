@@ -1,0 +1,90 @@
+import AsyncSupport
+import EtcdClient
+import Glibc
+import PeerRuntime
+import Pinset
+import PosixIO
+import ReplicatedLog
+
+/// Restarts the cluster from this peer alone after a permanent loss of quorum.
+extension ManagedEtcd {
+    /// Makes this peer's member the only one, after the others are gone for good.
+    ///
+    /// - Parameters:
+    ///   - index: What this peer has applied.
+    ///   - startsEmpty: Begins an empty etcd rather than going on from what the member has, which is put
+    ///     aside. For a peer that had no vote, or only as a learner, as far as its own member knows: etcd
+    ///     3.4 then finds no voter left and ends.
+    /// - Throws: `EtcdProcessError` when there is nothing to go on from, or etcd does not start.
+    package func recoverAlone(
+        after index: LogIndex, startsEmpty: Bool, log: EtcdLog
+    ) async throws -> LogHistory {
+        try await checkOthersAreSilent()
+        // Either way it gets an ID of its own. The others may come back, and have a quorum without this one: they
+        // must neither follow it nor be told by it that they are none.
+        let history: LogHistory
+        if startsEmpty {
+            try settings.setDataAside()
+            var settings = settings
+            settings.token += "-\(UInt64.random(in: 0 ... .max))"
+            history = try await runAlone(settings, .new) { try await log.beginAnew(after: index) }
+        } else {
+            // Half of this would leave a member alone with the ID that the others know.
+            let restorer = try await EtcdProgram.restorer()
+            let former = try settings.movedForRecovery()
+            // What is committed and not applied yet comes into its file. Some of the others may run unseen: it still has
+            // the ID that they know.
+            try await runAlone(try former.hidden(), .alone) {}
+            try await settings.beginAnother(from: former, by: restorer)
+            history = try await runAlone(settings, .again) { try await log.beginAnew(after: index) }
+        }
+        remember { file in
+            file.endpoints = [settings.clientURL]
+            file.hasMember = true
+        }
+        return history
+    }
+
+    /// Between two leaders, members that agree look like those that cannot.
+    private static let electionPatience = Duration.seconds(5)
+
+    private func checkOthersAreSilent() async throws {
+        let others = client.endpoints.filter { $0 != settings.clientURL }
+        let start = ContinuousClock.now
+        while !others.isEmpty, .now - start < Self.electionPatience {
+            for other in others {
+                if let status = try? await client.status(of: other), status.leader != 0 {
+                    throw EtcdProcessError.othersAgree(other)
+                }
+            }
+            try await Task.sleep(for: Self.interval / 2)
+        }
+    }
+
+    /// Does something while the member runs that is the only one.
+    @discardableResult
+    private func runAlone<Result>(
+        _ settings: EtcdSettings, _ beginning: EtcdSettings.Beginning,
+        _ body: () async throws -> Result
+    ) async throws -> Result {
+        client.use([settings.clientURL])
+        let child = try await settings.start(beginning, by: process)
+        defer { child.send(signal: SIGKILL) }
+        try await Backoff().wait {
+            guard !child.hasEnded else {
+                let startedEmpty = if case .new = beginning { true } else { false }
+                throw EtcdProcessError.didNotStart(settings.lastWords, startedEmpty: startedEmpty)
+            }
+            do {
+                guard try await client.listMembers().count == 1 else { return false }
+                return try await client.status(of: settings.clientURL).leader != 0
+            } catch is EtcdError {
+                return false
+            }
+        }
+        let result = try await body()
+        child.send(signal: SIGTERM)
+        _ = try await child.end()
+        return result
+    }
+}
