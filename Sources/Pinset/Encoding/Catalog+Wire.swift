@@ -1,7 +1,7 @@
 import Multiformats
 import ShardPlanner
 
-// The rows of claims, datasets and owners, and their parts.
+// The rows of datasets and owners, and their parts.
 
 extension ClaimID: WireValue {
     var wire: CBOR { rawValue.wire }
@@ -33,70 +33,6 @@ extension FieldWriter {
     /// Writes the field only if it is not empty.
     mutating func put(_ key: String, nonEmpty value: some WireValue & Collection) {
         if !value.isEmpty { put(key, value) }
-    }
-}
-
-extension Claim: WireValue {
-    var wire: CBOR {
-        var fields = FieldWriter()
-        fields.put("id", id)
-        fields.put("root", root)
-        fields.put("options", options)
-        fields.put("createdAt", createdAt)
-        fields.put("author", optional: author)
-        fields.put("rank", rank)
-        fields.put("version", optional: version)
-        fields.put("removedUntil", optional: removal?.until)
-        fields.put("removalIndex", optional: removal?.index)
-        fields.put("shared", flag: wasShared)
-        fields.put("content", optional: content?.byteCount)
-        fields.put("files", optional: content?.fileCount)
-        return fields.wire
-    }
-
-    init(wire: CBOR) throws(WireError) {
-        var fields = try FieldReader(wire, "claim")
-        id = try fields.take("id")
-        root = try fields.take("root")
-        options = try fields.take("options")
-        createdAt = try fields.take("createdAt")
-        author = try fields.takeOptional("author")
-        rank = try fields.takeCount("rank")
-        version = try fields.takeOptional("version")
-        if let end: LogTime = try fields.takeOptional("removedUntil") {
-            removal = Removal(until: end, index: try fields.take("removalIndex"))
-        }
-        wasShared = try fields.takeOptional("shared") ?? false
-        if let byteCount: Int = try fields.takeOptional("content") {
-            content = Content(byteCount: byteCount, fileCount: try fields.takeOptional("files"))
-        }
-        try fields.finish()
-    }
-}
-
-extension Claim.Version: WireValue {
-    var wire: CBOR {
-        var fields = FieldWriter()
-        fields.put("dataset", dataset)
-        fields.put("number", number)
-        fields.put("message", nonEmpty: message)
-        fields.put("tags", nonEmpty: tags)
-        fields.put("batch", optional: batch)
-        fields.put("cidOptions", optional: cidOptions)
-        fields.put("backdatedAt", optional: backdatedAt)
-        return fields.wire
-    }
-
-    init(wire: CBOR) throws(WireError) {
-        var fields = try FieldReader(wire, "version")
-        dataset = try fields.take("dataset")
-        number = try fields.takeCount("number")
-        message = try fields.takeOptional("message") ?? ""
-        tags = try fields.takeOptional("tags") ?? []
-        batch = try fields.takeOptional("batch")
-        cidOptions = try fields.takeOptional("cidOptions")
-        backdatedAt = try fields.takeOptional("backdatedAt")
-        try fields.finish()
     }
 }
 
