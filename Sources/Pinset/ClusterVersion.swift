@@ -5,7 +5,7 @@ package enum ClusterVersion {
     /// The version of an empty state, and of peers that advertise none.
     package static let first = 1
     /// The highest version that this program supports.
-    package static let newest = 3
+    package static let newest = 4
 }
 
 extension Command {
@@ -13,8 +13,10 @@ extension Command {
     package var requiredVersion: Int {
         switch self {
         case .activateVersion(let version, _): max(2, version)
-        case .confirmLayout, .catalog: 3
-        case .openUpload(_, let options) where options.request != nil || !options.sources.isEmpty: 3
+        case .confirmLayout: 3
+        case .catalog(let command): command.requiredVersion
+        case .openUpload(_, let options) where options.request != nil || !options.sources.isEmpty:
+            options.request?.requiredVersion ?? 3
         case .commitUpload(_, let commit) where commit.composition != nil: 3
         case .commitUploads(let all) where all.contains(where: { $0.commit.composition != nil }): 3
         case .addToken(let token) where token.isRestricted || token.scopes.contains(.manage): 3

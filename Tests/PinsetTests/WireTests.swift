@@ -72,11 +72,11 @@ struct WireTests {
 
     @Test func newerFormatsAreRefusedByName() throws {
         var bytes = Command.unpin(Names.cid("r")).encoded
-        bytes[1] = 4
+        bytes[1] = 5
         let error = #expect(throws: WireError.self) { try Command(decoding: bytes) }
         #expect(
             error?.description
-                == "command has format version 4, this program reads up to 3; upgrade this peer")
+                == "command has format version 5, this program reads up to 4; upgrade this peer")
 
         let lines = snapshot(WireSamples.state)
         let head = Array(#"{"format":"ingestd-state","version":2}"#.utf8)
@@ -96,7 +96,7 @@ struct WireTests {
                 }
                 return StateRow(table: .header, key: row.key, value: CBOR.map(changed).encoded)
             }
-            let newest: UInt64 = field == "format" ? 3 : 2
+            let newest: UInt64 = field == "format" ? 4 : 2
             #expect(throws: WireError.newerVersion(what: what, found: 9, newest: newest)) {
                 try PinsetState(rows: newer)
             }

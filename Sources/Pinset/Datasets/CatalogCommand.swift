@@ -1,7 +1,7 @@
 import Multiformats
 import ShardPlanner
 
-/// The commands on claims, datasets, drafts, layers and owners. All need cluster version 3.
+/// The commands on claims, datasets, drafts, layers and owners. All need cluster version 3 or later.
 ///
 /// The proposer checks the caller's permissions; `TokenRecord` has the rules.
 package enum CatalogCommand: Equatable, Sendable {
@@ -40,6 +40,14 @@ package enum CatalogCommand: Equatable, Sendable {
     case openAndReserve(UploadID, UploadOptions, byteCount: Int)
     /// `confirmDropped` for several shards.
     case confirmDrops(PeerID, [DroppedShard])
+
+    var requiredVersion: Int {
+        switch self {
+        case .claimRoot(_, let options, _), .openAndReserve(_, let options, _):
+            options.request?.requiredVersion ?? 3
+        default: 3
+        }
+    }
 }
 
 extension PinsetState {

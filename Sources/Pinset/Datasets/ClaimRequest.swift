@@ -28,8 +28,15 @@ package struct ClaimRequest: Equatable, Sendable {
     package var commitsDraft = false
     /// The upload joins requests to a draft, and no client knows its ID.
     package var isBatch = false
+    /// The dataset that the name meant when the write began. The write follows it through renames,
+    /// and fails once it is removed. Needs cluster version 4.
+    package var dataset: DatasetID?
+    /// The upload only records removals, so it may use reserved space. Needs cluster version 4.
+    package var isRemoval = false
 
     package init() {}
+
+    var requiredVersion: Int { dataset != nil || isRemoval ? 4 : 3 }
 
     func validate() throws(Refusal) {
         for (field, text, limit) in [

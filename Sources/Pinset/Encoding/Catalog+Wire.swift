@@ -62,6 +62,8 @@ extension ClaimRequest: WireValue {
         fields.put("draft", optional: draft)
         fields.put("commitsDraft", flag: commitsDraft)
         fields.put("isBatch", flag: isBatch)
+        fields.put("dataset", optional: dataset)
+        fields.put("isRemoval", flag: isRemoval)
         return fields.wire
     }
 
@@ -79,6 +81,8 @@ extension ClaimRequest: WireValue {
         draft = try fields.takeOptional("draft")
         commitsDraft = try fields.takeOptional("commitsDraft") ?? false
         isBatch = try fields.takeOptional("isBatch") ?? false
+        dataset = try fields.takeOptional("dataset")
+        isRemoval = try fields.takeOptional("isRemoval") ?? false
         try fields.finish()
     }
 }
