@@ -40,6 +40,8 @@ package struct EditPath: Hashable, Comparable, Sendable, CustomStringConvertible
     package var joined: [UInt8] { key.dropFirst().map { $0 == 0 ? .slash : $0 } }
     package var description: String { String(decoding: joined, as: UTF8.self) }
 
+    /// The number of names.
+    var depth: Int { key.count { $0 == 0 } }
     /// The last name; empty for the root.
     package var name: [UInt8] { key.lastIndex(of: 0).map { Array(key[($0 + 1)...]) } ?? [] }
     package var parent: EditPath? { key.lastIndex(of: 0).map { EditPath(key: Array(key[..<$0])) } }

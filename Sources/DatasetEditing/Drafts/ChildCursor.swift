@@ -8,6 +8,8 @@ struct ChildCursor: Sendable {
     }
 
     private let parent: ViewNode
+    private let counter: PathCounter?
+    private var listing: PathCounter.Listing?
     /// The least name that has not been examined.
     private var bound: [UInt8]
     private var isStarted = false
@@ -19,8 +21,11 @@ struct ChildCursor: Sendable {
     /// One of the skipped names that cannot be part of a path. Only a CAR can contain them.
     private(set) var invalidName: [UInt8]?
 
-    /// - Parameter bound: Must not contain a NUL byte.
-    init(_ parent: ViewNode, from bound: [UInt8] = []) {
+    /// - Parameters:
+    ///   - bound: Must not contain a NUL byte.
+    ///   - counter: Of the walk that descends into the entries, if any.
+    init(_ parent: ViewNode, from bound: [UInt8] = [], counter: PathCounter?) {
+        self.counter = counter
         self.parent = parent
         self.bound = bound
     }
@@ -28,6 +33,7 @@ struct ChildCursor: Sendable {
     mutating func next() async throws -> Child? {
         if !isStarted { try await start() }
         while let node = try await nextNode() {
+            try listing?.count()
             if let entry = try await node.resolve() { return Child(node: node, entry: entry) }
         }
         return nil
@@ -39,6 +45,7 @@ struct ChildCursor: Sendable {
         let reader = parent.reader
         guard let cid = parent.stored?.cid, let node = try await reader.directory(of: parent.stored)
         else { return }
+        listing = try counter?.beginListing(cid)
         if node.shards.isEmpty {
             stored = node.entries.suffix(from: bound) { $0.name }
         } else {

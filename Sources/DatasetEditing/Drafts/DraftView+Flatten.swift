@@ -3,9 +3,9 @@ import Importer
 extension DraftView {
     /// The changes that create a copy of a subtree at another path, with the draft's attributes.
     ///
-    /// The source throws `missingPath` if `from` does not exist.
+    /// The source throws `missingPath` if `from` does not exist, and `TooManyPaths`.
     package func flatten(_ from: EditPath, to: EditPath, time: Int64) -> any ChangeSource {
-        Flattening(start: (self, from, to), time: time)
+        Flattening(start: (self, from, to), time: time, counter: PathCounter(reader))
     }
 }
 
@@ -23,6 +23,7 @@ extension TreeReader {
 private struct Flattening: ChangeSource {
     var start: (view: DraftView, from: EditPath, to: EditPath)?
     let time: Int64
+    let counter: PathCounter
     var open: [(children: ChildCursor, destination: EditPath)] = []
 
     mutating func next() async throws -> PathChange? {
@@ -51,7 +52,7 @@ private struct Flattening: ChangeSource {
         if let file = child.entry.entry, !file.isDirectory {
             return PathChange(path, .put(file), time: time, attributes: attributes)
         }
-        open.append((ChildCursor(child.node), path))
+        open.append((ChildCursor(child.node, counter: counter), path))
         var metadata = try await child.node.reader.directory(of: child.node.stored)?.metadata
         if case .directory(let given?) = child.entry.change?.action { metadata = given }
         return PathChange(

@@ -41,7 +41,12 @@ extension DraftView {
             return page
         }
         let base = entry.key
-        var cursor = try await KeyCursor(directory, from: Array(start.dropFirst(base.count)))
+        let counter = PathCounter(reader)
+        func makeCursor(from start: [UInt8]) async throws -> KeyCursor {
+            try await KeyCursor(
+                directory, from: Array(start.dropFirst(base.count)), counter: counter)
+        }
+        var cursor = try await makeCursor(from: start)
         var own =
             start == base && !base.isEmpty ? ChildCursor.Child(node: directory, entry: entry) : nil
         while !page.isTruncated {
@@ -59,7 +64,7 @@ extension DraftView {
             }
             if let common, delimiter != [.slash] {
                 guard let start = range.start(after: common) else { break }
-                cursor = try await KeyCursor(directory, from: Array(start.dropFirst(base.count)))
+                cursor = try await makeCursor(from: start)
             }
         }
         return page

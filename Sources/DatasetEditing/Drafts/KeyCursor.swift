@@ -12,10 +12,12 @@ struct KeyCursor {
         var waiting: [ChildCursor.Child] = []
     }
 
+    private let counter: PathCounter
     private var levels: [Level] = []
 
     /// Starts at the first key that is not below `start`, which is relative to `directory`.
-    init(_ directory: ViewNode, from start: [UInt8]) async throws {
+    init(_ directory: ViewNode, from start: [UInt8], counter: PathCounter) async throws {
+        self.counter = counter
         // No name contains a NUL byte, so this bound selects the same keys.
         var rest = (start.firstIndex(of: 0).map { start[..<$0] + [1] } ?? start)[...]
         var directory = directory
@@ -23,7 +25,7 @@ struct KeyCursor {
             let bound = Array(
                 rest[..<(rest.firstIndex(of: .slash).map { $0 + 1 } ?? rest.endIndex)])
             rest = rest.dropFirst(bound.count)
-            var level = Level(children: ChildCursor(directory, from: bound))
+            var level = Level(children: ChildCursor(directory, from: bound, counter: counter))
             for end in bound.indices where bound[end] <= .slash {
                 let name = Array(bound[..<end])
                 guard DirectoryEntry.isPathComponent(name) else { continue }
@@ -63,6 +65,6 @@ struct KeyCursor {
     }
 
     mutating func enter(_ directory: ViewNode) {
-        levels.append(Level(children: ChildCursor(directory)))
+        levels.append(Level(children: ChildCursor(directory, counter: counter)))
     }
 }

@@ -96,7 +96,7 @@ struct ViewNode: Sendable {
         }
         var changed = self
         changed.stored = nil
-        var children = ChildCursor(changed)
+        var children = ChildCursor(changed, counter: nil)
         return try await children.next() != nil
     }
 

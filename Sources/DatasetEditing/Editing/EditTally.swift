@@ -2,14 +2,14 @@ import Importer
 
 /// Counts what an edit adds, replaces and removes.
 struct EditTally {
-    let reader: TreeReader
+    private var walk: TotalsWalk
     /// What a move adds and removes cancels out, so only what it overwrites is measured.
     let isMove: Bool
     private var (addedCount, replacedCount, removedCount) = (0, 0, 0)
     private var (fileCountDelta, fileByteCountDelta) = (0, 0)
 
     init(reader: TreeReader, isMove: Bool) {
-        self.reader = reader
+        walk = TotalsWalk(reader)
         self.isMove = isMove
     }
 
@@ -39,7 +39,7 @@ struct EditTally {
 
     /// Adds an entry to the deltas, and returns its number of files and symlinks.
     private mutating func measure(_ entry: TreeEntry, sign: Int) async throws -> Int {
-        let totals = try await reader.totals(of: entry)
+        let totals = try await walk.totals(of: entry)
         fileCountDelta = fileCountDelta.saturating(sign * totals.fileCount)
         fileByteCountDelta = fileByteCountDelta.saturating(sign * totals.fileByteCount)
         return totals.entryCount

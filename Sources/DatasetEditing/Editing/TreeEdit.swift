@@ -13,6 +13,8 @@ final class TreeEdit {
     private var changes: any ChangeSource
     private var head: PathChange?
     private var tally: EditTally
+    /// Merging two directories visits each path at which they differ.
+    private let merged: PathCounter
 
     init(
         _ changes: any ChangeSource, reader: TreeReader, options: ImportOptions, isStrict: Bool,
@@ -23,6 +25,7 @@ final class TreeEdit {
         self.options = options
         self.isStrict = isStrict
         tally = EditTally(reader: reader, isMove: isMove)
+        merged = PathCounter(reader)
     }
 
     func run(on root: CID?, emit: BlockSink) async throws -> EditResult {
@@ -66,6 +69,7 @@ final class TreeEdit {
         var touchesDirectory = nextName(below: path) != nil
         switch change?.action {
         case .put(let directory) where directory.isDirectory:
+            if !tally.isMove { try await PathLimitCheck.run(directory, at: path, reader: reader) }
             current = try await edit(current, at: path, nil, merging: directory, emit)
             touchesDirectory = false
         case .directory, .removeIfEmpty, .prune: touchesDirectory = true
@@ -121,7 +125,9 @@ final class TreeEdit {
         let sourceNode = try await reader.directory(of: source)
         let pending = try await collectEdits(of: old, at: path, merging: source, emit)
         var links = EntryCursor(sourceNode, reader: reader)
+        let listing = try source.map { try merged.beginListing($0.cid) }
         while let link = try await links.next() {
+            try listing?.count()
             guard link.isPathComponent else { throw EditError.invalidName(link.name) }
             try pending.add(source: link)
         }

@@ -50,7 +50,7 @@ package struct TreeEditor: Sendable {
         return try await edit.run(on: root, emit: emit)
     }
 
-    /// Moves an entry without walking it, so a directory counts as one added and one removed entry.
+    /// Moves an entry without counting its files, so a directory counts as one added and one removed entry.
     /// It merges with a directory at the destination. Conflicts are always refused.
     package func move(
         _ from: EditPath, to: EditPath, in root: CID, emit: BlockSink
@@ -60,6 +60,9 @@ package struct TreeEditor: Sendable {
         }
         guard from == to || !from.contains(to) else {
             throw EditError.moveIntoItself(from: from, to: to)
+        }
+        if to.depth > from.depth || to.key.count > from.key.count {
+            try await PathLimitCheck.run(entry, at: to, reader: reader)
         }
         let changes = from == to ? [] : [PathChange(from, .remove), PathChange(to, .put(entry))]
         let edit = TreeEdit(

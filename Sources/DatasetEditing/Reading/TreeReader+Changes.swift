@@ -4,14 +4,18 @@ import Multiformats
 extension TreeReader {
     /// Visits the files and symlinks of `root` that `previous` lacks at the same path, in no
     /// particular order. Equal subtrees and equal parts of HAMTs are skipped.
+    ///
+    /// - Throws: `TooManyPaths`.
     package func forEachChangedFile(
         in root: CID, since previous: CID?, visit: (EditPath, TreeEntry) async throws -> Void
     ) async throws {
         var old: TreeEntry?
         if let previous { old = try await entry(previous) }
         var pending = [Comparison(path: .root, new: try await entry(root), old: old)]
+        let counter = PathCounter(self)
         while let next = pending.popLast() {
             guard let (node, oldNode) = try await nodes(of: next) else { continue }
+            try counter.beginListing(next.shards?.0.cid ?? next.new.cid).count(node.entries.count)
             for shard in node.shards {
                 let oldShard = oldNode?.shards.first { $0.position == shard.position }
                 guard oldShard?.cid != shard.cid else { continue }

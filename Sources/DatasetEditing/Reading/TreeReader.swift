@@ -1,11 +1,30 @@
+import AsyncSupport
 import Importer
 import Multiformats
 import Spill
+import Synchronization
 
 /// Reads directories and runs from a source of blocks.
+///
+/// Each read yields periodically and checks for cancellation, even if it is served from the cache,
+/// so every walk that uses the reader does too.
 package struct TreeReader: Sendable {
+    private final class Pace: Sendable {
+        /// A lock, because concurrent tasks may share a reader.
+        private let slice = Mutex(TimeSlice())
+
+        func step() async throws {
+            var current = slice.withLock { $0 }
+            try await current.yieldIfElapsed()
+            slice.withLock { [current] in $0 = current }
+        }
+    }
+
     private let source: any BlockSource
+    private let pace = Pace()
     let cache: TreeCache
+    /// Applies to each walk that visits paths instead of CIDs.
+    package var repeatLimit = RepeatLimit.standard
 
     package init(_ source: any BlockSource, cache: TreeCache) {
         self.source = source
@@ -26,6 +45,7 @@ package struct TreeReader: Sendable {
 
     /// What a link points to, with the cumulative size that the link declares.
     func entry(_ link: DirectoryEntry) async throws -> TreeEntry {
+        try await pace.step()
         var entry = TreeEntry(kind: .file, cid: link.cid, cumulativeByteCount: link.tsize)
         if let block = link.cid.identityData {
             entry = TreeEntry(cid: link.cid, block: block)
@@ -66,11 +86,13 @@ package struct TreeReader: Sendable {
     }
 
     func runNode(_ cid: CID) async throws -> RunNode {
+        try await pace.step()
         if let node = cache.runNodes.withLock({ $0.value(for: cid) }) { return node }
         return try cache.addRunNode(cid, block: await block(cid))
     }
 
     func outline(_ cid: CID) async throws -> RunOutline {
+        try await pace.step()
         if let outline = cache.outlines.withLock({ $0.value(for: cid) }) { return outline }
         let outline = RunOutline(cid, try await runNode(cid))
         cache.outlines.withLock { $0.insert(outline, for: cid, cost: outline.byteCount) }
@@ -92,6 +114,7 @@ package struct TreeReader: Sendable {
     private func directory(_ cid: CID, at position: HAMTNode.Position) async throws
         -> DirectoryNode
     {
+        try await pace.step()
         let key = TreeCache.DirectoryKey(cid: cid, position: position)
         if let node = cache.directories.withLock({ $0.value(for: key) }) { return node }
         let block = try await block(cid)

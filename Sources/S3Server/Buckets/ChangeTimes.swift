@@ -59,7 +59,10 @@ struct ChangeTimes: Sendable {
             }
             changed = step.version.createdAt.milliseconds
         }
-        if changed == nil { changed = try await table?.timeOfChange(at: path) }
+        if changed == nil {
+            // `since` advances past a version whose changes were too many to record.
+            changed = try await table?.timeOfChange(at: path).map { max($0, since) }
+        }
         return min([changed, written].compactMap(\.self).max() ?? since, limit)
     }
 }

@@ -8,6 +8,8 @@ import Pinset
 /// survive the pruning of earlier versions. The first peer that is up does so for the cluster.
 struct ChangeTimeRecorder: BackgroundWorker {
     private static let rowsPerWrite = 10_000
+    /// Low, because the rows are stored regardless of the owner's quota.
+    private static let repeatLimit = RepeatLimit(pathCount: 10_000, pathsPerEntry: 4)
 
     let monitor = WorkerMonitor(name: "s3-times")
     let store: BucketStore
@@ -54,8 +56,14 @@ struct ChangeTimeRecorder: BackgroundWorker {
             let isDescribed = try await table(of: dataset) {
                 try await $0.describes(step.version.root, after: step.previousNumber)
             }
-            if !isDescribed { try await recordChanges(of: step, in: dataset) }
             let before = progress
+            do {
+                if !isDescribed { try await recordChanges(of: step, in: dataset) }
+            } catch is TooManyPaths {
+                // All files count as changed, which costs a sync tool a transfer but hides nothing.
+                progress = .init(
+                    version: before.version, since: step.version.createdAt.milliseconds)
+            }
             progress.version = step.version.number
             if !isDescribed { progress.hasChanges = true }
             try await advance(dataset, from: before, to: progress)
@@ -69,9 +77,10 @@ struct ChangeTimeRecorder: BackgroundWorker {
             roots.compactMap(state.storedRoot).flatMap { state.indexedLayers(of: $0.upload) }
         }
         var rows: [PathChange] = []
-        try await store.drafts.reader.tree(content).forEachChangedFile(
-            in: step.version.root, since: step.previous
-        ) { path, file in
+        var tree = store.drafts.reader.tree(content)
+        tree.repeatLimit = Self.repeatLimit
+        try await tree.forEachChangedFile(in: step.version.root, since: step.previous) {
+            path, file in
             // Without a version to compare with, a recorded write is the better guess.
             if step.previous == nil,
                 try await table(of: dataset, { try await $0.write(of: file.cid, at: path) }) != nil

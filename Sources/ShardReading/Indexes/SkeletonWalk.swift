@@ -41,6 +41,9 @@ final class SkeletonWalk {
     /// The nodes of one file that are remembered for other files.
     private static let sharedNodeLimit = 4096
 
+    /// Otherwise a damaged directory is walked and reported only at its first path.
+    var reportsEveryPath = true
+
     private let cursor: IndexCursor
     private let scratch: any ScratchSpace
     private let visit: Visit
@@ -99,7 +102,7 @@ final class SkeletonWalk {
         _ cid: CID, _ top: ByteBuffer, at path: TreePath, _ inherited: Damage
     ) async throws -> Summary {
         let key = SpillKey(keys.key(of: cid))
-        if inherited.isEmpty, let count = try finished.lookup(key) {
+        if inherited.isEmpty || !reportsEveryPath, let count = try finished.lookup(key) {
             return Summary(kind: .directory, fileCount: Int(count))
         }
         var summary = Summary(kind: .directory)
@@ -127,7 +130,9 @@ final class SkeletonWalk {
                     summary.isDamaged = true
                     try await report(path, cid, .directory, damage)
                 }
-                if !summary.isDamaged { try finished.insert(key, UInt64(summary.fileCount)) }
+                if !summary.isDamaged || !reportsEveryPath {
+                    try finished.insert(key, UInt64(summary.fileCount))
+                }
                 return summary
             }
         }

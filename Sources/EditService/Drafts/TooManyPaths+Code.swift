@@ -1,0 +1,6 @@
+import DatasetEditing
+import IngestAPI
+
+extension TooManyPaths: CodedError {
+    package var errorCode: ErrorCode { .badRequest }
+}
