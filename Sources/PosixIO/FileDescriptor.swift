@@ -111,6 +111,16 @@ package final class FileDescriptor: Sendable {
         _ = fcntl(
             number, F_SETFL, isDirect ? flags | cshims_o_direct() : flags & ~cshims_o_direct())
     }
+
+    /// Repeats a read or write without direct I/O if the file system refuses it.
+    ///
+    /// It does not test `isDirect`, because a concurrent call may have switched that off already.
+    func fallingBackToPageCache(_ call: () -> Int) -> Int {
+        let count = repeatingInterrupted(call)
+        guard count < 0, errno == EINVAL else { return count }
+        setDirect(false)
+        return repeatingInterrupted(call)
+    }
 }
 
 extension FileDescriptor: PositionedReader {
@@ -164,14 +174,9 @@ extension FileDescriptor: PositionedReader {
     package func readSome(
         into bytes: UnsafeMutableRawBufferPointer, at offset: Int
     ) throws(IOError) -> Int {
-        while true {
-            let count = repeatingInterrupted {
-                pread(number, bytes.baseAddress, bytes.count, offset)
-            }
-            if count >= 0 { return count }
-            guard errno == EINVAL, isDirect else { throw IOError.current("read", path) }
-            setDirect(false)
-        }
+        let count = fallingBackToPageCache { pread(number, bytes.baseAddress, bytes.count, offset) }
+        guard count >= 0 else { throw IOError.current("read", path) }
+        return count
     }
 
     /// Reads on from where the last such read ended; 0 at the end of the file.
@@ -241,12 +246,10 @@ extension FileDescriptor {
             let count = try DiskSeam.perform(
                 .write, path, number: number, range: start..<start + granted, file: file, line: line
             ) { () throws(IOError) in
-                repeatingInterrupted { call(rest, done) }
+                fallingBackToPageCache { call(rest, done) }
             }
             if count > 0 {
                 done += count
-            } else if count < 0, errno == EINVAL, isDirect {
-                setDirect(false)
             } else {
                 // A count of 0 sets no errno; Linux returns it for no regular file.
                 throw IOError("write", path, .system(count < 0 ? errno : EIO))

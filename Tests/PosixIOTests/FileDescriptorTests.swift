@@ -18,6 +18,20 @@ import Testing
         #expect(try file.loadByteCount() == 5)
     }
 
+    @Test(arguments: [1, 2])
+    func aRefusedDirectCallIsRepeatedOnceEvenIfAnotherHasFallenBack(refusalCount: Int) throws {
+        let file = try FileDescriptor(directory.file("a"), for: .create, isDirect: true)
+        var callCount = 0
+        let result = file.fallingBackToPageCache {
+            callCount += 1
+            guard callCount <= refusalCount else { return 7 }
+            file.setDirect(false)
+            errno = EINVAL
+            return -1
+        }
+        #expect(callCount == 2 && result == (refusalCount == 1 ? 7 : -1))
+    }
+
     @Test func creatingWhatExistsIsRefused() throws {
         let path = directory.file("a")
         _ = try FileDescriptor(path, for: .create)
