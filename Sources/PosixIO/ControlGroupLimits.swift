@@ -52,8 +52,19 @@ package struct ControlGroupLimits: Equatable, Sendable {
                 .map { $0.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false) }
                 .filter { $0.count == 3 }
             mounts = lines(of: root + "/proc/self/mountinfo")
-                .map { $0.split(separator: " ") }
+                .map { $0.split(separator: " ").map(Self.unescaped) }
                 .filter { $0.count >= 10 }
+        }
+
+        /// The kernel writes a space, tab, newline or backslash as `\` and three octal digits.
+        private static func unescaped(_ field: Substring) -> Substring {
+            let parts = field.utf8.split(
+                separator: UInt8(ascii: "\\"), omittingEmptySubsequences: false)
+            let rest = parts.dropFirst().flatMap { part -> [UInt8] in
+                let code = UInt8(String(decoding: part.prefix(3), as: UTF8.self), radix: 8)
+                return code.map { [$0] + part.dropFirst(3) } ?? [UInt8(ascii: "\\")] + part
+            }
+            return Substring(decoding: Array(parts[0]) + rest, as: UTF8.self)
         }
 
         /// The directories of this process's group and of its visible ancestors.

@@ -43,6 +43,14 @@ struct ControlGroupLimitsTests {
         #expect(found.memoryByteCount == 4000 && found.processorCount == 1)
     }
 
+    @Test func escapesInMountPathsAreDecoded() throws {
+        let found = try limits(
+            groups: "0::/a b/job\n",
+            mounts: #"30 23 0:26 /a\040b /c\040g\134040 rw - cgroup2 cgroup2 rw"#,
+            [#"c g\040/job/memory.max"#: "4000\n"])
+        #expect(found.memoryByteCount == 4000)
+    }
+
     @Test func version1ControllersMayBeMountedAtTheGroupOfAContainer() throws {
         let found = try limits(
             groups: "5:cpuset:/x\n4:memory:/docker/1/job\n3:cpu,cpuacct:/docker/1\n0::/\n",
