@@ -71,11 +71,14 @@ final class ArchiveImport {
     }
 
     private func store(_ section: CARReader.Section) async throws {
-        // The sink suspends, so it cannot run inside `withUnsafeBytes`. The array's heap storage
-        // does not move while the array is alive and unmodified.
-        defer { withExtendedLifetime(section) {} }
-        let block = section.block.withUnsafeBytes { $0 }
-        guard case .new(let facts) = try completeness!.add(section.cid, block) else { return }
+        let added = try section.block.withUnsafeBytes { try completeness!.add(section.cid, $0) }
+        guard case .new(let facts) = added else { return }
+        // The sink suspends, and an array's address is valid only inside `withUnsafeBytes`.
+        let copy = UnsafeMutableRawBufferPointer.allocate(
+            byteCount: section.block.count, alignment: 16)
+        defer { copy.deallocate() }
+        section.block.withUnsafeBytes { copy.copyMemory(from: $0) }
+        let block = UnsafeRawBufferPointer(copy)
         try await sink.put(section.cid, BlockBytes(payload: block))
         if sink.isIndexed, Skeleton.includes(section.cid, head: block, byteCount: block.count) {
             record(.node(section.cid, section.block))
