@@ -1,3 +1,4 @@
+import AsyncSupport
 import IngestAPI
 import Pinset
 import ShardPlanner

@@ -29,6 +29,29 @@ struct AsyncSemaphoreTests {
         #expect(try await semaphore.withUnits(3) { true })
     }
 
+    @Test func anOwnerThatWaitsForItsShareDoesNotDelayOthers() async throws {
+        let semaphore = AsyncSemaphore(limit: 48)
+        let waiter = try await semaphore.withUnits(36, for: "slow") {
+            let waiter = Task { try await semaphore.withUnits(1, for: "slow") { true } }
+            while !semaphore.hasWaiters { await Task.yield() }
+            try await semaphore.withUnits(9, for: "other") {}
+            #expect(semaphore.hasWaiters)
+            return waiter
+        }
+        #expect(try await waiter.value)
+    }
+
+    @Test func aWaiterThatTimesOutKeepsNoUnits() async throws {
+        let semaphore = AsyncSemaphore(limit: 2)
+        try await semaphore.withUnits(2) {
+            await #expect(throws: AsyncSemaphore.TimedOut.self) {
+                try await semaphore.withUnits(1, timeout: .milliseconds(1)) {}
+            }
+            #expect(!semaphore.hasWaiters)
+        }
+        #expect(try await semaphore.withUnits(2) { true })
+    }
+
     private final class Usage: Sendable {
         let count = Atomic(0)
     }

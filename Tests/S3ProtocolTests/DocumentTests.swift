@@ -9,6 +9,17 @@ struct DocumentTests {
         #expect(keys == ["a b/ü+%&=?#~*.txt", " <\r\n> "])
     }
 
+    @Test func aDeletionRefusesAKeyThatIsLongerThanAnyPath() throws {
+        func delete(_ byteCount: Int) throws -> Deletion {
+            let key = String(repeating: "k", count: byteCount)
+            return try Deletion(
+                document: Array("<Delete><Object><Key>\(key)</Key></Object></Delete>".utf8))
+        }
+        #expect(try delete(32 << 10).objects.count == 1)
+        let error = #expect(throws: S3Error.self) { try delete((32 << 10) + 1) }
+        #expect(error?.code == .keyTooLong)
+    }
+
     @Test func writtenTextIsReadBackUnchanged() throws {
         let text = "</Key>&amp;]]>\r\t\"ü"
         let document = XMLWriter.document("Root") { $0.add("Key", text) }

@@ -4,7 +4,6 @@ import CoreMetrics
 import Logging
 import PeerRuntime
 import Pinset
-import PosixIO
 import Synchronization
 
 /// Joins the concurrent requests to each draft into batches (RFC 0025).
@@ -17,7 +16,6 @@ package final class DraftWriter: BackgroundWorker {
     /// Callers append while the serving tasks take. The lock is never held across a suspension.
     private let queue = Mutex(DraftQueue())
     private let activeDrafts = AsyncStream<DraftAddress>.makeStream()
-    private let payloadMemory = AsyncSemaphore(limit: MemoryBudget.current.scaled(48 << 20))
     /// Each batch has the buffers of a shard file.
     private let batchSlots = AsyncSemaphore(limit: 16)
 
@@ -72,13 +70,6 @@ package final class DraftWriter: BackgroundWorker {
         return try check.results[0].get()
     }
 
-    /// Waits until a payload of this size may be held in memory, for the duration of `body`.
-    package func withPayloadMemory<Value>(byteCount: Int, _ body: () async throws -> Value)
-        async throws -> Value
-    {
-        try await payloadMemory.withUnits(byteCount, body)
-    }
-
     package func discard(_ draft: DraftID) async throws {
         try await peer.driver.perform(.catalog(.discardDraft(draft)))
     }
@@ -124,7 +115,7 @@ package final class DraftWriter: BackgroundWorker {
     ) async {
         guard let destination = entries.first?.destination else { return }
         do {
-            let outcome = try await batchSlots.withUnits(1) {
+            let outcome = try await batchSlots.withUnits(1, for: destination.owner) {
                 try await DraftBatch(entries.map(\.request), to: destination, reader: reader).run()
             }
             responses.addTask { await self.respond(to: entries, with: outcome) }

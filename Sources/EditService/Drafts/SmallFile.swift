@@ -9,6 +9,12 @@ import Spill
 package struct SmallFile: Sendable {
     /// Below the largest allowed chunk, so no chunker can exceed that.
     package static let byteLimit = Payload.memoryByteLimit
+    /// With tiny chunks, the blocks take much more memory and time than the content.
+    private static let chunkLimit = 1024
+
+    package static func canHold(byteCount: Int, options: ImportOptions) -> Bool {
+        byteCount <= min(byteLimit, chunkLimit * options.chunker.minimumChunkByteCount)
+    }
 
     package let entry: ImportedEntry
     /// May contain duplicates.

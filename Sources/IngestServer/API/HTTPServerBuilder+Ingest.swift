@@ -19,6 +19,8 @@ extension HTTPServerBuilder {
             if isPeerPort {
                 handlers.append(SilenceHandler())
                 handlers.append(ReadGateHandler())
+            } else {
+                handlers.append(BodyGateHandler())
             }
             return handlers
         }

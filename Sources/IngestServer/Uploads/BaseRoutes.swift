@@ -37,7 +37,9 @@ struct BaseRoutes: Sendable {
                 .post, "/bases/{base}/lookup", scopes: [.read, .ingest], freshness: .current,
                 traits: .filtersByToken
             ) {
-                try await lookUp($0)
+                call in
+                let name = try Self.name(call)
+                return try await call.withBody { try await lookUp($0, in: name, for: call.token) }
             },
         ]
     }
@@ -60,8 +62,9 @@ struct BaseRoutes: Sendable {
             .paced(on: call.context.channel)
     }
 
-    private func lookUp(_ call: APICall) async throws -> Response {
-        let (name, body) = (try Self.name(call), try await call.body())
+    private func lookUp(_ body: [UInt8], in name: BaseName, for token: TokenRecord?) async throws
+        -> Response
+    {
         guard body.count % 32 == 0, body.count / 32 <= BaseDocument.lookupLimit else {
             throw Problem(
                 .badParameter,
@@ -76,7 +79,7 @@ struct BaseRoutes: Sendable {
                     digest: UnsafeRawBufferPointer(rebasing: bytes[start..<start + 32]))
             }
         }
-        let found = try await maker.bases.open(name, token: call.token).contains(cids)
+        let found = try await maker.bases.open(name, token: token).contains(cids)
         return Response(
             status: .ok,
             headers: [.contentType: "application/octet-stream", .cacheControl: "no-store"],

@@ -45,9 +45,10 @@ struct UploadRoutes: Sendable {
                 .post, "/plans", scopes: [.read, .ingest], freshness: .local,
                 traits: .filtersByToken
             ) { call in
-                let body = try await call.body()
-                try await maker.checkLog()
-                return try await plan(body, call.query(), for: call.token)
+                try await call.withBody { body in
+                    try await maker.checkLog()
+                    return try await plan(body, call.query(), for: call.token)
+                }
             },
         ]
     }

@@ -39,6 +39,7 @@ package struct S3Error: Error, Equatable, Sendable, CustomStringConvertible {
         case preconditionFailed = "PreconditionFailed"
         /// Not one of Amazon's codes. Ceph uses it.
         case quotaExceeded = "QuotaExceeded"
+        case requestTimeout = "RequestTimeout"
         case requestTimeTooSkewed = "RequestTimeTooSkewed"
         case serviceUnavailable = "ServiceUnavailable"
         case signatureDoesNotMatch = "SignatureDoesNotMatch"

@@ -1,5 +1,8 @@
 /// The document of a `DeleteObjects`.
 package struct Deletion: Sendable {
+    /// The limit of a path, because a listing can contain longer keys than a request line.
+    private static let keyByteLimit = 32 << 10
+
     package let objects: [(key: [UInt8], version: String?)]
     /// The response lists only failures.
     package let isQuiet: Bool
@@ -16,6 +19,10 @@ package struct Deletion: Sendable {
             }
             guard let key = element.children(named: "Key").first?.content, !key.isEmpty else {
                 throw S3Error(.malformedXML, "each Object needs a Key")
+            }
+            guard key.count <= Self.keyByteLimit else {
+                throw S3Error(
+                    .keyTooLong, "a key has \(key.count) bytes; the limit is \(Self.keyByteLimit)")
             }
             return (key, element["VersionId"])
         }

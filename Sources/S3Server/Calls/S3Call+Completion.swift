@@ -25,7 +25,15 @@ extension S3Call {
     func completeMultipartUpload() async throws -> Response {
         let dataset = try await writableDataset()
         let write = try ObjectWrite(request, in: dataset, store: store)
-        let completion = try MultipartCompletion(head, document: try await receiveDocument())
+        return try await withDocument {
+            try await complete(MultipartCompletion(head, document: $0), as: write)
+        }
+    }
+
+    private func complete(_ completion: MultipartCompletion, as write: ObjectWrite) async throws
+        -> Response
+    {
+        let dataset = write.dataset
         let current = try await store.read(.current(dataset)) {
             try await $0.objects.object(at: request.key)
         }

@@ -45,7 +45,10 @@ extension S3Call {
     /// All keys are deleted by one write, so a failure of that write fails the request.
     func deleteObjects() async throws -> Response {
         let dataset = try await writableDataset()
-        let deletion = try Deletion(document: try await receiveDocument())
+        return try await withDocument { try await perform(Deletion(document: $0), in: dataset) }
+    }
+
+    private func perform(_ deletion: Deletion, in dataset: Dataset) async throws -> Response {
         let failures = deletion.objects.map { object -> S3Error? in
             do throws(S3Error) {
                 try S3Request.checkVersion(object.version)

@@ -37,9 +37,7 @@ struct S3Call: Sendable {
         guard [.putObject, .uploadPart].contains(request.operation),
             request.key.last != ObjectKey.slash, expected.byteCount ?? .max > SmallFile.byteLimit
         else {
-            var decoder = BodyDecoder(expected)
-            try await receive(through: &decoder, into: take)
-            return try decoder.finish()
+            return try await receiveWithDeadline(expected, into: take)
         }
         let lanes = store.md5Lanes
         return try await lanes.withBody { body in
@@ -51,6 +49,20 @@ struct S3Call: Sendable {
             await lanes.finish(body)
             return try decoder.finish()
         }
+    }
+
+    private func receiveWithDeadline(_ expected: BodyDescription, into take: FileImporter.Sink)
+        async throws -> BodySummary
+    {
+        var decoder = BodyDecoder(expected)
+        do {
+            try await BodyBudget.shared.withDeadline(for: context) {
+                try await receive(through: &decoder, into: take)
+            }
+        } catch let overdue as BodyBudget.Overdue {
+            throw S3Error(.requestTimeout, overdue.description)
+        }
+        return try decoder.finish()
     }
 
     private func receive(through decoder: inout BodyDecoder, into take: FileImporter.Sink)
@@ -66,14 +78,22 @@ struct S3Call: Sendable {
         }
     }
 
-    func receiveDocument() async throws -> [UInt8] {
+    /// Receives an XML body, which counts against the `BodyBudget` until `use` returns.
+    func withDocument<Value>(_ use: ([UInt8]) async throws -> Value) async throws -> Value {
         let expected = try BodyDescription(
             head, chain: chain, byteLimit: S3Limits.documentByteCount,
             hasOwnChecksum: request.operation != .completeMultipartUpload)
-        var bytes: [UInt8] = []
-        _ = try await receive(expected) { bytes += $0.readableBytesView }
-        return bytes
+        let byteCount = expected.byteCount ?? S3Limits.documentByteCount
+        return try await BodyBudget.shared.withMemory(byteCount: byteCount, for: token?.owner) {
+            var bytes: [UInt8] = []
+            bytes.reserveCapacity(expected.byteCount ?? 0)
+            _ = try await receive(expected) { bytes += $0.readableBytesView }
+            return try await use(bytes)
+        }
     }
+
+    /// For a document that is parsed immediately.
+    func receiveDocument() async throws -> [UInt8] { try await withDocument { $0 } }
 
     /// Responds with the document that `work` returns.
     ///

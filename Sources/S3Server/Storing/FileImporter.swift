@@ -4,6 +4,7 @@ import DatasetEditing
 import EditService
 import ImportPipeline
 import Importer
+import IngestServer
 import Multiformats
 import NIOCore
 import PeerRuntime
@@ -51,13 +52,12 @@ struct FileImporter: Sendable {
         byteCount: Int?, content: (Sink) async throws -> Summary,
         changes: (TreeEntry, Summary) -> DraftRequest.Changes
     ) async throws -> (file: TreeEntry, summary: Summary) {
-        if let byteCount, byteCount <= SmallFile.byteLimit {
-            return try await store.drafts.writer.withPayloadMemory(byteCount: byteCount) {
+        let options = try destination.importOptions()
+        if let byteCount, SmallFile.canHold(byteCount: byteCount, options: options) {
+            return try await BodyBudget.shared.withMemory(byteCount: byteCount, for: token?.owner) {
                 var bytes = ByteBuffer()
                 let summary = try await content { bytes.setOrWriteImmutableBuffer($0) }
-                let (options, scratch) = (
-                    try destination.importOptions(), store.maker.peer.storage.scratch
-                )
+                let scratch = store.maker.peer.storage.scratch
                 let small = try bytes.withUnsafeReadableBytes {
                     try SmallFile($0, options: options, scratch: scratch)
                 }

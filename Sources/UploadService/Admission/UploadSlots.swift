@@ -1,3 +1,4 @@
+import AsyncSupport
 import ShardPlanner
 import Synchronization
 

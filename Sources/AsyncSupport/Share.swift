@@ -1,11 +1,12 @@
 /// Divides a limited resource among owners, so that none can take all of it.
-enum Share {
+package enum Share {
     /// An owner can take three quarters of what the others leave.
     ///
     /// - Parameters:
+    ///   - count: The size of the request.
     ///   - heldCount: What the owner has already.
     ///   - freeCount: What no owner has.
-    static func allowsAnother(heldCount: Int, freeCount: Int) -> Bool {
-        heldCount <= 3 * (freeCount - 1)
+    package static func allowsAnother(_ count: Int = 1, heldCount: Int, freeCount: Int) -> Bool {
+        heldCount <= 3 * (freeCount - count)
     }
 }
