@@ -53,7 +53,8 @@ struct ContentRoute: Sendable {
     private func respond(
         to request: Request, _ root: CID, _ below: [[UInt8]], _ query: ContentQuery
     ) async throws -> Response {
-        let dataset = try await reader.open(query.root ?? root, from: query.source)
+        let dataset = try await reader.open(
+            query.root ?? root, startingAt: root, from: query.source)
         let resolution = try await dataset.resolve(below, below: root)
         guard !resolution.endsInsideBlock || query.format == .archive else {
             throw Problem(

@@ -107,19 +107,38 @@ final class BlockLookup {
     private func read(reachableFrom pin: RootRecord, visibleTo token: TokenRecord) async throws
         -> ByteBuffer?
     {
-        let (layers, stored) = try await environment.driver.read(.committed) {
-            [reader] state -> ([UploadID], IndexHandle?) in
-            let layers = state.layers(of: pin.upload)
-            guard state.maySeeIndexedBlocks(of: pin.layout, with: token) else {
-                return (layers, nil)
-            }
-            return (
-                layers,
-                reader.indexes.stored(root: pin.root, layout: pin.upload, isExact: true, in: state)
+        let isLinkedStart =
+            cid == dataset.start && reader.linkedBlocks.contains(cid, below: pin.root)
+        let isLinked = isLinkedStart || dataset.hints.isStartLinked
+        guard let bytes = try await read(from: pin, visibleTo: token, isLinked: isLinked) else {
+            return nil
+        }
+        if isLinkedStart {
+            dataset.updateHints { $0.isStartLinked = true }
+            reader.linkedBlocks.addLinks(of: cid, bytes, below: pin.root)
+        }
+        return bytes
+    }
+
+    /// - Parameter isLinked: The block is known to be reachable. Otherwise an index that also lists
+    ///   deleted or foreign blocks can only rule it out.
+    private func read(from pin: RootRecord, visibleTo token: TokenRecord, isLinked: Bool)
+        async throws -> ByteBuffer?
+    {
+        let (layers, stored, isVisible) = try await environment.driver.read(.committed) {
+            [reader] state in
+            (
+                state.layers(of: pin.upload),
+                reader.indexes.stored(root: pin.root, layout: pin.upload, isExact: true, in: state),
+                state.maySeeIndexedBlocks(of: pin.layout, with: token)
             )
         }
         guard !consulted.contains(layers), !consulted.contains([pin.upload]) else { return nil }
-        if let stored, let bytes = try await read(using: stored) { return bytes }
+        if let stored, isLinked || isVisible {
+            if let bytes = try await read(using: stored) { return bytes }
+        } else if let stored, try await locate(using: stored, excluding: []) != nil {
+            consulted.remove(layers)
+        }
         guard !consulted.contains(layers) else { return nil }
         // Another stack may have the same layers, and reach other blocks.
         consulted.insert([pin.upload])

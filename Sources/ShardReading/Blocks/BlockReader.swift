@@ -23,6 +23,7 @@ package struct BlockReader: Sendable {
         capacity: MemoryBudget.current.scaled(4 << 20))
     let pieceDigests = SharedCache<CID, PieceDigests>(
         capacity: MemoryBudget.current.scaled(8 << 20))
+    let linkedBlocks = LinkedBlocks()
     /// See `confined(to:)`.
     private(set) var restrictedToken: TokenRecord?
 
@@ -66,9 +67,14 @@ package struct BlockReader: Sendable {
     ///
     /// - Parameters:
     ///   - root: Preferably a pinned root, which saves a search.
+    ///   - start: The block at which the read begins, if that is not `root`. A confined reader
+    ///     relies on the caller to request only this block and those that it links to.
     ///   - source: Restricts the read to the replicas of one peer. A confined reader ignores it.
-    package func open(_ root: CID, from source: PeerID? = nil) async throws -> DatasetReader {
-        try await DatasetReader(self, root: root, source: restrictedToken == nil ? source : nil)
+    package func open(_ root: CID, startingAt start: CID? = nil, from source: PeerID? = nil)
+        async throws -> DatasetReader
+    {
+        try await DatasetReader(
+            self, root: root, start: start ?? root, source: restrictedToken == nil ? source : nil)
     }
 
     /// Reads a single block from wherever it is.
@@ -78,13 +84,17 @@ package struct BlockReader: Sendable {
 
     /// Reads a block from this peer's replicas, or derives it from the state.
     package func localBlock(_ cid: CID) async throws -> ByteBuffer {
-        try await localBlock(cid, lease: nil).bytes
+        try await localBlock(cid, lease: nil, checksPresence: true).bytes
     }
 
-    func localBlock(_ cid: CID, lease: ReadLease?) async throws -> (bytes: ByteBuffer, shard: CID?)
-    {
+    /// - Parameter checksPresence: Fails instead of reading a deleted file that is still open.
+    func localBlock(_ cid: CID, lease: ReadLease?, checksPresence: Bool = false) async throws -> (
+        bytes: ByteBuffer, shard: CID?
+    ) {
         if let data = cid.identityData { return (ByteBuffer(bytes: data), nil) }
-        let stored = try await environment.storage.workers.run { try load(cid, lease: lease) }
+        let stored = try await environment.storage.workers.run {
+            try load(cid, lease: lease, checksPresence: checksPresence)
+        }
         if let stored { return (stored.bytes, stored.shard) }
         guard let node = try await listNodes.clusterNode(cid, in: environment.driver) else {
             throw BlockReadError.notFound(cid)
@@ -92,9 +102,14 @@ package struct BlockReader: Sendable {
         return (node, nil)
     }
 
-    private func load(_ cid: CID, lease: ReadLease?) throws -> (bytes: ByteBuffer, shard: CID)? {
+    private func load(_ cid: CID, lease: ReadLease?, checksPresence: Bool) throws -> (
+        bytes: ByteBuffer, shard: CID
+    )? {
         let store = environment.storage.store
         guard let location = try store.locate(cid, for: lease) else { return nil }
+        if checksPresence, try store.noteIfMissing(location) {
+            return try load(cid, lease: lease, checksPresence: true)
+        }
         guard location.byteCount <= ReadingLimits.maximumBlockByteCount else {
             throw BlockReadError.tooLarge(cid, byteCount: location.byteCount)
         }

@@ -20,10 +20,13 @@ package final class DatasetReader: Sendable {
         var stripeWidth = 1
         /// The layers that `refreshIndex` last saw. Empty if the read began without an index.
         var layers: [UploadID] = []
+        /// Links lead from a visible root to `start`, and therefore to every block of the read.
+        var isStartLinked = false
     }
 
     let reader: BlockReader
     let root: CID
+    let start: CID
     let lease: ReadLease
     /// Set if the read uses nothing but these layers.
     let explicitLayers: (@Sendable (PinsetState) -> [IndexedLayer])?
@@ -31,7 +34,7 @@ package final class DatasetReader: Sendable {
     /// Updated by concurrent read-ahead.
     private let state: Mutex<Hints>
 
-    init(_ reader: BlockReader, root: CID, source: PeerID?) async throws {
+    init(_ reader: BlockReader, root: CID, start: CID, source: PeerID?) async throws {
         let lease = reader.environment.storage.store.beginReading(of: root)
         let hints = try await reader.environment.driver.read(.committed) { state -> Hints in
             guard source == nil, reader.restrictedToken == nil, let pin = state.root(root) else {
@@ -50,6 +53,7 @@ package final class DatasetReader: Sendable {
         if hints.index != nil { reader.indexes.noteUse(of: root) }
         self.reader = reader
         self.root = root
+        self.start = start
         self.lease = lease
         self.source = source
         explicitLayers = nil
@@ -62,6 +66,7 @@ package final class DatasetReader: Sendable {
     ) async throws {
         self.reader = reader
         self.root = root
+        start = root
         lease = reader.environment.storage.store.beginReading(of: root)
         source = nil
         explicitLayers = layers
@@ -91,7 +96,7 @@ package final class DatasetReader: Sendable {
     private func load(_ cid: CID) async throws -> ByteBuffer {
         guard let source else { return try await BlockLookup(cid, in: self).run() }
         if source == reader.environment.peer {
-            return try await reader.localBlock(cid, lease: lease).bytes
+            return try await reader.localBlock(cid, lease: lease, checksPresence: true).bytes
         }
         return try await PeerSearch(cid, reader.environment).block(from: source)
     }

@@ -18,11 +18,13 @@ extension PinsetState {
     /// Whether a token that may see a layout's root may also see all that its indexes list.
     ///
     /// The unreachable blocks of a CAR may have come with another dataset, and the layers of a
-    /// stack hold earlier versions of the dataset that created it.
+    /// stack hold earlier versions of the dataset that created it, including deleted ones.
     package func maySeeIndexedBlocks(of layout: ShardLayout, with token: TokenRecord) -> Bool {
         guard layout.hasOnlyReachableBlocks else { return false }
         guard !layout.layers.isEmpty else { return true }
-        guard let lineage = layout.lineage.flatMap({ dataset($0) }) else { return false }
+        guard !token.isRestricted, let lineage = layout.lineage.flatMap({ dataset($0) }) else {
+            return false
+        }
         return token.maySee(name: lineage.name, owner: lineage.owner)
     }
 

@@ -11,16 +11,26 @@ extension ShardStore {
         for name in try FileSystem.loadNames(ifPresent: directory) {
             if let serial = ShardFileName.serial(in: name) { absent.remove(serial) }
         }
-        return try absent.count { serial in
-            // A listing can miss a file that is being renamed. Renames hold the lock.
-            try state.withLock { state in
-                guard let copy = state.copies[serial] else { return false }
-                let name = ShardFileName(copy: copy, serial: serial).text
-                guard try FileSystem.loadStatus(directory + "/" + name) == nil else { return false }
-                state.close(serial)
-                state.damaged.insert(serial)
-                return true
-            }
+        return try absent.count(where: noteIfMissing(serial:))
+    }
+
+    /// Like `noteMissingFiles`, for the open file of one block.
+    ///
+    /// - Returns: Whether the file is missing, so that `locate` will not return it again.
+    package func noteIfMissing(_ location: BlockLocation) throws -> Bool {
+        try FileSystem.loadStatus(location.file.path) == nil
+            && noteIfMissing(serial: location.file.serial)
+    }
+
+    /// A file can appear to be missing while it is being renamed. Renames hold the lock.
+    private func noteIfMissing(serial: UInt32) throws -> Bool {
+        try state.withLock { state in
+            guard let copy = state.copies[serial] else { return false }
+            let name = ShardFileName(copy: copy, serial: serial).text
+            guard try FileSystem.loadStatus(directory + "/" + name) == nil else { return false }
+            state.close(serial)
+            state.damaged.insert(serial)
+            return true
         }
     }
 }

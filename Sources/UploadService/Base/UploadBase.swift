@@ -41,17 +41,20 @@ package final class UploadBase {
 
     /// Switches to the layers that an upload holds, which a merge may have changed before it opened.
     func follow(_ upload: UploadID) async throws {
-        guard index != nil, selection.isReachableOnly != true else { return }
+        guard index != nil else { return }
         let changed = try await driver.read {
-            [layers, root, reader] state -> ([UploadID], IndexHandle)? in
+            [layers, root, reader] state -> ([IndexedLayer], IndexHandle)? in
             guard let held = state.upload(upload)?.baseLayers, !held.isEmpty, held != layers
             else { return nil }
-            return (
-                held,
-                reader.indexes.openForReuse(root, layers: state.indexedLayers(held), in: state)
-            )
+            let indexed = state.indexedLayers(held)
+            return (indexed, reader.indexes.openForReuse(root, layers: indexed, in: state))
         }
-        if let changed { (layers, index) = changed }
+        guard let (held, all) = changed else { return }
+        (layers, index) = (held.map(\.id), all)
+        guard selection.isReachableOnly == true else { return }
+        index = reader.indexes.open(
+            try await reader.indexes.load(reachableFrom: root, layers: held),
+            of: IndexedLayer(id: layout, root: root))
     }
 
     // MARK: Blocks
@@ -104,7 +107,7 @@ package final class UploadBase {
     ///
     /// An add stays flat where that heals the base or waits for its redundancy.
     func sharesLayers(with options: UploadOptions, keptByteCount: Int) async throws -> Bool {
-        guard selection.isComplete, selection.isReachableOnly != true else { return false }
+        guard selection.isComplete else { return false }
         return try await driver.read { [layout] state in
             state.sharesLayers(of: layout, with: options, keptByteCount: keptByteCount)
                 && state.layers(of: layout).count < PinsetState.stackLayerLimit
