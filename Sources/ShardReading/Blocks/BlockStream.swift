@@ -24,6 +24,8 @@ package final class BlockStream {
     private var arrival: (time: ContinuousClock.Instant, waiting: Duration, byteCount: Int)?
     private var batchNumber = 0
     private var current: HeldBatch?
+    /// The revocable memory of the previous batch, until the next one starts.
+    private var spareMemory: ReadBudget.Reservation?
     private var last: LastBlock?
     private var isAbandoned = false
 
@@ -135,6 +137,7 @@ package final class BlockStream {
         }
         planned.insert(contentsOf: readAhead.endSending(), at: 0)
         defer { readAhead.beginSending() }
+        if current?.isRevocable == true { spareMemory = current?.memory }
         releaseCurrent()
         try await startBatches()
         guard let batch = readAhead.popFirst() else {
@@ -168,6 +171,7 @@ package final class BlockStream {
     }
 
     private func startBatches() async throws {
+        defer { spareMemory = nil }
         try Task.checkCancellation()
         let budget = dataset.reader.budget
         while true {
@@ -204,7 +208,13 @@ package final class BlockStream {
         if limit > ReadWindow.smallestBatchByteCount {
             return try await startFirstBatch(reaching: limit / 2)
         }
-        start(batch.blockCount, memory: try await budget.reserve(batch.byteCount))
+        if spareMemory?.isReusable(for: batch.byteCount) != true {
+            // Waiting for memory while holding some could deadlock.
+            spareMemory = nil
+        }
+        let memory =
+            if let spareMemory { spareMemory } else { try await budget.reserve(batch.byteCount) }
+        start(batch.blockCount, memory: memory)
         return false
     }
 

@@ -68,6 +68,9 @@ final class HeldBatch {
 
     var isRevocable: Bool { eviction != nil }
 
+    /// `nil` after the eviction.
+    var memory: ReadBudget.Reservation? { shared.state.withLock { $0.memory } }
+
     /// The bytes of the block that is being sent; `nil` after the eviction.
     var current: ByteBuffer? {
         shared.state.withLock { state in

@@ -8,6 +8,9 @@ import Synchronization
 /// Downloads divide the memory up to `readAheadLimit` equally. Beyond it, a reader gets only the
 /// bytes that it needs now, and waits its turn. The last third of the memory is revocable, so
 /// stalled clients cannot hold all of it.
+///
+/// A client is known to be stalled only after it has had its turn. The oldest and the newest waiter
+/// are therefore served alternately, so that a reader need not wait for a whole crowd of them.
 final class ReadBudget: Sendable {
     /// Memory that returns to the budget with the last reference.
     final class Reservation: Sendable {
@@ -15,6 +18,7 @@ final class ReadBudget: Sendable {
         /// Whether the holder must release it if its client stalls while other readers wait.
         let isRevocable: Bool
         let budget: ReadBudget
+        private let grantedAt = ContinuousClock.now
 
         fileprivate init(_ byteCount: Int, isRevocable: Bool = false, of budget: ReadBudget) {
             self.byteCount = byteCount
@@ -23,6 +27,11 @@ final class ReadBudget: Sendable {
         }
 
         deinit { budget.release(byteCount) }
+
+        /// Whether its holder may use it for the next batch instead of waiting again.
+        func isReusable(for byteCount: Int, at now: ContinuousClock.Instant = .now) -> Bool {
+            isRevocable && byteCount <= self.byteCount && now < grantedAt + ReadBudget.turn
+        }
     }
 
     /// Counts one download until the last reference is gone.
@@ -41,10 +50,13 @@ final class ReadBudget: Sendable {
         var downloadCount = 0
         var refusalCount = 0
         var waiting: [(byteCount: Int, grant: Grant)] = []
+        var servesNewest = false
     }
 
     /// Smaller reads cost no more than their connection, and never wait behind stalled downloads.
     private static let exemptByteCount = 64 << 10
+    /// How long a reader that makes progress keeps revocable memory.
+    static let turn = Duration.seconds(2)
     /// 80 ms at 25 Gbit/s.
     private static let largestWindowByteCount = 256 << 20
 
@@ -80,6 +92,7 @@ final class ReadBudget: Sendable {
 
     var usedByteCount: Int { state.withLock { $0.usedByteCount } }
     var grantsRevocableMemory: Bool { usedByteCount > irrevocableLimit }
+    var waiterCount: Int { state.withLock { $0.waiting.count } }
     var hasWaiters: Bool { state.withLock { $0.waiting.contains { !$0.grant.isDone } } }
     var isUnderPressure: Bool { usedByteCount > readAheadLimit }
 
@@ -113,14 +126,17 @@ final class ReadBudget: Sendable {
         let granted = state.withLock { state in
             state.usedByteCount -= byteCount
             var granted: [(byteCount: Int, isRevocable: Bool, grant: Grant)] = []
-            while let next = state.waiting.first {
+            while !state.waiting.isEmpty {
+                let index = state.servesNewest ? state.waiting.count - 1 : 0
+                let next = state.waiting[index]
                 if !next.grant.isDone {
                     guard state.usedByteCount + next.byteCount <= limit else { break }
                     state.usedByteCount += next.byteCount
                     let isRevocable = state.usedByteCount > irrevocableLimit
                     granted.append((next.byteCount, isRevocable, next.grant))
+                    state.servesNewest.toggle()
                 }
-                state.waiting.removeFirst()
+                state.waiting.remove(at: index)
             }
             return granted
         }
