@@ -129,7 +129,7 @@ struct ObjectIndex: Sendable {
 struct BucketView: Sendable {
     let objects: ObjectIndex
     let content: DatasetReader
-    /// The layout and the draft writes that have the blocks.
+    /// The layout and then the draft writes, oldest first, that have the blocks.
     let holders: [UploadID]
     /// What the files were imported with; `nil` if that is not recorded.
     let cidOptions: String?
@@ -139,6 +139,17 @@ struct BucketView: Sendable {
             throw S3Error(.noSuchKey, "there is no object '\(key.prefix(200).lossyText)'")
         }
         return object
+    }
+
+    /// The draft write that has an object's content; `nil` if the object is committed.
+    func write(ofObjectAt key: [UInt8]) async throws -> UploadID? {
+        let (view, path) = (objects.view, try EditPath.of(key: key).path)
+        for (run, write) in zip(view.runs.reversed(), holders.reversed()) {
+            if case .put = try await view.reader.change(at: path, inRun: run)?.action {
+                return write
+            }
+        }
+        return nil
     }
 }
 

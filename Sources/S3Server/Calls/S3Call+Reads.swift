@@ -1,11 +1,16 @@
+import EditService
 import HTTPTypes
 import Hummingbird
 import IngestAPI
 import IngestServer
+import Multiformats
 import NIOCore
 import S3Protocol
 
 extension S3Call {
+    /// A download fetches this much when it begins, so it need not hold the rest.
+    private static let unheldByteCount = 8 << 20
+
     /// `GetObject` and `HeadObject`.
     func getObject() async throws -> Response {
         try await store.read(bucket()) { view in
@@ -30,8 +35,7 @@ extension S3Call {
                     try await $0.finish(nil)
                 }
             } else if let file = object.file, object.literal == nil {
-                response.body = try await store.services.body(
-                    ofFile: file.cid, in: view.content, range: range)
+                response.body = try await body(ofFile: file.cid, in: view, range: range)
             } else {
                 response.body = ResponseBody(
                     byteBuffer: ByteBuffer(bytes: (object.literal ?? [])[range]))
@@ -66,6 +70,23 @@ extension S3Call {
     func getObjectTagging() async throws -> Response {
         _ = try await store.read(bucket()) { try await $0.object(at: request.key) }
         return .xml("Tagging") { $0.group("TagSet") { _ in } }
+    }
+
+    /// A long download from the draft holds its file, which may be overwritten meanwhile.
+    private func body(ofFile cid: CID, in view: BucketView, range: Range<Int>) async throws
+        -> ResponseBody
+    {
+        let unheld = try await store.services.body(ofFile: cid, in: view.content, range: range)
+        guard range.count > Self.unheldByteCount,
+            let write = try await view.write(ofObjectAt: request.key)
+        else { return unheld }
+        return ResponseBody(contentLength: range.count) { [store] writer in
+            let output = writer
+            try await store.drafts.reader.holding(write) { held in
+                guard let held else { return try await unheld.write(output) }
+                try await store.services.body(ofFile: cid, in: held, range: range).write(output)
+            }
+        }
     }
 
     private func describe(_ object: StoredObject, in response: inout Response) {

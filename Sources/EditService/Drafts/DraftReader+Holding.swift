@@ -1,0 +1,42 @@
+import ClusterCore
+import Multiformats
+import PeerRuntime
+import Pinset
+import ShardPlanner
+import ShardReading
+
+extension DraftReader {
+    /// Keeps the blocks of a draft write on all peers while `body` runs, even if a merge, a commit
+    /// or a discard drops the write. That takes an open upload, and therefore two commands.
+    ///
+    /// - Parameter body: Receives a reader of the write, or `nil` if it cannot be held, as in a
+    ///   read-only cluster. The read then depends on the draft not changing.
+    package func holding<Value>(
+        _ write: UploadID, _ body: (DatasetReader?) async throws -> Value
+    ) async throws -> Value {
+        var options = UploadOptions(
+            name: "", policy: try AllocationPolicy(), shardLimitByteCount: nil, coordinator: peer.id
+        )
+        options.sources = [write]
+        // Like that of a batch, the upload is not listed and soon forgotten.
+        options.request = ClaimRequest()
+        options.request?.isBatch = true
+        let layer = LayerBuilder(
+            CommitMachine.Plan(upload: .random(), options: options), peer: peer, reader: blocks)
+        do {
+            try await layer.open()
+        } catch {
+            try Task.checkCancellation()
+            peer.log.info("cannot hold a draft write for a read", metadata: ["error": "\(error)"])
+            return try await body(nil)
+        }
+        do {
+            let value = try await body(layer.heldReader(root: .emptyInline))
+            await layer.abort(reason: "the read is complete")
+            return value
+        } catch {
+            await layer.abort(reason: "\(error)")
+            throw error
+        }
+    }
+}

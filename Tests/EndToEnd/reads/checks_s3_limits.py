@@ -1,0 +1,63 @@
+"""Slow S3 clients neither lose their own transfers nor block those of others."""
+import contextlib
+import select
+
+from catalog import mark
+from client import Client
+from daemon import eventually, expect
+from forms import random_bytes
+from s3_clients import listening
+from wire import Exchange
+
+MIB = 1 << 20
+
+
+@contextlib.contextmanager
+def bucket(bench, **variables):
+    environment, listener = listening()
+    with bench.daemon(environment=environment | variables) as daemon:
+        expect(listener.request('PUT', '/bucket').status == 200, 'cannot create the bucket')
+        yield daemon, listener
+
+
+def stored_bytes(daemon):
+    total = 0
+    for path in daemon.shard_paths:
+        with contextlib.suppress(FileNotFoundError):
+            total += path.stat().st_size
+    return total
+
+
+def a_download_survives_the_replacement_of_its_object(bench):
+    content = random_bytes('replaced', 96 * MIB)
+    with bucket(bench, INGESTD_DATA_MEMORY='128MiB') as (daemon, listener):
+        expect(listener.request('PUT', '/bucket/key', body=content).status == 200, 'cannot put the object')
+        with Exchange(listener, 'GET', '/bucket/key') as download:
+            pieces = download.answer_pieces(download.answer_head())
+            first = next(pieces)
+            expect(listener.request('PUT', '/bucket/key', body=b'new').status == 200, 'cannot replace the object')
+            Client(bench, daemon.api).run('commit', 'bucket')
+            expect(first + b''.join(pieces) == content, 'the download has other content')
+        eventually(lambda: stored_bytes(daemon) < MIB, 'the replaced object keeps its space')
+
+
+@mark('ci')
+def slow_bodies_yield_their_memory_to_waiting_requests(bench):
+    variables = {'INGESTD_DATA_MEMORY': '128MiB', 'INGESTD_LIMIT_BODY_SECONDS': '1'}
+    with bucket(bench, **variables) as (_, listener), contextlib.ExitStack() as stack:
+        def begin(method, path, size):
+            headers = [('Content-Length', size), ('Expect', '100-continue')]
+            exchange = stack.enter_context(Exchange(listener, method, path, headers))
+            expect(exchange.any_head()[0] == 100, 'the body is not requested')
+            return exchange
+
+        # Together they take the whole budget of 24 MiB.
+        slow = [begin('POST', '/bucket?delete', 4 * MIB) for _ in range(5)]
+        slow += [begin('PUT', '/bucket/slow', MIB) for _ in range(4)]
+        expect(listener.request('PUT', '/bucket/key', body=b'x').status == 200, 'a small write fails')
+        ready = select.select([exchange.socket for exchange in slow], [], [], 60)[0]
+        response = next(exchange for exchange in slow if exchange.socket in ready).answer()
+        expect(response.status == 400 and b'RequestTimeout' in response.body, 'a slow body gets %s', response)
+
+
+CHECKS = [a_download_survives_the_replacement_of_its_object, slow_bodies_yield_their_memory_to_waiting_requests]
