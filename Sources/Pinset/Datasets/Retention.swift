@@ -67,6 +67,8 @@ extension PinsetState {
                 for index in add { reasons[index].append(reason) }
             }
         }
+        // A failed producer leaves an empty file, and an unmounted source an empty directory.
+        let hasContent = versions.contains(where: hasBytes) ? hasBytes : hasFiles
         let isPermanent = { (claim: Claim) in claim.options.expireAt == nil }
         let lastExpiry =
             versions.contains(where: isPermanent)
@@ -74,8 +76,8 @@ extension PinsetState {
         let safeguards: [(RetentionReason, (Claim) -> Bool)] = [
             (.newestPermanent, isPermanent),
             (.lastToExpire, { lastExpiry != nil && $0.options.expireAt == lastExpiry }),
-            (.newestWithFiles, hasFiles),
-            (.newestPermanent, { isPermanent($0) && hasFiles($0) }),
+            (.newestWithFiles, hasContent),
+            (.newestPermanent, { isPermanent($0) && hasContent($0) }),
             (.newestAvailable, { health(ofRoot: $0.root, offline: offline) != .unavailable }),
         ]
         for (reason, applies) in safeguards {
@@ -92,6 +94,10 @@ extension PinsetState {
 
     private func hasFiles(_ claim: Claim) -> Bool {
         record(of: claim).map { ($0.fileCount ?? $0.contentByteCount) > 0 } ?? false
+    }
+
+    private func hasBytes(_ claim: Claim) -> Bool {
+        record(of: claim).map { $0.fileCount != 0 && $0.contentByteCount > 0 } ?? false
     }
 
     /// The positions of the versions that each add created.

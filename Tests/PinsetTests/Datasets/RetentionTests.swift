@@ -48,6 +48,14 @@ struct RetentionTests {
             ])
     }
 
+    @Test mutating func anEmptyFileDoesNotDisplaceTheLastDump() throws {
+        cluster.add("dump", as: "set")
+        var empty = cluster.prepare(TestAdd(root: "empty", name: "set"))
+        (empty.commit.fileCount, empty.commit.contentByteCount) = (1, 0)
+        cluster.run(.commitUpload(empty.id, empty.commit))
+        #expect(try reasons(Retention(last: 1)) == [[.newestWithFiles], [.last]])
+    }
+
     @Test mutating func backdatedVersionsDoNotDisplaceAHistory() throws {
         try add(on: ["2024-01-15T00", "2024-02-15T00", "2024-03-15T00"])
         let (id, rules) = (try cluster.dataset("set").id, Retention(monthly: 4))
