@@ -43,8 +43,7 @@ extension ManagedEtcd {
                     level: lookCount == 0 ? .notice : .warning,
                     """
                     this peer was removed from the cluster but remains a voter until the others \
-                    have quorum without it; start or remove the peers that are down. Restarting \
-                    this peer makes it rejoin
+                    have quorum without it; start or remove the peers that are down
                     """)
             }
             lookCount += 1

@@ -11,4 +11,9 @@ extension ServiceClient {
             return nil
         }
     }
+
+    package func finishRecovery(_ parameters: RecoveryParameters) async throws -> FinishedRecovery {
+        try decoded(
+            try await call(request(.POST, FinishedRecovery.path, parameters.queryItems)).bytes)
+    }
 }

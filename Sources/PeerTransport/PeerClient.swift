@@ -132,6 +132,10 @@ package final class PeerClient: PeerNetwork {
         return try JSONDecoder().decode(ClusterInfo.self, from: Data(bytes.readableBytesView))
     }
 
+    package func finishRecovery(on peer: PeerRecord) async throws {
+        _ = try await call(.finishRecovery, on: peer, timeout: Self.patience, limit: 64)
+    }
+
     /// A transfer of a whole state may take this long.
     private static let statePatience = Duration.seconds(3600)
 

@@ -105,6 +105,8 @@ package enum Command: Equatable, Sendable {
     case activateVersion(Int, members: [PeerID])
     /// Moves the cluster time back after a fast clock advanced it.
     case resetTime(to: LogTime)
+    /// Undoes the corrections of `resetTime` whose original date is later than this and has passed.
+    case restoreDates(after: LogTime)
 }
 
 /// What an operator turns on and off for all peers.

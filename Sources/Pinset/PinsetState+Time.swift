@@ -9,14 +9,15 @@ extension PinsetState {
             pin.pinnedAt = time
             setPin(pin)
         }
-        for var claim in catalog.claims.values.filter({ $0.createdAt > time }) {
-            claim.createdAt = time
-            catalog.save(claim)
-            if let root = storedRoot(claim.root) { effects.changes.add(root) }
-        }
-        for var draft in allDrafts where draft.updatedAt > time {
-            (draft.createdAt, draft.updatedAt) = (min(draft.createdAt, time), time)
-            save(draft)
+        if clusterVersion >= 4 {
+            correctDates(after: time)
+            // An internal draft keeps its date, from which a multipart upload expires.
+            for var draft in allDrafts where draft.updatedAt > time && !draft.isInternal {
+                draft.updatedAt = time
+                save(draft)
+            }
+        } else {
+            overwriteDates(after: time)
         }
         for member in members {
             guard case .down(let since) = member.status, since > time else { continue }
@@ -34,5 +35,17 @@ extension PinsetState {
             dirty.uploads.append(upload.id)
         }
         return .done
+    }
+
+    /// The rule before cluster version 4, for replayed entries.
+    private mutating func overwriteDates(after time: LogTime) {
+        for var claim in catalog.claims.values.filter({ $0.createdAt > time }) {
+            claim.createdAt = time
+            saveDate(of: claim)
+        }
+        for var draft in allDrafts where draft.updatedAt > time {
+            (draft.createdAt, draft.updatedAt) = (min(draft.createdAt, time), time)
+            save(draft)
+        }
     }
 }

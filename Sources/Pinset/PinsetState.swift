@@ -64,6 +64,7 @@ package struct PinsetState: Sendable {
     /// Ended uploads in the order they ended.
     var endedUploads: [UploadID] = []
 
+    var erasures = Erasures()
     var dirty = DirtyRows()
     var effects = PendingEffects()
     /// Shards that the current command has taken out of `placements`.
@@ -104,8 +105,11 @@ package struct PinsetState: Sendable {
         dirty.header = true
         if let settled = settledAnswer(to: requestID) { return (settled, []) }
         releaseBudget = clusterVersion >= 2 ? Self.sliceLimit : .max
+        let firstGeneration = lastGeneration + 1
         let outcome = perform(command)
         regroup()
+        erasures.note(
+            command, dropped: firstGeneration..<lastGeneration + 1, isComplete: releaseBudget > 0)
         remember(outcome, of: requestID)
         return (outcome, effects.drain())
     }
@@ -178,6 +182,7 @@ package struct PinsetState: Sendable {
             case .activateVersion(let version, let members):
                 return try activateVersion(version, members: members)
             case .resetTime(let time): return resetTime(to: time)
+            case .restoreDates(let time): return restoreDates(after: time)
             case .confirmDropped(let peer, let shard, let generation):
                 return try confirmDropped(peer, shard: shard, generation: generation)
             case .markDamaged(let peer, let shard, let generation):

@@ -28,9 +28,8 @@ package actor OpenUploads {
     private var offsets: [UploadID: Int] = [:]
     /// Counts beginnings and ends of uses.
     private var turn = 0
-    /// How far the wall clock is ahead of one that nobody sets, as of the last look.
-    private var clockLead: Duration?
-    private let start = ContinuousClock.now
+    /// The clock's lag at the last sweep, in milliseconds.
+    private var clockLag: Int64 = 0
 
     package init(
         maker: UploadMaker, lease: Duration, sweepInterval: Duration,
@@ -125,13 +124,12 @@ package actor OpenUploads {
         }
     }
 
-    /// A clock that is put right must not end uploads whose clients have done nothing wrong.
+    /// Neither a clock jump nor downtime counts against a lease.
     private func renewIfClockWasSet() {
-        let wall = Duration.milliseconds(LogTime.wallClock().millisecondsSinceEpoch)
-        let lead = wall - start.duration(to: .now)
-        defer { clockLead = lead }
-        guard let clockLead, lead - clockLead > .seconds(60) else { return }
-        maker.log.warning("the clock jumped forward; renewing the leases of open uploads")
+        let lag = maker.peer.clock.local.lagMilliseconds
+        defer { clockLag = lag }
+        guard lag > clockLag else { return }
+        maker.log.info("renewing the leases of open uploads after a clock jump or downtime")
         for id in maker.peer.storage.journals.uploads {
             do {
                 try FileSystem.touch(maker.peer.storage.journals.path(of: id))

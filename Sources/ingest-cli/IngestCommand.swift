@@ -49,7 +49,8 @@ struct IngestCommand: AsyncParsableCommand {
                 name: "Maintenance",
                 subcommands: [
                     ScrubCommand.self, CompactCommand.self, RebalanceCommand.self,
-                    ReadOnlyCommand.self, DoctorCommand.self, VersionCommand.self,
+                    ReadOnlyCommand.self, RecoveryCommand.self, DoctorCommand.self,
+                    VersionCommand.self,
                     CompletionCommand.self,
                 ]),
         ])

@@ -27,7 +27,8 @@ struct BackgroundJobs {
             LostShardRemover(peer.commits, reader: reader, interval: timers.repair),
             Housekeeper(
                 peer: peer.id, driver: peer.driver, clock: peer.clock, versions: peer.versions,
-                recorder: peer.reconciler.recorder, interval: timers.housekeeping, log: log),
+                recorder: peer.reconciler.recorder, revokedTokens: peer.revokedTokens,
+                interval: timers.housekeeping, log: log),
             LayoutVerifier(
                 peer: peer.id, driver: peer.driver, reader: reader,
                 recorder: peer.reconciler.recorder, budget: budget, interval: timers.housekeeping,
@@ -48,7 +49,8 @@ struct BackgroundJobs {
             all.append(
                 RegularBackups(
                     settings: settings, dataDirectory: configuration.dataDirectory, peer: peer.id,
-                    workers: peer.storage.workers, metrics: DaemonMetrics(), log: log))
+                    recovery: peer.reconciler.recovery, workers: peer.storage.workers,
+                    metrics: DaemonMetrics(), log: log))
         }
     }
 }

@@ -51,9 +51,10 @@ struct RestoreCommand: AsyncParsableCommand {
 
             A standalone peer gets the backup's state, updated with any newer root records on \
             disk. The output lists each pin and token that was recovered, revived, deleted or lost. \
-            Tokens return to their state in the backup, including those revoked since. An \
-            elapsed expiry is discarded, so that its data is not deleted at the next start. A corrupt state is moved to \
-            former-state-N in the data directory.
+            Tokens return to their state in the backup, except those that the file revoked-tokens \
+            lists. An elapsed expiry is discarded, and the daemon deletes no file by itself until \
+            `ingest-cli recovery finish`. A corrupt state is moved to former-state-N in the data \
+            directory.
 
             Example:
               ingestd restore --data /var/lib/ingestd /backups/monday

@@ -84,7 +84,7 @@ struct RunCommand: AsyncParsableCommand {
                 try removal.save()
             } catch {
                 log.error(
-                    "cannot record the removal, so a restart would rejoin the cluster",
+                    "cannot record the removal",
                     metadata: ["error": "\(error)"])
             }
             throw Self.removedExitCode

@@ -20,7 +20,8 @@ struct RebuildCommand: AsyncParsableCommand {
             expiry is discarded, so that its data is not deleted at the next start.
 
             Datasets keep their versions, drafts, tags and policies, and a new token with an owner's \
-            name gets that owner's datasets. Retention that would remove a version is turned off.
+            name gets that owner's datasets. Retention that would remove a version is turned off. \
+            The daemon deletes no file by itself until `ingest-cli recovery finish`.
 
             Tokens created with `ingest-cli tokens add`, open uploads, the upload history and \
             read-only mode are lost. If you have a backup, use `ingestd restore`, which keeps \
@@ -90,6 +91,7 @@ struct RebuildCommand: AsyncParsableCommand {
         let report = RecoveryReport(
             state: rebuild.state, previous: backup ?? loadPreviousState(in: directory),
             isFromBackup: backup != nil,
+            revoked: try RevokedTokens.revived(in: rebuild.state, directory: directory),
             suspended: rebuild.suspended, conflicts: rebuild.conflicts,
             missing: Set(rebuild.state.shards(limit: .max).map(\.description.cid))
                 .subtracting(copies.map(\.shard)), time: time)
@@ -98,9 +100,11 @@ struct RebuildCommand: AsyncParsableCommand {
             print("reassembled \(selection.reassembledCount) erasure-coded shards")
         }
         try setAside(files, unusedBy: rebuild.state, fragments: selection.fragments, in: directory)
+        try PendingRecovery.begin(in: directory)
         let former = try await save(rebuild.state, in: directory)
         for line in report.lines { print(line) }
         if let former { print("moved the previous state to \(former)") }
+        print(RecoveryReport.pendingNote)
     }
 
     /// Moves away the files that the state does not use, except for indexes: the daemon deletes
@@ -118,8 +122,8 @@ struct RebuildCommand: AsyncParsableCommand {
         let unknownCount = unused.subtracting(fragments).count
         if unknownCount > 0 {
             print(
-                "moved \(unknownCount) shards that no recorded pin uses to \(folder); add any missing "
-                    + "pins again, then delete that directory")
+                "moved \(unknownCount) shards that no recorded pin uses to \(folder); they may be "
+                    + "the only copy of data whose root records are missing")
         }
         if moved.count > unknownCount {
             print(

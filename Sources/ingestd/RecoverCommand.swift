@@ -21,6 +21,9 @@ struct RecoverCommand: AsyncParsableCommand {
             If no peer has a usable state, add --from-backup with the newest backup of any peer. \
             An elapsed expiry or restore period is discarded, so that its data is not deleted.
 
+            The recovered cluster deletes no file by itself until `ingest-cli recovery finish`. \
+            `ingest-cli health` lists the versions on the disks that its state lacks.
+
             Example, on the peer with the newest state (10.0.0.1):
               ingestd recover --data ./data --force-new-cluster
               ingestd --data ./data
@@ -89,6 +92,7 @@ struct RecoverCommand: AsyncParsableCommand {
             try info.check(cluster: membership.secret.fingerprint, now: .wallClock())
             try await EtcdCompatibility.checkJoin(
                 endpoints: info.endpoints, credentials: cluster.credentials, log: log)
+            try beginRecovery()
             file.joins = join
             file.endpoints = info.endpoints
             file.hasMember = true
@@ -108,6 +112,13 @@ struct RecoverCommand: AsyncParsableCommand {
                 }
             print("recovered at log index \(applied); start with: ingestd --data \(data.directory)")
         }
+        print(RecoveryReport.pendingNote)
+    }
+
+    /// The recovered state may not list this peer, which is then not a removed one.
+    private func beginRecovery() throws {
+        try PendingRecovery.begin(in: settings.data.directory)
+        try MembershipMarker(in: settings.data.directory).remove()
     }
 
     private func recoverOwnState(
@@ -121,8 +132,10 @@ struct RecoverCommand: AsyncParsableCommand {
             try store.close()
             throw RecoverError.emptyState(path: settings.data.stateFile)
         }
-        try store.setHistory(
-            try await startEtcd(after: state.appliedIndex, isEmpty: fromState, etcd, cluster))
+        let history = try await startEtcd(
+            after: state.appliedIndex, isEmpty: fromState, etcd, cluster)
+        try beginRecovery()
+        try store.setHistory(history)
         try store.close()
         return state.appliedIndex
     }
@@ -143,6 +156,7 @@ struct RecoverCommand: AsyncParsableCommand {
         let interrupted = try state.forgetOpenUploads()
         // This fails while the cluster has quorum, before the state is replaced.
         let history = try await startEtcd(after: applied, isEmpty: true, etcd, cluster)
+        try beginRecovery()
         let former = try await RebuildCommand.save(state, in: data.directory)
         let store = try StateStore(path: data.stateFile)
         try store.setHistory(history)
@@ -167,7 +181,7 @@ struct RecoverCommand: AsyncParsableCommand {
                     + "has changed since, see \"Recover unknown shards\" in the manual")
         }
         print("roots pinned: \(state.rootCount)")
-        print("warning: pins and tokens are as in the backup, including tokens revoked since")
+        print("warning: pins and tokens are as in the backup; \(RecoveryReport.tokenCaveat)")
         return applied
     }
 

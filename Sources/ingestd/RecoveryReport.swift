@@ -6,10 +6,19 @@ import ShardPlanner
 
 /// Lists each pin, draft, owner, token and open upload that `restore` or `rebuild` recovered, revived or lost.
 struct RecoveryReport {
+    static let pendingNote =
+        "note: no file is deleted automatically until you have checked `ingest-cli health` and run "
+        + "`ingest-cli recovery finish`"
+    static let tokenCaveat =
+        "a token is valid again even if it was revoked after the backup, unless the file "
+        + "revoked-tokens has survived; check `ingest-cli tokens ls`"
+
     let state: PinsetState
     /// The backup or the replaced state, if one is readable.
     let previous: PinsetState?
     let isFromBackup: Bool
+    /// The state's tokens that the daemon revokes when it starts.
+    let revoked: [TokenRecord]
     let suspended: SuspendedDeletions
     let conflicts: [RecoveryConflict]
     /// The shards that the state lists and the disk lacks.
@@ -153,6 +162,7 @@ struct RecoveryReport {
     private var tokenLines: [String] {
         let lost = validTokens(in: previous).filter { state.token(id: $0.id) == nil }
         return validTokens(in: state).map { "recovered token \(Self.label($0))" }
+            + revoked.map { "revoked token \(Self.label($0))" }
             + lost.map { "lost token \(Self.label($0))" }
     }
 
@@ -166,11 +176,7 @@ struct RecoveryReport {
 
     private var warnings: [String] {
         var warnings: [String] = []
-        if !validTokens(in: state).isEmpty {
-            warnings.append(
-                "a recovered token is valid again even if it was revoked after the backup; "
-                    + "revoke it with `ingest-cli tokens rm ID`")
-        }
+        if !validTokens(in: state).isEmpty { warnings.append(Self.tokenCaveat) }
         let scope = previous == nil ? "" : " after \(previousName) was saved"
         warnings.append(
             "any tokens created with `ingest-cli tokens add`\(scope) are lost and cannot be listed")
@@ -183,7 +189,9 @@ struct RecoveryReport {
     }
 
     private func validTokens(in state: PinsetState?) -> [TokenRecord] {
-        (state?.allTokens ?? []).filter { token in token.end.map { $0 > time } ?? true }
+        (state?.allTokens ?? []).filter { token in
+            !revoked.contains { $0.id == token.id } && token.end.map { $0 > time } ?? true
+        }
     }
 
     private static func label(_ token: TokenRecord) -> String {

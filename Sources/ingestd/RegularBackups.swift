@@ -1,3 +1,4 @@
+import ClusterCore
 import IngestAPI
 import IngestServer
 import Logging
@@ -14,6 +15,7 @@ struct RegularBackups: BackgroundWorker {
     let settings: BackupSchedule
     let dataDirectory: String
     let peer: PeerID
+    let recovery: PendingRecovery
     let workers: WorkerPool
     let metrics: DaemonMetrics
     let log: Logger
@@ -61,6 +63,8 @@ struct RegularBackups: BackgroundWorker {
         }
         let name = prefix + WallTime(seconds: time.seconds).description.filter { $0 != ":" }
         try Backup.save(dataDirectory, to: "\(settings.directory)/\(name)")
+        // The earlier backups may be needed to repeat the recovery.
+        if recovery.isPending { return time.seconds }
         let ahead = backups.filter { $0.seconds > time.seconds }
         for old in (ahead.map(\.name) + past.map(\.name) + [name]).dropLast(settings.keptCount) {
             try FileSystem.removeTree("\(settings.directory)/\(old)")

@@ -1,3 +1,4 @@
+import ClusterCore
 import PosixIO
 
 /// The file `removed`, which keeps a removed peer from rejoining when a supervisor restarts it.
@@ -19,5 +20,7 @@ struct RemovalMarker {
 
     func save() throws {
         try FileSystem.saveFile(path, Array((explanation + "\n").utf8))
+        // Deleting this file is then enough to rejoin.
+        try MembershipMarker(in: FileSystem.directory(of: path)).remove()
     }
 }

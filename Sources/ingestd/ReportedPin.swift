@@ -32,7 +32,7 @@ struct ReportedPin {
     /// Whether a pin of the same root in another state is this one.
     func corresponds(to other: ReportedPin) -> Bool {
         guard let claim, let theirs = other.claim else { return true }
-        return claim.createdAt == theirs.createdAt
+        return claim.recordedAt == theirs.recordedAt
             && (claim.id == theirs.id || claim.reference == theirs.reference)
     }
 

@@ -22,15 +22,4 @@ struct ClockEstimateTests {
         #expect(majority([15, 10], of: 2) == days(10, 15))
         #expect(majority([15], of: 3) == nil)
     }
-
-    @Test(arguments: [5, 15] as [UInt64])
-    func aJumpIsTrustedOnlyAfterItsProbation(target: UInt64) {
-        var filter = ClockJumpFilter()
-        let start = ContinuousClock.now
-        _ = filter.estimate(wall: day(10), at: start)
-        let during = filter.estimate(wall: day(target), at: start)
-        let after = filter.estimate(wall: day(target), at: start + ClockJumpFilter.probation)
-        #expect(during == days(min(10, target), max(10, target)))
-        #expect(after == days(target, target))
-    }
 }

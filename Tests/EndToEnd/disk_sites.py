@@ -14,7 +14,13 @@ NOT_REACHED = {
     'a peer of a cluster alone does it': (
         'SnapshotFiles takeTransient: removeFile', 'PeerClient saveState: FileDescriptor', 'PeerClient saveState: writeAll',
         'PeerClient saveState: synchronize', 'ClusterFile save: saveFile', 'InitCommand create: saveFile',
-        'RemovalMarker save: saveFile'),
+        'RemovalMarker save: saveFile', 'MembershipMarker save: saveFile', 'MembershipMarker remove: removeFile',
+        'MembershipMarker remove: synchronizeDirectory'),
+    'only a pending recovery does it': (
+        'PendingRecovery save: saveFile', 'PendingRecovery finish: removeFile',
+        'PendingRecovery finish: synchronizeDirectory', 'RootRecords preserve: removeFile', 'RootRecords preserve: link',
+        'RootRecords preserve: synchronizeDirectory'),
+    'only a token that expires or is revoked needs it': ('RevokedTokens record: saveFile',),
     'an etcd that the daemon starts has files of its own around it': (
         'Ballast keep: removeFile', 'Ballast keep: FileDescriptor', 'Ballast keep: preallocate', 'EtcdProcess savePlace: saveFile',
         'EtcdProcess beginAnother: removeTree', 'EtcdProcess beginAnother: FileDescriptor', 'EtcdProcess beginAnother: rename',
@@ -69,7 +75,8 @@ BY_CHANCE = {
     'StagingArea copy: FileDescriptor', 'StagingArea copy: writeAll',
     'StagingArea copy: synchronize', 'ShardStore renew: link', 'ShardStore renew: rename',
     'ShardStore renew: synchronizeDirectory',
-    'UnknownFiles setAside: makeDirectory', 'UnknownFiles setAside: makeDirectory 2', 'RootRecords setAside: rename',
+    'UnknownFiles makeFolders: makeDirectory', 'UnknownFiles makeFolders: makeDirectory 2',
+    'RootRecords setAside: rename', 'RootRecords setAside: removeFile',
     'RootRecords setAside: synchronizeDirectory', 'RootRecords setAside: synchronizeDirectory 2',
     'ShardStore setAside: rename', 'ShardStore setAside: synchronizeDirectory',
     'ShardStore setAside: synchronizeDirectory 2'}

@@ -55,6 +55,24 @@ struct HealthRemedyTests {
         }
     }
 
+    @Test func aPendingRecoveryIsANoteUnlessDataIsMissing() {
+        let pending = assess { $0.disk.recovery = RecoveryStatus(missing: []) }
+        #expect(pending.issues.isEmpty)
+        #expect(pending.notes.contains { $0.contains("recovery finish") })
+        let status = RecoveryStatus(missing: [
+            .init(name: "set@2", root: "root"), .init(name: "s3 of set", root: nil),
+        ])
+        let issues = assess { $0.disk.recovery = status }.issues
+        #expect(issues.map(\.code) == ["unrecovered_data"])
+        #expect(issues.first?.roots.map(\.name) == ["set@2"])
+        #expect(issues.first?.drafts == ["s3 of set"])
+    }
+
+    @Test func unknownFilesAreNeverCalledDispensable() {
+        let notes = assess { $0.disk.unknownShardCount = 1 }.notes
+        #expect(notes.count == 1 && notes[0].contains("only copy") && !notes[0].contains("delete"))
+    }
+
     @Test func theDisksOfOtherPeersAreReported() {
         let report = assess {
             $0.disk = DiskStatus(unknownShardCount: 2)

@@ -31,22 +31,3 @@ extension LogTime {
                 &+ UInt64(max(0, duration / .milliseconds(1))))
     }
 }
-
-/// Detects jumps of the wall clock by comparing it with the monotonic clock.
-struct ClockJumpFilter {
-    /// How long a jump must persist before the new time is trusted.
-    static let probation = Duration.seconds(3600)
-
-    private var trusted: (wall: LogTime, instant: ContinuousClock.Instant)?
-
-    /// Must be called at intervals well below `probation`.
-    mutating func estimate(wall: LogTime, at instant: ContinuousClock.Instant) -> ClockEstimate {
-        if let trusted, instant - trusted.instant < Self.probation {
-            let expected = trusted.wall.advanced(by: instant - trusted.instant)
-            let bounds = ClockEstimate(earliest: min(wall, expected), latest: max(wall, expected))
-            if bounds.latest.isFarAhead(of: bounds.earliest) { return bounds }
-        }
-        trusted = (wall, instant)
-        return ClockEstimate(earliest: wall, latest: wall)
-    }
-}

@@ -4,33 +4,47 @@ import PeerRuntime
 import Pinset
 import Synchronization
 
-/// Keeps a single wrong clock from expiring pins or freezing the cluster time.
+/// Corrects the cluster time, and decides up to which time background jobs may delete.
 package final class ClusterClock: Sendable {
-    private let id: PeerID
-    private let driver: any ReplicatedState
-    private let client: (any PeerNetwork)?
-    private let log: Logger
-    private let clockFilter = Mutex(ClockJumpFilter())
-
-    package init(id: PeerID, driver: any ReplicatedState, client: (any PeerNetwork)?, log: Logger) {
-        self.id = id
-        self.driver = driver
-        self.client = client
-        self.log = log
+    private struct Poll {
+        /// The time according to a majority of the peers that are up; `nil` if too few respond.
+        var time: ClockEstimate?
+        var isRecovering: Bool
     }
 
     /// 2026-01-01. A clock that shows an earlier time has not been set since boot.
     private static let earliestPlausibleTime = LogTime(millisecondsSinceEpoch: 1_767_225_600_000)
 
+    package let local: LocalClock
+    private let id: PeerID
+    private let driver: any ReplicatedState
+    private let client: (any PeerNetwork)?
+    private let recovery: PendingRecovery
+    private let log: Logger
+    /// The local lag for which `restoreDates` has examined the claims.
+    private let examinedLag = Atomic<Int64>(0)
+
+    init(
+        id: PeerID, driver: any ReplicatedState, client: (any PeerNetwork)?, local: LocalClock,
+        recovery: PendingRecovery, log: Logger
+    ) {
+        self.id = id
+        self.driver = driver
+        self.client = client
+        self.local = local
+        self.recovery = recovery
+        self.log = log
+    }
+
     /// The time from which a new lifetime counts. First resets the cluster time if it is ahead of
     /// a majority of the clocks.
     @discardableResult
     package func synchronizeClusterTime() async throws -> LogTime {
-        let (time, version) = try await driver.read { ($0.logTime, $0.clusterVersion) }
-        guard version >= 2, time.isFarAhead(of: localTime().earliest),
-            let agreed = try await majorityTime()?.latest, time.isFarAhead(of: agreed),
-            agreed > Self.earliestPlausibleTime
-        else { return max(time, .wallClock()) }
+        let time = try await driver.read { $0.logTime }
+        guard time.isFarAhead(of: .wallClock()), let agreed = try await poll().time?.latest,
+            time.isFarAhead(of: agreed), agreed > Self.earliestPlausibleTime,
+            try await driver.read({ $0.keepsDates(resettingTimeTo: agreed) })
+        else { return max(time, local.estimate.latest) }
         try await driver.perform(.resetTime(to: agreed))
         let seconds = (time.millisecondsSinceEpoch - agreed.millisecondsSinceEpoch) / 1000
         log.warning(
@@ -39,33 +53,58 @@ package final class ClusterClock: Sendable {
         return agreed
     }
 
-    func localTime() -> ClockEstimate {
-        clockFilter.withLock { $0.estimate(wall: .wallClock(), at: .now) }
+    /// The time up to which deadlines have certainly passed. `nil` forbids all automatic
+    /// deletions: a recovery is pending on some peer, or too few clocks can be read.
+    package func deletionTime() async throws -> LogTime? {
+        let poll = try await poll()
+        if poll.isRecovering { return nil }
+        guard let agreed = poll.time?.earliest else {
+            log.error("postponing deletions: cannot read the clocks of a majority of peers")
+            return nil
+        }
+        return min(agreed, local.estimate.earliest)
     }
 
-    /// The time according to a majority of the peers that are up; `nil` if too few respond.
-    func majorityTime() async throws -> ClockEstimate? {
-        guard let client else { return localTime() }
+    /// Restores the corrected dates that the clock has jumped over. The clock that caused their
+    /// correction was then slow, whereas dates from a fast clock are reached only by waiting.
+    func restoreDates() async throws {
+        let (lag, earliest) = (local.lagMilliseconds, local.estimate.earliest)
+        guard lag != examinedLag.load(ordering: .relaxed) else { return }
+        let now = LogTime.wallClock()
+        if try await driver.read({ $0.hasDatesToRestore(after: earliest, through: now) }) {
+            try await driver.perform(.restoreDates(after: earliest))
+            log.notice("the clock has caught up; restored the original dates of versions")
+        }
+        examinedLag.store(lag, ordering: .relaxed)
+    }
+
+    private func poll() async throws -> Poll {
+        guard let client else {
+            return Poll(time: local.estimate, isRecovering: recovery.isPending)
+        }
         let others = try await driver.read { [id] state in
             state.members.filter { $0.peer != id && $0.status == .up }
         }
-        typealias Sample = (time: LogTime, received: ContinuousClock.Instant)
+        typealias Sample = (info: ClusterInfo, received: ContinuousClock.Instant)
         let samples = await withTaskGroup(of: Sample?.self, returning: [Sample].self) { group in
             for address in others.compactMap(\.addresses.first) {
                 group.addTask {
                     // An unreachable peer counts against the majority.
                     guard let info = try? await client.clusterInfo(at: address) else { return nil }
-                    return (LogTime(millisecondsSinceEpoch: info.time), ContinuousClock.now)
+                    return (info, ContinuousClock.now)
                 }
             }
             var samples: [Sample] = []
             for await case let sample? in group { samples.append(sample) }
             return samples
         }
-        let readings = samples.map { sample in
-            let time = sample.time.advanced(by: sample.received.duration(to: .now))
+        let readings = samples.map { info, received in
+            let time = LogTime(millisecondsSinceEpoch: info.time)
+                .advanced(by: received.duration(to: .now))
             return ClockEstimate(earliest: time, latest: time)
         }
-        return ClockEstimate.majority(of: readings + [localTime()], peerCount: others.count + 1)
+        return Poll(
+            time: .majority(of: readings + [local.estimate], peerCount: others.count + 1),
+            isRecovering: recovery.isPending || samples.contains { $0.info.disk?.recovery != nil })
     }
 }

@@ -22,6 +22,7 @@ package final class LocalPeer: Sendable {
     package let capacity: CapacityLedger
     package let liveness: LivenessMonitor
     package let clock: ClusterClock
+    package let revokedTokens: RevokedTokens
     package let versions: VersionGate
     package let receipts: ReceiptIssuer
     package let transfers: TransferEnvironment
@@ -60,7 +61,14 @@ package final class LocalPeer: Sendable {
             id: identity.peer, driver: driver, client: client, workers: storage.workers,
             reconciler: reconciler, capacity: gauge, maxVersion: settings.maxVersion,
             timers: settings.timers, log: log)
-        clock = ClusterClock(id: identity.peer, driver: driver, client: client, log: log)
+        let directory = storage.store.dataDirectory
+        clock = ClusterClock(
+            id: identity.peer, driver: driver, client: client,
+            local: LocalClock(
+                directory: directory, driver: driver, workers: storage.workers, log: log),
+            recovery: reconciler.recovery, log: log)
+        revokedTokens = RevokedTokens(
+            directory: directory, driver: driver, workers: storage.workers, log: log)
         versions = VersionGate(driver: driver, maxVersion: settings.maxVersion, log: log)
         transfers = TransferEnvironment(
             identity: identity, storageID: settings.storageID, driver: driver, storage: storage,
@@ -87,27 +95,30 @@ package final class LocalPeer: Sendable {
     ) async throws {
         let held = OneShot<Void, LogError>()
         do {
+            try await reconciler.recovery.start()
+            try await clock.local.start()
+            let wasMember = try await hasBeenMember()
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { try await self.history.applyLog() }
                 group.addTask { try await self.liveness.stayAlive(at: place, held) }
                 group.addTask {
-                    try await self.becomeReady(whenReadable: whenReadable) {
-                        // Before anything is said or removed in this peer's name.
-                        let reminder = Task { try await self.liveness.sayWhatIsAwaited() }
-                        defer { reminder.cancel() }
-                        try await held.value(ifCancelled: .closed(cause: "the daemon is stopping"))
-                        reminder.cancel()
-                        try await self.start(at: place)
-                    }
-                    try await whenReady()
                     do {
+                        try await self.becomeReady(whenReadable: whenReadable) {
+                            // Before anything is said or removed in this peer's name.
+                            let reminder = Task { try await self.liveness.sayWhatIsAwaited() }
+                            defer { reminder.cancel() }
+                            try await held.value(
+                                ifCancelled: .closed(cause: "the daemon is stopping"))
+                            reminder.cancel()
+                            try await self.start(at: place, wasMember: wasMember)
+                        }
+                        try await whenReady()
                         try await self.takePart(besides: work)
                     } catch {
                         // What is done for a member may have been refused first.
-                        guard (try? await self.liveness.isMember()) == false, !Task.isCancelled
-                        else {
-                            throw error
-                        }
+                        guard error is PeerRemoved || self.isReady,
+                            (try? await self.liveness.isMember()) == false, !Task.isCancelled
+                        else { throw error }
                         self.currentPhase.withLock { $0 = .removed }
                         try await beforeLeaving()
                         throw PeerRemoved(peer: self.id)
@@ -157,13 +168,27 @@ package final class LocalPeer: Sendable {
 
     // MARK: Start
 
-    private func start(at place: PeerPlace) async throws {
+    private var membership: MembershipMarker { MembershipMarker(in: storage.store.dataDirectory) }
+
+    /// Call it before the log is applied. Releases up to 0.3.0 left only their state, and no marker.
+    private func hasBeenMember() async throws -> Bool {
+        guard client != nil else { return false }
+        if try await liveness.isMember() { return true }
+        return try await storage.workers.run { [membership] in try membership.exists }
+    }
+
+    private func start(at place: PeerPlace, wasMember: Bool) async throws {
         // What others did while this peer was away comes first: the disk is judged by it.
         try await driver.catchUp(logger: log)
         let check = StartupCheck(
             id: id, driver: driver, store: storage.store, roots: storage.roots,
             journals: storage.journals, workers: storage.workers, log: log, isAlone: client == nil)
         try await check.checkState()
+        if wasMember, try await driver.read({ [id] in $0.peer(id) == nil && !$0.members.isEmpty }) {
+            throw PeerRemoved(peer: id)
+        }
+        try await reconciler.resumeRecovery(isStateOfOthers: client != nil)
+        try await revokedTokens.start()
         try await join(at: place)
         try await versions.activateVersionAtStart()
         let resumable = try await check.openJournals()
@@ -188,6 +213,13 @@ package final class LocalPeer: Sendable {
                     replacesStorage: settings.replacesStorage)), logger: log)
         if let refusal = outcome.refusal { throw CommandRefused(refusal: refusal) }
         try await capacity.warnIfFull()
+        guard client != nil else { return }
+        do {
+            try await storage.workers.run { [membership] in try membership.save() }
+        } catch let error as IOError where error.isNoSpace {
+            // A full disk must not prevent the start. The saved state lists this peer too.
+            log.warning("cannot record the membership", metadata: ["error": "\(error)"])
+        }
     }
 
 }

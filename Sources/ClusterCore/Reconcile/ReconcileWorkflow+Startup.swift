@@ -32,7 +32,8 @@ extension ReconcileWorkflow {
             } else if state.lacksCopy(of: copy.shard, on: peer) {
                 kept[copy.shard, default: []].insert(copy.generation)
                 actions.append(.reportKept(copy))
-            } else if !isStateNew, let shard = state.shard(copy.shard), shard.copy(on: peer) == nil
+            } else if !isStateNew, !holdsFiles, let shard = state.shard(copy.shard),
+                shard.copy(on: peer) == nil
             {
                 // Other peers have stored the shard since this one lost its replica.
                 actions.append(.removeUnknown(copy))

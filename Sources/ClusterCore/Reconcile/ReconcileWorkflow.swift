@@ -13,6 +13,9 @@ package struct ReconcileWorkflow: Sendable {
     /// Generations of unlisted files whose shards lack replicas, mostly from before this peer was
     /// removed from the cluster.
     var kept: [CID: Set<Int>] = [:]
+    /// During a recovery, files stay unless a user has deleted their data with `--now`. Request a
+    /// full check after clearing it.
+    var holdsFiles = false
     private var hasStarted = false
     private var dirtyShards: Set<CID> = []
     private var dirtyRecords: Set<UploadID> = []
@@ -136,7 +139,8 @@ package struct ReconcileWorkflow: Sendable {
             dirtyShards.formUnion(kept.keys)
         }
         let shards = dirtyShards.sorted()
-        for shard in shards where kept[shard] != nil && !state.lacksCopy(of: shard, on: peer) {
+        for shard in shards
+        where !holdsFiles && kept[shard] != nil && !state.lacksCopy(of: shard, on: peer) {
             dirtyFiles.formUnion(keptCopies(of: shard))
             kept[shard] = nil
         }
@@ -157,7 +161,9 @@ package struct ReconcileWorkflow: Sendable {
         let pinned = reads.filter { state.root($0) != nil }
         var actions: [Action] = []
         for shard in shards {
-            guard let pending = state.pendingDrop(of: shard, on: peer) else { continue }
+            guard let pending = state.pendingDrop(of: shard, on: peer),
+                !holdsFiles || state.isErasure(pending.generation)
+            else { continue }
             let drop = DroppedShard(shard: shard, generation: pending.generation)
             guard dropping.insert(drop).inserted else { continue }
             postponedShards.remove(shard)
@@ -206,7 +212,7 @@ package struct ReconcileWorkflow: Sendable {
             if state.isDropPending(of: file.shard, on: peer, above: file.generation) {
                 // The drop deletes it, after the reads that have it open.
                 dirtyShards.insert(file.shard)
-            } else if mayBeNeeded(file, in: state) {
+            } else if holdsFiles || mayBeNeeded(file, in: state) {
                 kept[file.shard, default: []].insert(file.generation)
             } else {
                 actions.append(.remove(file, lastClaim: claim))

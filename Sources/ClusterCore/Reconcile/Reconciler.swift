@@ -18,6 +18,7 @@ package final class Reconciler: BackgroundWorker {
     package let monitor = WorkerMonitor(name: "reconcile")
     /// A worker of its own, because its first pass over all records would delay deletions.
     package let recorder: RootRecorder
+    package let recovery: PendingRecovery
     let fileCheck: FileCheck
     private let unknownFiles: UnknownFiles
     private let peer: PeerID
@@ -45,6 +46,7 @@ package final class Reconciler: BackgroundWorker {
         self.live = live
         self.log = log
         recorder = RootRecorder(peer: peer, driver: driver, roots: storage.roots, log: log)
+        recovery = PendingRecovery(driver: driver, storage: storage)
         unknownFiles = UnknownFiles(storage: storage, log: log)
         fileCheck = FileCheck(
             storage: storage, recorder: recorder, interval: timers.housekeeping * 4, log: log)
@@ -63,13 +65,30 @@ package final class Reconciler: BackgroundWorker {
         let (count, error) = recorder.overdue
         return DiskStatus(
             missingRecordCount: count, recordError: error,
-            unknownShardCount: fileCheck.unknownShardCount)
+            unknownShardCount: fileCheck.unknownShardCount, recovery: recovery.status)
     }
 
     /// Schedules a check.
     package func wake() { wakeups.continuation.yield() }
 
+    /// Deletes the files that a pending recovery has kept, and resumes automatic deletions.
+    package func finishRecovery() async throws {
+        guard recovery.isPending else { return }
+        try await recovery.finish()
+        log.notice("the recovery is finished; automatic deletions resume")
+        try await notify(.changed(nil))
+    }
+
     // MARK: Startup
+
+    /// Call it before anything changes a root record. A standalone state needs no survey, because
+    /// it was rebuilt from the records.
+    func resumeRecovery(isStateOfOthers: Bool) async throws {
+        guard recovery.isPending else { return }
+        log.warning("a recovery is pending; nothing is deleted until `ingest-cli recovery finish`")
+        if isStateOfOthers { try await recovery.survey(preservingIn: unknownFiles) }
+        try await recovery.refresh()
+    }
 
     /// Aborts the uploads of the previous process that cannot resume. Call it before `sweep`.
     func abortOrphans() async throws {
@@ -88,7 +107,7 @@ package final class Reconciler: BackgroundWorker {
             .started(files: files, claimed: claimed, time: .wallClock(), isStateNew: isStateNew))
         let hasUnknownShards = steps.contains { if case .setAside = $0 { true } else { false } }
         // Otherwise such records belong to pins that were deleted while this peer was down.
-        if isStateNew || !isStateOfOthers || hasUnknownShards {
+        if isStateNew || !isStateOfOthers || hasUnknownShards || recovery.isPending {
             let records = storage.roots.uploads
             let unknown = try await driver.read { state in records.filter { !state.knowsRecord($0) }
             }
@@ -118,6 +137,7 @@ package final class Reconciler: BackgroundWorker {
                 for await hints in await self.driver.effects() {
                     let changes = hints.isIncomplete ? nil : hints.changes
                     self.recorder.note(changes)
+                    if changes?.roots.isEmpty != true { try await self.recovery.refresh() }
                     try await self.notify(.changed(changes))
                 }
             }
@@ -176,6 +196,7 @@ package final class Reconciler: BackgroundWorker {
         try await driver.read { state in
             let current = event()
             return self.workflow.withLock { workflow in
+                workflow.holdsFiles = self.recovery.isPending
                 let actions = workflow.step(current, in: state)
                 self.monitor.setBacklog(workflow.backlog)
                 return actions

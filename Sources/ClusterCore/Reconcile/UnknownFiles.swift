@@ -33,8 +33,7 @@ struct UnknownFiles {
                 }
             }
             if moved.isEmpty, records.isEmpty { return 0 }
-            try FileSystem.makeDirectory(folder)
-            for name in ["shards", "roots"] { try FileSystem.makeDirectory("\(folder)/\(name)") }
+            try makeFolders()
             try roots.setAside(records, in: folder + "/roots")
             try store.setAside(moved, in: folder + "/shards")
             return moved.count
@@ -48,5 +47,18 @@ struct UnknownFiles {
             metadata: [
                 "folder": "\(folder)", "shards": "\(movedCount)", "roots": "\(records.count)",
             ])
+    }
+
+    /// Keeps the current content of all root records in the folder.
+    func preserveRecords() async throws {
+        try await storage.workers.run {
+            try makeFolders()
+            try storage.roots.preserve(in: folder + "/roots")
+        }
+    }
+
+    private func makeFolders() throws {
+        try FileSystem.makeDirectory(folder)
+        for name in ["shards", "roots"] { try FileSystem.makeDirectory("\(folder)/\(name)") }
     }
 }

@@ -104,7 +104,7 @@ struct PinRecovery {
         for var source in sources {
             let (root, claims) = (source.pin.record.root, source.pin.catalog?.claims ?? [])
             let isSuperseded = claims.contains { claim in
-                known[root]?.contains { $0.id == claim.id && $0.createdAt == claim.createdAt }
+                known[root]?.contains { $0.id == claim.id && $0.recordedAt == claim.recordedAt }
                     ?? false
             }
             guard !isSuperseded, let pin = takeLayouts(of: source.pin) else { continue }

@@ -19,18 +19,20 @@ package struct Housekeeper: BackgroundWorker {
     private let clock: ClusterClock
     private let versions: VersionGate
     private let recorder: RootRecorder
+    private let revokedTokens: RevokedTokens
     private let interval: Duration
     private let log: Logger
 
     package init(
         peer: PeerID, driver: any ReplicatedState, clock: ClusterClock, versions: VersionGate,
-        recorder: RootRecorder, interval: Duration, log: Logger
+        recorder: RootRecorder, revokedTokens: RevokedTokens, interval: Duration, log: Logger
     ) {
         self.peer = peer
         self.driver = driver
         self.clock = clock
         self.versions = versions
         self.recorder = recorder
+        self.revokedTokens = revokedTokens
         self.interval = interval
         self.log = log
     }
@@ -45,15 +47,17 @@ package struct Housekeeper: BackgroundWorker {
     }
 
     private func runOnce() async throws {
-        let local = clock.localTime()
+        try await clock.local.maintain()
+        try await revokedTokens.record()
         // Every peer checks this, because the first one may be the one with the wrong clock.
         try await clock.synchronizeClusterTime()
+        try await clock.restoreDates()
         guard try await driver.read(.plain, { $0.firstPeerUp }) == peer else { return }
         try await versions.activateVersion()
         try await releaseReplacedLayouts()
-        try await expirePins(dueBy: local.earliest)
+        try await expirePins()
         try await releaseShards()
-        try await forgetUploads(at: local.earliest)
+        try await forgetUploads(at: clock.local.estimate.earliest)
     }
 
     /// Continues the removal of roots that have more shards than one command releases.
@@ -75,18 +79,10 @@ package struct Housekeeper: BackgroundWorker {
         }
     }
 
-    private func expirePins(dueBy local: LogTime) async throws {
-        guard try await hasPins(expiringBy: local) else { return }
-        guard let agreed = try await clock.majorityTime()?.earliest else {
-            log.error("postponing pin expiry: cannot read the clocks of a majority of peers")
-            return
-        }
-        if local.isFarAhead(of: agreed) {
-            log.error(
-                "the local clock is ahead of the other peers; expiring pins by their time")
-        }
-        let time = min(local, agreed)
-        guard try await hasPins(expiringBy: time),
+    private func expirePins() async throws {
+        guard try await hasPins(expiringBy: .wallClock()),
+            let time = try await clock.deletionTime(),
+            try await hasPins(expiringBy: time),
             case .unpinned(let removed) = try await driver.perform(.expirePins(at: time))
         else { return }
         monitor.recordSuccess(count: removed.rootCount)

@@ -88,6 +88,8 @@ package struct CatalogVersion: Equatable, Sendable, Codable {
     package var cidOptions: String?
     /// The end of a removed version's undo window.
     package var removedUntil: WallTime?
+    /// Present while the version's date is in doubt: the date before any correction.
+    package var originalDate: WallTime?
     /// Whether `prune` keeps the version, and why. Absent in other responses.
     package var kept: Bool?
     package var reasons: [String]?
@@ -96,6 +98,7 @@ package struct CatalogVersion: Equatable, Sendable, Codable {
         case version, pin, author, message, tags, metadata, batch, kept, reasons
         case cidOptions = "cid_options"
         case removedUntil = "removed_until"
+        case originalDate = "original_date"
     }
 
     package init(version: Int, pin: DatasetDocument) {

@@ -52,7 +52,7 @@ package struct APIService: Sendable {
         let fetches = FetchRoutes(fetcher: fetcher)
         let startRepair: @Sendable () -> Void = { repairer?.expedite() }
         let monitor = HealthMonitor(
-            localID: peer.id, driver: driver, liveness: peer.liveness,
+            localID: peer.id, driver: driver, liveness: peer.liveness, clock: peer.clock.local,
             isClustered: peer.client != nil, defaultReplicas: settings.defaultReplicas,
             defaultErasure: settings.defaultErasure, etcd: etcd,
             tokenFileFailure: settings.tokenFileFailure)
@@ -94,7 +94,7 @@ package struct APIService: Sendable {
             CompactionRoutes(compactor: compactor).routes,
             TokenRoutes(
                 driver: driver, liveness: peer.liveness, versions: peer.versions,
-                isAuthenticationEnabled: access != nil
+                revoked: peer.revokedTokens, isAuthenticationEnabled: access != nil
             ).routes,
             MonitoringRoutes(
                 monitor: monitor, collector: collector, isVoterReady: etcd.isVoterReady
@@ -147,6 +147,7 @@ package struct APIService: Sendable {
                 localID: id, localName: peer.settings.name, driver: driver, scrubber: scrubber
             ).routes,
             ClusterHealthRoutes(monitor: monitor).routes,
+            RecoveryRoutes(peer: peer, monitor: monitor).routes,
             KuboNodeRoutes(localID: id, driver: driver).routes,
         ]
         return Array(groups.joined())

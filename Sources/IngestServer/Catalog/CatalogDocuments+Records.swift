@@ -66,6 +66,7 @@ extension CatalogVersion {
         metadata = claim.options.metadata.withoutOwner.dictionary
         batch = version.batch
         cidOptions = version.cidOptions
+        originalDate = claim.originalDate.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) }
         removedUntil = claim.removal.map { WallTime(milliseconds: $0.until.millisecondsSinceEpoch) }
     }
 }

@@ -3,7 +3,9 @@ import Pinset
 
 /// What retention does to a dataset, for `prune` and for the policy alike.
 struct PrunePlan: Sendable {
-    private static let ruleReasons: Set<RetentionReason> = [.last, .daily, .weekly, .monthly]
+    private static let ruleReasons: Set<RetentionReason> = [
+        .last, .daily, .weekly, .monthly, .dateInDoubt,
+    ]
 
     /// Newest first.
     let verdicts: [RetentionVerdict]

@@ -61,6 +61,7 @@ final class RetentionWorker: BackgroundWorker {
     func runOnce() async throws {
         let ids = try await editor.driver.read { takeBacklog(in: $0) }
         defer { monitor.setBacklog(backlog.withLock { $0.datasets.count }) }
+        guard !ids.isEmpty, try await editor.clock.deletionTime() != nil else { return }
         try await ids.forEachDespiteFailures { id in
             guard try await prune(id)?.dependsOnHealth != true else { return }
             backlog.withLock { _ = $0.datasets.remove(id) }

@@ -23,6 +23,8 @@ struct HealthIssue {
         case votersOnOneHost = "voters_on_one_host"
         case clockSkew = "clock_skew"
         case clusterTimeAhead = "cluster_time_ahead"
+        case clockJumped = "clock_jumped"
+        case unrecoveredData = "unrecovered_data"
         case drainStalled = "drain_stalled"
         case nearlyFull = "nearly_full"
         case noCapacity = "no_capacity"

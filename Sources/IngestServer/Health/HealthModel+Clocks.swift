@@ -31,10 +31,37 @@ extension HealthModel {
                     code: .clusterTimeAhead,
                     message: "cluster time is \(Self.text(lead)) ahead of the peers' clocks, so "
                         + "new timestamps and expiry times may be wrong",
-                    remedy: "synchronize all clocks; from cluster version 2 on, cluster time then "
-                        + "corrects itself"))
+                    remedy: "synchronize all clocks; if they are correct, cluster time is reset "
+                        + "within an hour, or once cluster version 4 is active"))
+        }
+        if let seconds = observed.clockJumpMilliseconds.map({ $0 / 1000 }) {
+            issues.append(
+                HealthIssue(
+                    code: .clockJumped,
+                    message: "the clock of \(label(observed.observer)) has jumped "
+                        + "\(seconds > 0 ? "forward" : "back") by \(Self.text(abs(seconds)))",
+                    remedy: "check it with `timedatectl`; if it is correct now, this clears within "
+                        + "an hour", peers: [observed.observer]))
         }
         return issues
+    }
+
+    var clockNotes: [String] {
+        var notes: [String] = []
+        if observed.deletionLagMilliseconds > 0 {
+            notes.append(
+                "expired and removed pins are deleted up to "
+                    + "\(Self.text(observed.deletionLagMilliseconds / 1000)) late, because "
+                    + "\(label(observed.observer)) was stopped or its clock moved forward by that "
+                    + "much; check the clock, which is trusted after 24 hours")
+        }
+        if observed.correctedDateCount > 0 {
+            notes.append(
+                "\(observed.correctedDateCount.counting("version")) had a date ahead of the clock, "
+                    + "and retention does not rely on it; if the clock is behind, correcting it "
+                    + "restores the original dates")
+        }
+        return notes
     }
 
     private static func text(_ seconds: Int64) -> String {

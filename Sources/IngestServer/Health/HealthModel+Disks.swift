@@ -18,15 +18,7 @@ extension HealthModel {
         }
     }
 
-    var unknownFileNotes: [String] {
-        disks.filter { $0.disk.unknownShardCount > 0 }.map { peer, disk in
-            "peer \(label(peer)) has set aside \(disk.unknownShardCount.counting("shard file")) in "
-                + "the folder 'unknown' of its data directory; delete the folder if no dataset is "
-                + "missing and `ingest-cli verify --all` succeeds"
-        }
-    }
-
-    private var disks: [(peer: PeerID, disk: DiskStatus)] {
+    var disks: [(peer: PeerID, disk: DiskStatus)] {
         var found = [(peer: observed.observer, disk: observed.disk)]
         for case (let peer, .reachable(_, let disk?)) in observed.probes {
             found.append((peer, disk))

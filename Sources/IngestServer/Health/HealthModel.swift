@@ -16,12 +16,17 @@ struct HealthModel {
         let groups: [[HealthIssue]] = [
             consensusIssues, etcdStorageIssues, dataIssues, placementIssues, recordIssues,
             codecIssues, peerIssues, clockIssues, drainIssues, spaceIssues, modeIssues, tokenIssues,
+            recoveryIssues,
         ]
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
+        let notes: [[String]] = [
+            voterNotes, replicaNotes, placementNotes, recoveryNotes, unknownFileNotes, clockNotes,
+            versionNotes,
+        ]
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
             clusterVersion: observed.clusterVersion, issues: issues.map(\.document),
-            notes: voterNotes + replicaNotes + placementNotes + unknownFileNotes + versionNotes,
+            notes: Array(notes.joined()),
             roots: observed.roots.rootCounts,
             shards: .init(observed.roots.shards),
             voters: observed.voters.members.map { voters in
@@ -79,6 +84,7 @@ struct HealthModel {
         guard !roots.isEmpty || !drafts.isEmpty else { return nil }
         var remedies = roots.isEmpty && code.severity == .unavailable ? [] : [remedy]
         if !drafts.isEmpty { remedies.append(Self.draftRemedy(for: code)) }
+        if code == .shardsLost, let rescue = rescueRemedy { remedies = [rescue] }
         return HealthIssue(
             code: code, message: "\(count(observed.roots.shards).counting("shard")) \(condition)",
             remedy: remedies.joined(separator: "; "),

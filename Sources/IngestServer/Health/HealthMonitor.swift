@@ -16,6 +16,7 @@ struct HealthMonitor: Sendable {
     let localID: PeerID
     private let driver: any ReplicatedState
     private let liveness: LivenessMonitor
+    private let clock: LocalClock
     private let defaultReplicas: Int
     private let defaultErasure: ErasureParameters?
     private let tokenFileFailure: @Sendable () -> String?
@@ -25,13 +26,14 @@ struct HealthMonitor: Sendable {
     private let storageProbe: SharedProbe<EtcdStorageStatus?>
 
     init(
-        localID: PeerID, driver: any ReplicatedState, liveness: LivenessMonitor, isClustered: Bool,
-        defaultReplicas: Int, defaultErasure: ErasureParameters?,
+        localID: PeerID, driver: any ReplicatedState, liveness: LivenessMonitor, clock: LocalClock,
+        isClustered: Bool, defaultReplicas: Int, defaultErasure: ErasureParameters?,
         etcd: EtcdProbes, tokenFileFailure: @escaping @Sendable () -> String?
     ) {
         self.localID = localID
         self.driver = driver
         self.liveness = liveness
+        self.clock = clock
         self.defaultReplicas = defaultReplicas
         self.defaultErasure = defaultErasure
         self.tokenFileFailure = tokenFileFailure
@@ -108,6 +110,7 @@ struct HealthMonitor: Sendable {
 
     private func observeState() async throws -> HealthObservations {
         let policy = try AllocationPolicy(defaultRedundancy())
+        let (lag, jump) = (clock.lagMilliseconds, clock.recentJumpMilliseconds)
         return try await driver.read { [id = localID] state in
             var observed = HealthObservations(observer: id, members: state.members)
             observed.distinctShardCount = state.shardCount
@@ -119,6 +122,10 @@ struct HealthMonitor: Sendable {
             observed.clusterTimeOffsetMilliseconds =
                 Int64(clamping: state.logTime.millisecondsSinceEpoch)
                 - Int64(clamping: LogTime.wallClock().millisecondsSinceEpoch)
+            let now = LogTime.wallClock()
+            observed.clockJumpMilliseconds = jump
+            observed.correctedDateCount = state.countOfVersions(originallyAfter: now)
+            if state.hasPins(expiringBy: now) { observed.deletionLagMilliseconds = lag }
             var planner = state.planner
             do {
                 _ = try planner.place(.random(), number: 0, fileByteCount: 1 << 20, policy: policy)

@@ -44,6 +44,12 @@ struct HealthObservations: Sendable {
     var tokenFileFailure: String?
     /// Cluster time minus the observer's clock.
     var clusterTimeOffsetMilliseconds: Int64 = 0
+    /// A jump of the observer's clock within the last hour; negative if it went backward.
+    var clockJumpMilliseconds: Int64?
+    /// By how much jumps and downtime postpone deletions that are due by the observer's clock.
+    var deletionLagMilliseconds: Int64 = 0
+    /// The versions whose original date is ahead of the observer's clock.
+    var correctedDateCount = 0
 
     /// Members that the observer cannot read from. The observer itself is always online, even
     /// if it restarted without quorum and is still recorded as down.

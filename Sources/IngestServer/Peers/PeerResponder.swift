@@ -70,6 +70,9 @@ package struct PeerResponder: HTTPResponder {
             info.stateFormat = UInt64(try await peer.driver.read { $0.clusterVersion })
             info.disk = peer.reconciler.diskStatus
             return try .json(info)
+        case .finishRecovery:
+            try await peer.reconciler.finishRecovery()
+            return Self.ok(ByteBuffer())
         case .state: return try await state().paced(on: context.channel)
         case .appliedIndex: return Self.ok(ByteBuffer(string: "\(peer.driver.position.applied)"))
         case .signReceipt: return Self.ok(try await signature(request))

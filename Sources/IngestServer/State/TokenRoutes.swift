@@ -13,6 +13,7 @@ struct TokenRoutes: Sendable {
     let driver: any ReplicatedState
     let liveness: LivenessMonitor
     let versions: VersionGate
+    let revoked: RevokedTokens
     let isAuthenticationEnabled: Bool
 
     var routes: [Route] {
@@ -83,6 +84,7 @@ struct TokenRoutes: Sendable {
         successor.datasets = old.datasets
         try await driver.perform(
             .catalog(.rotateToken(id: old.id, successor: successor, until: overlapEnd)))
+        try await revoked.record()
         return try await document(ofNew: successor, secret: secret)
     }
 
@@ -122,6 +124,7 @@ struct TokenRoutes: Sendable {
         for token in selection.predecessors + [selection.current] {
             try await driver.perform(.removeToken(digest: token.digest))
         }
+        try await revoked.record()
         return Response(status: .noContent)
     }
 

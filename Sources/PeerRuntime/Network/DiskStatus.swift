@@ -6,18 +6,23 @@ package struct DiskStatus: Codable, Equatable, Sendable {
     package var recordError: String?
     /// Shard files that a start has set aside.
     package var unknownShardCount: Int
+    /// `nil` unless a recovery is pending.
+    package var recovery: RecoveryStatus?
 
     package init(
-        missingRecordCount: Int = 0, recordError: String? = nil, unknownShardCount: Int = 0
+        missingRecordCount: Int = 0, recordError: String? = nil, unknownShardCount: Int = 0,
+        recovery: RecoveryStatus? = nil
     ) {
         self.missingRecordCount = missingRecordCount
         self.recordError = recordError
         self.unknownShardCount = unknownShardCount
+        self.recovery = recovery
     }
 
     private enum CodingKeys: String, CodingKey {
         case missingRecordCount = "missing_records"
         case recordError = "record_error"
         case unknownShardCount = "unknown_shards"
+        case recovery
     }
 }

@@ -28,5 +28,6 @@ package protocol PeerNetwork: Sendable {
     func appliedIndex(of peer: PeerRecord, within timeout: Duration) async throws -> LogIndex
     func clusterInfo(of peer: PeerRecord, timeout: Duration) async throws -> ClusterInfo
     func clusterInfo(at address: String) async throws -> ClusterInfo
+    func finishRecovery(on peer: PeerRecord) async throws
     func saveState(of peer: PeerID, at address: String, to path: String) async throws
 }

@@ -19,6 +19,8 @@ package enum PeerRequest: Equatable, Sendable {
     case read
     /// The body is the shard. Responds with a `SignedReceipt` as JSON.
     case store(ShardTransfer)
+    /// Ends the peer's pending recovery, if it has one.
+    case finishRecovery
     /// A client's request for an upload that the peer coordinates.
     case forwarded(method: String, target: String)
 
@@ -27,7 +29,7 @@ package enum PeerRequest: Equatable, Sendable {
     package var method: String {
         switch self {
         case .clusterInfo, .state, .appliedIndex, .block: "GET"
-        case .signReceipt, .read: "POST"
+        case .signReceipt, .read, .finishRecovery: "POST"
         case .store: "PUT"
         case .forwarded(let method, _): method
         }
@@ -42,6 +44,7 @@ package enum PeerRequest: Equatable, Sendable {
         case .signReceipt: "/peer/receipts"
         case .block(let cid, let index): "/peer/blocks/\(cid)?index=\(index)"
         case .read: "/peer/reads"
+        case .finishRecovery: "/peer/finish-recovery"
         case .store(let transfer): Self.target(of: transfer)
         case .forwarded(_, let target): Self.forwardingPrefix + target
         }
@@ -54,7 +57,7 @@ package enum PeerRequest: Equatable, Sendable {
     package var isServedWithoutQuorum: Bool {
         switch self {
         case .clusterInfo, .block, .read: true
-        case .state, .appliedIndex, .signReceipt, .store, .forwarded: false
+        case .state, .appliedIndex, .signReceipt, .store, .finishRecovery, .forwarded: false
         }
     }
 
@@ -75,6 +78,7 @@ package enum PeerRequest: Equatable, Sendable {
         case ("GET", "applied", 2): self = .appliedIndex
         case ("POST", "receipts", 2): self = .signReceipt
         case ("POST", "reads", 2): self = .read
+        case ("POST", "finish-recovery", 2): self = .finishRecovery
         case ("GET", "blocks", 3):
             let index = LogIndex(rawValue: try query.number("index", default: 0))
             self = .block(try Self.cid(words[2], name: "block"), minimumIndex: index)

@@ -43,6 +43,8 @@ package struct Claim: Equatable, Sendable {
     /// The name is the dataset's, and empty for a plain pin. The metadata has the owner entry.
     package var options: UploadOptions
     package var createdAt: LogTime
+    /// Set while `createdAt` is in doubt: the date that was recorded before any correction.
+    package var originalDate: LogTime?
     /// The ID of the token that created the claim.
     package var author: String?
     /// Orders the claims of all datasets. It never falls as a dataset's version numbers rise.
@@ -64,6 +66,9 @@ package struct Claim: Equatable, Sendable {
     package var reference: String {
         version.map { "\(options.name)@\($0.number)" } ?? root.description
     }
+
+    /// The date at the claim's creation, which no correction changes.
+    package var recordedAt: LogTime { originalDate ?? createdAt }
 
     /// When the claim is deleted: at its expiry, or at the end of its undo window.
     package var deadline: LogTime? { removal?.until ?? options.expireAt }

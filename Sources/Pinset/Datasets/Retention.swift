@@ -28,6 +28,8 @@ package enum RetentionReason: String, CaseIterable, Sendable {
     case lastToExpire = "last-to-expire"
     case newestWithFiles = "newest-with-files"
     case newestAvailable = "newest-available"
+    /// A rule by day, week or month might keep it, if its date or the next version's is wrong.
+    case dateInDoubt = "date-in-doubt"
     /// See `Claim.wasShared`.
     case shared
     /// Another root of the same add is kept.
@@ -59,12 +61,18 @@ extension PinsetState {
         }
         let adds = Self.adds(of: versions)
         for (reason, count, period) in retention.rules {
-            var seen: Set<Int> = []
+            var (seen, followsDoubt) = (Set<Int>(), false)
             for add in adds where seen.count < count {
-                guard seen.insert(period?(versions[add[0]].retentionTime) ?? add[0]).inserted else {
-                    continue
+                let isInDoubt = period != nil && versions[add[0]].originalDate != nil
+                let key = period?(versions[add[0]].retentionTime) ?? add[0]
+                if !isInDoubt, seen.insert(key).inserted {
+                    for index in add { reasons[index].append(reason) }
+                } else if isInDoubt || followsDoubt {
+                    for index in add where !reasons[index].contains(.dateInDoubt) {
+                        reasons[index].append(.dateInDoubt)
+                    }
                 }
-                for index in add { reasons[index].append(reason) }
+                followsDoubt = isInDoubt
             }
         }
         // A failed producer leaves an empty file, and an unmounted source an empty directory.

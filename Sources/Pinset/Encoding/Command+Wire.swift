@@ -55,6 +55,7 @@ extension Command {
         case removeToken = 66
         case activateVersion = 67
         case resetTime = 68
+        case restoreDates = 69
     }
 
     /// The one canonical encoding.
@@ -118,6 +119,7 @@ extension Command {
             self = .activateVersion(
                 try fields.takeCount("version"), members: try fields.take("members"))
         case .resetTime: self = .resetTime(to: try fields.take("to"))
+        case .restoreDates: self = .restoreDates(after: try fields.take("after"))
         case .setMode:
             let mode: ClusterMode = try fields.take("mode")
             self = .setMode(mode, isOn: try fields.take("on"))
@@ -227,6 +229,9 @@ extension Command {
         case .resetTime(let time):
             number = .resetTime
             fields.put("to", time)
+        case .restoreDates(let time):
+            number = .restoreDates
+            fields.put("after", time)
         case .unpin(let root):
             number = .unpin
             fields.put("root", root)

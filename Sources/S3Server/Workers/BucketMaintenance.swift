@@ -31,7 +31,14 @@ struct BucketMaintenance: BackgroundWorker {
                 }
             }
         }
+        let wall = LogTime.wallClock()
+        guard !due.isEmpty, let certain = try await store.maker.peer.clock.deletionTime() else {
+            return
+        }
+        let lag = Duration.milliseconds(max(0, wall.milliseconds - certain.milliseconds))
         try await due.forEachDespiteFailures { draft, dataset in
+            let isMultipart = MultipartUpload.id(ofDraft: draft.id.name) != nil
+            if isMultipart, Self.idleTime(of: draft, at: now) - lag < multipartExpiry { return }
             if draft.isInternal {
                 try await discard(draft, of: dataset)
             } else {
@@ -44,7 +51,7 @@ struct BucketMaintenance: BackgroundWorker {
     private func isDue(_ draft: Draft, of dataset: Dataset, in state: PinsetState, now: LogTime)
         -> Bool
     {
-        let idle = Duration.milliseconds(now.milliseconds - draft.updatedAt.milliseconds)
+        let idle = Self.idleTime(of: draft, at: now)
         switch draft.id.name {
         case AttributeTable.objectDraft:
             guard let delay = dataset.policy.autoCommitDelay, idle >= .milliseconds(delay) else {
@@ -58,6 +65,10 @@ struct BucketMaintenance: BackgroundWorker {
                     == nil
         default: return MultipartUpload.id(ofDraft: draft.id.name) != nil && idle >= multipartExpiry
         }
+    }
+
+    private static func idleTime(of draft: Draft, at time: LogTime) -> Duration {
+        .milliseconds(time.milliseconds - draft.updatedAt.milliseconds)
     }
 
     private func commit(_ dataset: Dataset) async throws {

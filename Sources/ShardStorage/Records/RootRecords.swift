@@ -149,10 +149,27 @@ package final class RootRecords: Sendable {
         _ = try await workers.run { try FileSystem.removeFile(path) }
     }
 
+    /// Links every record into another folder of the same disk, unless that has a newer one.
+    package func preserve(in folder: String) throws {
+        for upload in uploads {
+            let target = "\(folder)/\(upload)" + Self.suffix
+            if let kept = try Self.loadIfValid(target),
+                try Self.loadIfValid(path(of: upload)).map({ $0.sequence > kept.sequence }) != true
+            {
+                continue
+            }
+            try FileSystem.removeFile(target)
+            try FileSystem.link(path(of: upload), as: target)
+        }
+        try FileSystem.synchronizeDirectory(folder)
+    }
+
     /// Moves records to another folder of the same disk.
     package func setAside(_ uploads: [UploadID], in folder: String) throws {
         for upload in uploads {
             try FileSystem.rename(path(of: upload), to: "\(folder)/\(upload)" + Self.suffix)
+            // A rename onto another link to the same file does nothing.
+            try FileSystem.removeFile(path(of: upload))
             known.withLock { _ = $0.remove(upload) }
         }
         try FileSystem.synchronizeDirectory(folder)

@@ -1285,6 +1285,28 @@ paths:
       summary: Disable a mode.
       security: [{token: [admin]}]
       responses: {"200": *modes, 4XX: *failure, 5XX: *unable}
+  /recovery/finish:
+    post:
+      tags: [service]
+      operationId: finishRecovery
+      summary: Resume automatic deletions after a recovery, on every reachable peer.
+      description: Fails with 409 while the disks have versions or drafts that the recovered state lacks.
+      security: [{token: [admin]}]
+      parameters:
+        - {name: force, in: query, schema: {type: boolean, default: false}, description: Finish although such data can become unrecoverable.}
+      responses:
+        "200":
+          description: The IDs of the peers on which a recovery was pending, and of those that could not be reached.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [finished, unreachable]
+                properties:
+                  finished: {type: array, items: {type: string}}
+                  unreachable: {type: array, items: {type: string}}
+        4XX: *failure
+        5XX: *unable
   /tokens:
     get:
       tags: [service]
@@ -1855,8 +1877,9 @@ components:
         batch: {type: string, description: Versions with the same value come from one add.}
         cid_options: {type: string, description: 'The options that determined the CIDs, as a query string.'}
         removed_until: {type: string, description: The end of the undo window of a removed version.}
+        original_date: {type: string, description: Present while the date of the version is in doubt. It is the date before any correction of the clock.}
         kept: {type: boolean}
-        reasons: {type: array, items: {enum: [last, daily, weekly, monthly, tagged, newest-permanent, last-to-expire, newest-with-files, newest-available, shared, same-add]}}
+        reasons: {type: array, items: {enum: [last, daily, weekly, monthly, tagged, newest-permanent, last-to-expire, newest-with-files, date-in-doubt, newest-available, shared, same-add]}}
     Resolution:
       type: object
       required: [root, path]

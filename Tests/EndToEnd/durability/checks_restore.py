@@ -55,13 +55,14 @@ def restore_lists_the_differences_from_an_older_backup(bench):
     daemon.stop()
     forget_state(daemon)
     (daemon.directory / 'state.sqlite').write_bytes(b'corrupt' * 1000)
-    token_lines = (f'recovered token {token["id"]} "uploader"', 'even if it was revoked')
     expect_report(
         run(daemon, 'restore', backup), f'deleted pin {roots["unnamed"]}', f'revived pin {roots["removed"]}',
-        f'recovered pin {later}: not in the backup', 'lost upload', *token_lines)
+        f'recovered pin {later}: not in the backup', 'lost upload', f'revoked token {token["id"]}')
     expect(daemon.start().pins() == pins, 'the pins are %s, expected %s', daemon.pins(), pins)
     daemon.stop()
-    expect_report(run(bench.make_daemon(), 'restore', backup), 'shards missing', *token_lines)
+    expect_report(
+        run(bench.make_daemon(), 'restore', backup), 'shards missing', f'recovered token {token["id"]} "uploader"',
+        'even if it was revoked')
     expect_report(run(daemon, 'restore', backup / 'missing', status=1), 'ingestd backup')
     (backup / 'state.sqlite').write_bytes(b'corrupt' * 1000)
     forget_state(daemon)

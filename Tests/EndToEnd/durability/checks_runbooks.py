@@ -132,8 +132,11 @@ def one_backup_restores_a_cluster_that_lost_all_state(bench):
 
         rescue = bench.make_daemon()
         unknown.follow(1, replacing=collecting(cluster, cluster.peers, rescue.directory))
-        unknown.follow(2, first, {'http://127.0.0.1:9994': rescue.start().api.url, 'ROOT': later, 'NAME': 'later'})
+        unknown.follow(2, first, {
+            'http://127.0.0.1:9994': rescue.start().api.url, 'https://one:9094': first.api.url,
+            ' --to-token-file owner.token': '', 'NAME': 'later'})
         rescue.stop()
+        expect_report(Runbook(shell, 'Finish a recovery').follow(0, first), 'finished the recovery on 2 peers')
         expect_files(second, {root: files, later: later_files})
 
 

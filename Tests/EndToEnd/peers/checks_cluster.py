@@ -643,11 +643,20 @@ def peers_are_drained_and_removed_by_the_client(bench):
         eventually(lambda: drained not in cluster.peers[1].states(), 'the removed peer is still listed')
         cluster.expect_reads(other, dataset('while drained', *[3_000_000] * 4), cluster.peers[:2])
         # It comes back as a new member. Its files may be the last of their shards, and stay as long as those are pinned.
-        cluster.start()
+        rejoin(cluster, cluster.peers[2])
         expect(set(cluster.peers[2].shard_files()) == set(before), 'the last copies of pinned shards were deleted')
         cluster.peers[0].unpin(root)
         cluster.peers[2].restart()
         cluster.expect_agreement()
+
+
+def rejoin(cluster, peer):
+    """Starts a peer that was removed while it was stopped as a new member."""
+    peer.spawn()
+    expect(peer.wait() == 7, 'a removed peer started: %s', peer.log_text)
+    peer.is_meant_to_run = False
+    (peer.directory / 'removed').unlink()
+    cluster.start()
 
 
 @mark('full')
@@ -676,7 +685,7 @@ def a_peer_that_was_given_up_brings_back_what_only_it_had(bench):
         cluster.peers[0].expect_states({**dict.fromkeys(cluster.ids, 'up'), given_up: 'down'})
         client.run('peers', 'rm', given_up, '--accept-loss')
         client.run('verify', root, status=(PARTIAL, VERIFICATION_FAILED, REFUSED))
-        cluster.start()
+        rejoin(cluster, cluster.peers[2])
         expect_in_time(lambda: None if all(cluster.allocations().values()) else 'shards have no copy')
         cluster.expect_reads(root, files)
         cluster.expect_agreement()

@@ -630,6 +630,7 @@ def expect_recovery(cluster, survivor, follower, lost, root, files):
         Client(cluster.bench, survivor.api).run('peers', 'rm', peer.id, '--accept-loss')
     cluster.expect_up()
     cluster.expect_reads(root, files)
+    Client(cluster.bench, survivor.api).run('recovery', 'finish')
     cluster.add({'small': b'after the recovery'})
     cluster.expect_agreement()
 

@@ -1,0 +1,97 @@
+import Foundation
+import Logging
+import PeerRuntime
+import Pinset
+import PosixIO
+import Synchronization
+
+/// This peer's wall clock and its jumps. The file `clock` carries them across restarts.
+package final class LocalClock: Sendable {
+    private struct Reading {
+        var jumps = ClockJumps(at: .wallClock())
+        var instant = ContinuousClock.now
+        var saved: (instant: ContinuousClock.Instant, lag: Int64)?
+    }
+
+    /// Below the tolerance, so that a quick restart is not a jump.
+    private static let saveInterval = Duration.seconds(30)
+
+    private let path: String
+    private let driver: any ReplicatedState
+    private let workers: WorkerPool
+    private let log: Logger
+    /// Requests and workers read the clock concurrently.
+    private let reading = Mutex(Reading())
+
+    init(directory: String, driver: any ReplicatedState, workers: WorkerPool, log: Logger) {
+        path = directory + "/clock"
+        self.driver = driver
+        self.workers = workers
+        self.log = log
+    }
+
+    /// By how many milliseconds jumps and downtime currently postpone deletions.
+    package var lagMilliseconds: Int64 { read().jumps.lag }
+
+    /// The size of a jump within the last hour; negative if it went backward.
+    package var recentJumpMilliseconds: Int64? { read().jumps.recent?.size }
+
+    var estimate: ClockEstimate { read().jumps.estimate }
+
+    /// Compares the clock with the last reading of the previous process, or else with the state.
+    func start() async throws {
+        let (time, index) = try await driver.read { ($0.logTime, $0.appliedIndex) }
+        guard var jumps = await load() ?? (time == .zero ? nil : ClockJumps(at: time)) else {
+            return
+        }
+        jumps.observe(.wallClock(), after: nil, at: index)
+        reading.withLock { [jumps] in $0 = Reading(jumps: jumps) }
+    }
+
+    /// Ends probations and saves the reading. Call it periodically.
+    func maintain() async throws {
+        try await driver.read { state in
+            self.reading.withLock { $0.jumps.endProbations(unless: state.hasUndoWindow(openedBy:)) }
+        }
+        let current = read()
+        if let saved = current.saved, saved.lag == current.jumps.lag,
+            current.instant - saved.instant < Self.saveInterval
+        {
+            return
+        }
+        reading.withLock { $0.saved = (current.instant, current.jumps.lag) }
+        let bytes = Array(try JSONEncoder().encode(current.jumps))
+        do {
+            try await workers.run { [path] in try FileSystem.saveFile(path, bytes) }
+        } catch let error as IOError {
+            // Expiry must work on a full disk. An older reading only postpones deletions for longer.
+            log.warning("cannot save the clock reading", metadata: ["error": "\(error)"])
+        }
+    }
+
+    private func read() -> Reading {
+        let index = driver.position.applied
+        return reading.withLock { reading in
+            // The remainder of a millisecond counts at the next reading.
+            let elapsed = Int64((.now - reading.instant) / .milliseconds(1))
+            reading.jumps.observe(.wallClock(), after: elapsed, at: index)
+            reading.instant += .milliseconds(elapsed)
+            return reading
+        }
+    }
+
+    private func load() async -> ClockJumps? {
+        do {
+            return try await workers.run { [path] () -> ClockJumps? in
+                guard try FileSystem.loadStatus(path) != nil else { return nil }
+                return try JSONDecoder().decode(
+                    ClockJumps.self, from: Data(try FileSystem.loadFile(path)))
+            }
+        } catch {
+            log.warning(
+                "cannot read the last clock reading; using the cluster time instead",
+                metadata: ["path": "\(path)", "error": "\(error)"])
+            return nil
+        }
+    }
+}

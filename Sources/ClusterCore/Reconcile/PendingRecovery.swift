@@ -1,0 +1,114 @@
+import Foundation
+import Multiformats
+import PeerRuntime
+import Pinset
+import PosixIO
+import ShardStorage
+import Synchronization
+
+/// The file `recovery`, which marks a disk that may be newer than its recovered state.
+///
+/// While it exists, the peer deletes no shard file by itself, and no peer expires or prunes
+/// anything. It is not replicated, so it works at every cluster version, and protects a peer that
+/// joins the recovered cluster late.
+package final class PendingRecovery: Sendable {
+    private struct Content: Codable {
+        /// Whether the root records have been compared with the recovered state.
+        var isSurveyed = false
+        var missing: [RecoveryStatus.Item] = []
+    }
+
+    private let path: String
+    private let driver: any ReplicatedState
+    private let storage: LocalStorage
+    /// `nil` unless a recovery is pending. Probes read it without waiting.
+    private let content = Mutex<Content?>(nil)
+
+    init(driver: any ReplicatedState, storage: LocalStorage) {
+        path = Self.path(in: storage.store.dataDirectory)
+        self.driver = driver
+        self.storage = storage
+    }
+
+    /// Marks a data directory that no daemon uses. The findings of an unfinished recovery stay.
+    package static func begin(in directory: String) throws {
+        var content = try load(path(in: directory)) ?? Content()
+        content.isSurveyed = false
+        try save(content, to: path(in: directory))
+    }
+
+    package var isPending: Bool { content.withLock { $0 != nil } }
+
+    var status: RecoveryStatus? {
+        content.withLock { $0.map { RecoveryStatus(missing: $0.missing) } }
+    }
+
+    func start() async throws {
+        let loaded = try await storage.workers.run { [path] in try Self.load(path) }
+        content.withLock { $0 = loaded }
+    }
+
+    /// Preserves all root records, which the recovered state would overwrite or delete, and notes
+    /// what they have that the state lacks. This happens once for each recovery.
+    func survey(preservingIn unknown: UnknownFiles) async throws {
+        guard var updated = content.withLock({ $0 }), !updated.isSurveyed else { return }
+        try await unknown.preserveRecords()
+        let ids = storage.roots.uploads
+        let unused = try await driver.read { state in
+            ids.filter { !state.needsRecord($0) && state.upload($0)?.isOpen != false }
+        }
+        var missing = Set(updated.missing)
+        for id in unused {
+            missing.formUnion(try await storage.roots.loadIfValid(id).map(Self.items) ?? [])
+        }
+        updated.missing = missing.sorted { ($0.name, $0.root ?? "") < ($1.name, $1.root ?? "") }
+        updated.isSurveyed = true
+        try await storage.workers.run { [path, updated] in try Self.save(updated, to: path) }
+        content.withLock { [updated] in $0 = updated }
+    }
+
+    /// Omits the roots that the state now stores.
+    func refresh() async throws {
+        guard content.withLock({ $0?.missing.isEmpty == false }) else { return }
+        try await driver.read { state in
+            self.content.withLock { content in
+                content?.missing.removeAll { item in
+                    // A root that cannot be parsed stays missing.
+                    item.root.flatMap { try? CID($0) }.flatMap(state.storedRoot) != nil
+                }
+            }
+        }
+    }
+
+    func finish() async throws {
+        try await storage.workers.run { [path] in
+            try FileSystem.removeFile(path)
+            try FileSystem.synchronizeDirectory(FileSystem.directory(of: path))
+        }
+        content.withLock { $0 = nil }
+    }
+
+    private static func items(in file: RootRecordFile) -> [RecoveryStatus.Item] {
+        if let layer = file.layer {
+            guard let saved = layer.write, !saved.draft.isInternal else { return [] }
+            return [.init(name: "\(saved.draft.id.name) of \(saved.dataset.name)", root: nil)]
+        }
+        guard file.sequenced?.pin.removedUntil == nil else { return [] }
+        let claims = file.sequenced?.pin.catalog?.claims.filter(\.isLive)
+        let names = claims?.map { $0.version == nil ? "" : $0.reference } ?? [file.options.name]
+        return names.map { .init(name: $0, root: file.commit.root.description) }
+    }
+
+    private static func path(in directory: String) -> String { directory + "/recovery" }
+
+    private static func load(_ path: String) throws -> Content? {
+        guard try FileSystem.loadStatus(path) != nil else { return nil }
+        let bytes = try FileSystem.loadFile(path, byteLimit: RootRecordFile.byteLimit)
+        // A corrupt file still marks the recovery, and the survey is repeated.
+        return (try? JSONDecoder().decode(Content.self, from: Data(bytes))) ?? Content()
+    }
+
+    private static func save(_ content: Content, to path: String) throws {
+        try FileSystem.saveFile(path, Array(try JSONEncoder().encode(content)))
+    }
+}

@@ -1,0 +1,52 @@
+import IngestAPI
+import Multiformats
+import PeerRuntime
+
+extension HealthModel {
+    private static let runbook = "\"Recover unknown shards\" in the manual"
+
+    var recoveringPeers: [PeerID] { disks.filter { $0.disk.recovery != nil }.map(\.peer) }
+
+    var recoveryIssues: [HealthIssue] {
+        let affected = disks.filter { $0.disk.recovery?.missing.isEmpty == false }
+        guard !affected.isEmpty else { return [] }
+        let statuses = affected.compactMap(\.disk.recovery)
+        let items = Set(statuses.flatMap(\.missing))
+        let count = statuses.map(\.missingCount).max() ?? 0
+        let total = count > items.count ? " (\(count) versions and drafts in all)" : ""
+        return [
+            HealthIssue(
+                code: .unrecoveredData,
+                message: "the disks have data that the recovered state lacks\(total)",
+                remedy: "copy it back as in \(Self.runbook); if the rest is not needed, run "
+                    + "`ingest-cli recovery finish --force`, which can make it unrecoverable",
+                peers: affected.map(\.peer),
+                roots: items.compactMap { item in
+                    item.root.map { NamedRoot(cid: $0, name: item.name) }
+                }, drafts: items.filter { $0.root == nil }.map(\.name).sorted())
+        ]
+    }
+
+    var recoveryNotes: [String] {
+        guard !recoveringPeers.isEmpty else { return [] }
+        return [
+            "a recovery is pending on \(labels(recoveringPeers)), so nothing expires and only "
+                + "`--now` frees space; check the data, then run `ingest-cli recovery finish`"
+        ]
+    }
+
+    var unknownFileNotes: [String] {
+        disks.filter { $0.disk.unknownShardCount > 0 }.map { peer, disk in
+            "peer \(label(peer)) has set aside \(disk.unknownShardCount.counting("shard file")) in "
+                + "the folder 'unknown' of its data directory; they may be the only copy of data "
+                + "that is newer than the state, see \(Self.runbook)"
+        }
+    }
+
+    /// Replaces the advice to give up lost data while its blocks may still be on a disk.
+    var rescueRemedy: String? {
+        guard disks.contains(where: { $0.disk.recovery != nil || $0.disk.unknownShardCount > 0 })
+        else { return nil }
+        return "the data may be in files that the state does not list; follow \(Self.runbook) first"
+    }
+}

@@ -1,0 +1,41 @@
+import ClusterCore
+import Hummingbird
+import IngestAPI
+import Multiformats
+import PeerRuntime
+import Pinset
+
+/// Finishes a recovery on every reachable peer, so that automatic deletions resume.
+struct RecoveryRoutes: Sendable {
+    let peer: LocalPeer
+    let monitor: HealthMonitor
+
+    var routes: [Route] {
+        [
+            Route(.post, FinishedRecovery.path, scopes: [.admin], freshness: .current) {
+                try .json(await finish(RecoveryParameters(parsing: $0.query())))
+            }
+        ]
+    }
+
+    private func finish(_ parameters: RecoveryParameters) async throws -> FinishedRecovery {
+        var observed = try await monitor.reachability(refresh: true)
+        observed.disk = peer.reconciler.diskStatus
+        let model = HealthModel(observed)
+        if !parameters.isForced, let issue = model.recoveryIssues.first?.document {
+            throw Problem(
+                .conflict, "the recovery was not finished: \(issue.message); \(issue.remedy)")
+        }
+        let pending = model.recoveringPeers
+        for member in observed.members where pending.contains(member.peer) {
+            if member.peer == peer.id {
+                try await peer.reconciler.finishRecovery()
+            } else {
+                try await peer.client?.finishRecovery(on: member)
+            }
+        }
+        return FinishedRecovery(
+            finished: pending.map(\.description),
+            unreachable: model.offline.sorted().map(\.description))
+    }
+}

@@ -1,0 +1,31 @@
+/// A recovery that the operator has not finished on a peer.
+package struct RecoveryStatus: Codable, Equatable, Sendable {
+    /// A version, pin or draft that has a root record on the peer's disk, but is not in the state.
+    package struct Item: Codable, Hashable, Sendable {
+        /// `NAME@7`, `DRAFT of NAME`, or empty for a plain pin.
+        package var name: String
+        /// `nil` for a draft.
+        package var root: String?
+
+        package init(name: String, root: String?) {
+            self.name = name
+            self.root = root
+        }
+    }
+
+    private static let itemLimit = 100
+
+    /// The first items.
+    package var missing: [Item]
+    package var missingCount: Int
+
+    package init(missing all: [Item]) {
+        missing = Array(all.prefix(Self.itemLimit))
+        missingCount = all.count
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case missing
+        case missingCount = "missing_count"
+    }
+}
