@@ -13,6 +13,9 @@ struct MirrorCommand: AsyncParsableCommand {
             destination's newest one lacks. Drafts are not copied, and nothing is removed. Rerun an \
             interrupted command to resume it. If some pins fail, the exit code is 3.
 
+            If the source has nothing new, the destination keeps its newest version. If both sides \
+            have changed, the destination's own newest version is tagged first, with a warning.
+
             Examples:
               ingest-cli mirror --from https://a:9094 --to https://b:9094 photos
               ingest-cli mirror --from https://a:9094 --to https://b:9094 --dry-run photos@7

@@ -17,35 +17,40 @@ struct MirrorDestination {
 
     var client: ServiceClient { context.client }
 
-    /// The token's own dataset, and the version that each of its tags is on.
-    func dataset(named name: String) async throws -> (
-        MirrorPlan.Destination, tags: [String: MirroredPin]
-    ) {
-        var dataset = MirrorPlan.Destination()
+    /// The token's own dataset.
+    func history(named name: String) async throws -> MirrorHistory {
         guard hasCatalog else {
-            dataset.live = try await retrying {
-                try await client.mirroredPins(named: name, owner: nil)
+            var pins = try await retrying { try await client.mirroredPins(named: name, owner: nil) }
+            for index in pins.indices { pins[index].version.number = index + 1 }
+            return MirrorHistory(live: pins, lastNumber: pins.count, isNumbered: false)
+        }
+        return try await retrying {
+            guard let entry = try await client.ownDataset(named: name) else {
+                return MirrorHistory()
             }
-            for index in dataset.live.indices { dataset.live[index].version.number = index + 1 }
-            (dataset.lastNumber, dataset.isNumbered) = (dataset.live.count, false)
-            return (dataset, [:])
+            return try await client.mirroredHistory(of: entry)
         }
-        guard let entry = try await retrying({ try await client.ownDataset(named: name) }) else {
-            return (dataset, [:])
-        }
-        let address = DatasetAddress(name, owner: entry.owner ?? "none")
-        dataset.live = try await retrying { try await client.mirroredVersions(of: address) }
-        if entry.removedVersions > 0 {
-            dataset.removed = try await retrying {
-                try await client.mirroredVersions(of: address, removed: true)
+    }
+
+    /// Call it before the newest version is displaced, because retention may then remove it.
+    func protect(_ newest: MirroredPin, from origin: MirrorComparison.Origin) async throws {
+        let reference = "\(newest.name)@\(newest.number)"
+        switch origin {
+        case .shared, .removedAtSource: break
+        case .unknown:
+            context.notify(
+                "warning: the source does not have \(newest.root), which was the newest version "
+                    + "of '\(newest.name)' at the destination")
+        case .own:
+            let name = ConflictTag.name(for: newest)
+            if !newest.tags.contains(name) {
+                try await tag(newest.number, of: newest.name, as: name, isMoved: false)
             }
+            context.notify(
+                "warning: '\(newest.name)' has changed on both sides; \(reference) exists only at "
+                    + "the destination, and \(isDryRun ? "would be" : "is") kept there with the tag "
+                    + "\(name); copy what you need from it, then run `ingest-cli dataset untag`")
         }
-        dataset.lastNumber = entry.lastVersion
-        dataset.skipped = entry.skippedVersions.compactMap {
-            $0.count == 2 && $0[0] <= $0[1] ? $0[0]...$0[1] : nil
-        }
-        let tags = dataset.live.flatMap { pin in pin.tags.map { ($0, pin) } }
-        return (dataset, Dictionary(tags) { $1 })
     }
 
     /// Carries out a step at a destination with numbered versions.

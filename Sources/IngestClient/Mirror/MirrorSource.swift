@@ -74,19 +74,27 @@ struct MirrorSource {
         return selections
     }
 
-    /// The versions of a name, oldest first, or the plain pins.
-    func pins(named name: String, _ selection: Selection) async throws -> [MirroredPin] {
-        guard !name.isEmpty else { return try await plainPins() }
+    /// The versions of a name, or the plain pins. For several owners, only the live ones are known.
+    func history(named name: String, _ selection: Selection) async throws -> MirrorHistory {
+        guard !name.isEmpty else {
+            return MirrorHistory(live: try await plainPins(), isNumbered: false)
+        }
         guard hasCatalog else {
-            return try await client.mirroredPins(named: name, owner: owner).filter {
+            let pins = try await client.mirroredPins(named: name, owner: owner).filter {
                 selection.owners.contains($0.owner ?? Self.noOwner)
             }
+            return MirrorHistory(live: pins, isNumbered: false)
         }
-        var pins: [MirroredPin] = []
+        var histories: [MirrorHistory] = []
         for owner in selection.owners.sorted() {
-            pins += try await client.mirroredVersions(of: DatasetAddress(name, owner: owner))
+            do {
+                let entry = try await client.catalogEntry(DatasetAddress(name, owner: owner))
+                histories.append(try await client.mirroredHistory(of: entry))
+            } catch let error as ClientError where error.errorCode == .pinNotFound {
+                // The dataset has been deleted since it was selected.
+            }
         }
-        return pins
+        return histories.count == 1 ? histories[0] : MirrorHistory(live: histories.flatMap(\.live))
     }
 
     private func plainPins() async throws -> [MirroredPin] {

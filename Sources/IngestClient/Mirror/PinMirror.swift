@@ -49,7 +49,8 @@ package struct PinMirror {
         if origin.hasCatalog { try await mentionDrafts(among: references) }
         let selections = try await retrying { try await origin.select(references) }
         for (name, selection) in selections.sorted(by: { $0.key < $1.key }) {
-            let pins = try await retrying { try await origin.pins(named: name, selection) }
+            let history = try await retrying { try await origin.history(named: name, selection) }
+            let pins = history.live
             let positions = selection.positions(
                 in: pins, latestOnly: copiesLatestOnly && !name.isEmpty)
             let selected = positions.sorted().map { pins[$0] }
@@ -63,7 +64,7 @@ package struct PinMirror {
                     try report(pin.root, name, pin.version.number, .failed(error))
                 }
             } else {
-                try await copyVersions(pins, at: positions, of: name, to: &destination, report)
+                try await copyVersions(history, at: positions, of: name, to: &destination, report)
             }
         }
     }
@@ -116,11 +117,18 @@ package struct PinMirror {
     }
 
     private func copyVersions(
-        _ versions: [MirroredPin], at positions: Set<Int>, of name: String,
+        _ history: MirrorHistory, at positions: Set<Int>, of name: String,
         to destination: inout MirrorDestination, _ report: Reporter
     ) async throws {
-        let (dataset, tags) = try await destination.dataset(named: name)
-        var plan = MirrorPlan(versions, selected: positions, at: dataset)
+        let existing = try await destination.history(named: name)
+        let tags = Dictionary(existing.live.flatMap { pin in pin.tags.map { ($0, pin) } }) { $1 }
+        var plan = MirrorPlan(history, selected: positions, at: existing)
+        let comparison = plan.comparison
+        if comparison.isDestinationAhead, let newest = existing.live.last {
+            context.notify(
+                "the destination is ahead: \(name)@\(newest.number) stays its newest version; "
+                    + "mirror in the other direction to update the source")
+        }
         for entry in plan.entries {
             let step = plan.step(for: entry)
             if case .keep = step, !entry.isSelected {
@@ -128,6 +136,9 @@ package struct PinMirror {
                 continue
             }
             let outcome = try await attempt(entry.pin) { pin in
+                if let newest = plan.displacedVersion(by: step) {
+                    try await destination.protect(newest, from: comparison.origin(of: newest))
+                }
                 guard destination.hasCatalog else {
                     // A transfer makes the root the newest version, even if it was in order.
                     let added = MirrorPlan.Step.add(number: plan.nextNumber)
@@ -141,7 +152,8 @@ package struct PinMirror {
                 if outcome.isVanished { return outcome }
                 plan.complete(step, for: entry)
                 let missing = pin.tags.filter { tag in
-                    entry.isSelected && tags[tag].map { plan.isCopy($0, of: pin) } != true
+                    entry.isSelected && !ConflictTag.matches(tag)
+                        && tags[tag].map { comparison.isCopy($0, of: pin) } != true
                 }
                 for tag in missing {
                     try await destination.tag(
