@@ -77,6 +77,8 @@ struct TokensCommand: AsyncParsableCommand {
             let patterns = dataset.map { QueryItem(name: "dataset", value: $0) }
             let made = try await service.withClient { try await $0.addToken(query + patterns) }
             try printSecret(of: made, isJSON: service.isJSON)
+            dataset.compactMap { TokenParameters.warning(forPattern: $0, option: "--dataset") }
+                .forEach(Console.shared.warn)
         }
     }
 

@@ -21,6 +21,13 @@ package struct TokenParameters: Equatable, Sendable {
         try reader.finish(known: Self.names)
     }
 
+    /// Warns about a pattern that looks like a list. A name can contain commas, so it is not split.
+    package static func warning(forPattern pattern: String, option: String) -> String? {
+        guard pattern.utf8.contains(UInt8(ascii: ",")) else { return nil }
+        return "'\(pattern)' is one pattern, and matches only names with a comma; repeat \(option) "
+            + "for each pattern"
+    }
+
     /// An empty value must not count as omitted here, because that would lift the restriction.
     private static func pattern(_ item: QueryItem) throws(ParameterError) -> String {
         let text = item.value ?? ""

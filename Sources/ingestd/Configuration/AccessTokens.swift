@@ -15,6 +15,16 @@ struct AccessTokens: Sendable {
             try Self.parse($0[0], path: path)
         } salvage: {
             Self.tokens($0, stillListedIn: $1[0])
+        } warnings: {
+            Self.warnings(about: $0)
+        }
+    }
+
+    static func warnings(about tokens: [TokenRecord]) -> [String] {
+        tokens.flatMap { token in
+            token.datasets
+                .compactMap { TokenParameters.warning(forPattern: $0.text, option: "dataset=") }
+                .map { "token \(token.id): \($0)" }
         }
     }
 

@@ -24,22 +24,25 @@ final class WatchedFiles<Content: Sendable>: Sendable {
     private let paths: [String]
     private let parse: @Sendable ([[UInt8]]) throws -> Content
     private let salvage: Salvage?
+    private let warnings: @Sendable (Content) -> [String]
     private let state: Mutex<(reading: Reading, content: Content, failure: String?)>
 
     /// - Parameters:
     ///   - what: What the files have, in the plural, for messages.
     ///   - parse: Told what is in each.
     ///   - salvage: By default, all of the previous content stays in force.
+    ///   - warnings: Finds probable mistakes in valid content, for the log.
     /// - Throws: `IOError`, or what `parse` does.
     init(
         _ what: String, in paths: [String],
         parse: @escaping @Sendable ([[UInt8]]) throws -> Content,
-        salvage: Salvage? = nil
+        salvage: Salvage? = nil, warnings: @escaping @Sendable (Content) -> [String] = { _ in [] }
     ) throws {
         self.what = what
         self.paths = paths
         self.parse = parse
         self.salvage = salvage
+        self.warnings = warnings
         let files = try Self.load(paths)
         state = Mutex((Reading(files: files), try parse(files), nil))
     }
@@ -51,6 +54,7 @@ final class WatchedFiles<Content: Sendable>: Sendable {
 
     /// Looks at the files until the task is cancelled.
     func watch(_ log: Logger) async throws {
+        logWarnings(log)
         // What came through a pipe is said once.
         guard try paths.allSatisfy({ try FileSystem.loadStatus($0)?.kind == .file }) else { return }
         while true {
@@ -77,10 +81,17 @@ final class WatchedFiles<Content: Sendable>: Sendable {
         }
         state.withLock { [content, failure] in $0 = (reading, content, failure) }
         guard let failure else {
+            logWarnings(log)
             return log.notice("reloaded \(what)", metadata: ["files": "\(paths)"])
         }
         let kept = salvage == nil || reading.files == nil ? what : "\(what) that are still listed"
         log.error("reload failed; keeping the previous \(kept)", metadata: ["error": "\(failure)"])
+    }
+
+    private func logWarnings(_ log: Logger) {
+        for text in warnings(content) {
+            log.warning("check the \(what)", metadata: ["files": "\(paths)", "reason": "\(text)"])
+        }
     }
 
     private func read() -> Reading {

@@ -1,0 +1,16 @@
+import Pinset
+import Testing
+
+@testable import ingestd
+
+struct TokenPatternTests {
+    @Test func aCommaInTheTokenFileGetsAWarningAndSeparatesNothing() throws {
+        let secret = "the-token-of-the-lab"
+        let tokens = try AccessTokens.parse(
+            Array("\(secret) read dataset=lab/*,reference dataset=other".utf8), path: "tokens")
+        let warnings = AccessTokens.warnings(about: tokens)
+        #expect(warnings.count == 1 && warnings[0].contains("'lab/*,reference' is one pattern"))
+        #expect(!warnings[0].contains(secret))
+        #expect(!tokens[0].admits(name: "reference") && !tokens[0].admits(name: "lab/raw"))
+    }
+}
