@@ -8,8 +8,12 @@ extension ServiceClient {
     package func editTarget(
         _ reference: String, owner: String? = nil, isOwn: Bool = false, draft: String?
     ) async throws -> EditTargetDocument {
-        // Reports a malformed reference in the same words, also an empty one.
-        _ = try DatasetLocation(reference) { _ in false }
+        do {
+            // Reports a malformed reference in the same words, also an empty one.
+            _ = try DatasetLocation(reference) { _ in false }
+        } catch .url {
+            // Only the service knows whether a dataset has such a name.
+        }
         let query = Self.items(["ref": reference, "owner": owner, "own": isOwn ? "true" : nil])
         return try await get(APIPath.editTarget, query + Self.items(draft: draft))
     }
@@ -55,7 +59,7 @@ extension ServiceClient {
         return try decoded(try await call(request).bytes)
     }
 
-    private static func items(_ draft: String?, of dataset: DatasetAddress) -> [QueryItem] {
+    static func items(_ draft: String?, of dataset: DatasetAddress) -> [QueryItem] {
         items(["name": dataset.name, "owner": dataset.owner]) + items(draft: draft)
     }
 

@@ -33,6 +33,7 @@ struct EditParameterTests {
         ("lab@latest/raw/x", ["lab", "lab/raw"], "lab raw/x"),
         ("lab/raw@latest/x", ["lab"], "lab/raw x"), ("lab/me@host", ["lab"], "lab me@host"),
         ("lab@7/x", ["lab", "lab@7"], "lab@7 x"),
+        ("http://host/x", ["http://host"], "http://host x"),
     ])
     func theNameIsMarkedOrExistsOrIsTheFirstComponent(
         text: String, datasets: [String], expected: String
@@ -47,7 +48,9 @@ struct EditParameterTests {
         #expect(error?.description.hasSuffix("“lab@latest/raw/x” or “lab/raw@latest/x”") == true)
     }
 
-    @Test(arguments: ["", "/tmp/x", "./x", "../x", "@latest/x", "lab/../x", "lab@7/x"])
+    @Test(arguments: [
+        "", "/tmp/x", "./x", "../x", "@latest/x", "lab/../x", "lab@7/x", "s3://lab/x",
+    ])
     func whatCannotBeEditedIsRefused(text: String) {
         #expect(throws: DatasetLocation.Failure.self) { try split(text, among: ["lab"]) }
     }

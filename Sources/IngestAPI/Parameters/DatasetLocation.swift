@@ -3,6 +3,8 @@ package struct DatasetLocation: Equatable, Sendable {
     package enum Failure: Error, Equatable, CodedError {
         case invalid(String, reason: String)
         case ambiguous(String, choices: [String])
+        /// Such as `s3://bucket/key`, unless a dataset has such a name.
+        case url(String)
 
         package var errorCode: ErrorCode {
             if case .ambiguous = self { .ambiguousReference } else { .badParameter }
@@ -14,6 +16,9 @@ package struct DatasetLocation: Equatable, Sendable {
             case .ambiguous(let text, let choices):
                 "“\(text.utf8.shown)” matches several datasets; use "
                     + choices.joined(separator: " or ")
+            case .url(let text):
+                "cannot edit “\(text.utf8.shown)”: it is a URL; expected NAME/path, starting with "
+                    + "the name of a dataset"
             }
         }
     }
@@ -31,7 +36,8 @@ package struct DatasetLocation: Equatable, Sendable {
     /// Splits a text whose name can contain slashes.
     ///
     /// `@latest` marks the end of the name. Otherwise the name is the only prefix that is a dataset,
-    /// or the first component if none is. Unlike for reads, the content of a dataset has no influence.
+    /// or the first component if none is. If a marked name is no dataset, the caller consults
+    /// `unmarkedReadings` before it creates one.
     package init(_ text: String, isDataset: (String) -> Bool) throws(Failure) {
         let (bytes, slash) = (Array(text.utf8), UInt8(ascii: "/"))
         guard bytes.first ?? slash != slash else {
@@ -53,6 +59,8 @@ package struct DatasetLocation: Equatable, Sendable {
             throw .ambiguous(
                 text,
                 choices: existing.map { "“\((prefix($0) + "@latest" + rest($0)).utf8.shown)”" })
+        } else if existing.isEmpty, Self.isURL(bytes) {
+            throw .url(text)
         } else {
             end = existing.first ?? ends[0]
             name = prefix(end)
@@ -72,5 +80,27 @@ package struct DatasetLocation: Equatable, Sendable {
         } catch {
             throw .invalid(text, reason: "a path cannot contain .. or NUL")
         }
+    }
+
+    /// The readings in which `@latest` belongs to the name of an entry in a dataset with a shorter
+    /// name. As for reads, such a reading applies if that entry exists.
+    package var unmarkedReadings: [(entry: DatasetLocation, whole: DatasetLocation)] {
+        let (bytes, slash) = (Array(name.utf8) + Self.marker, UInt8(ascii: "/"))
+        return bytes.split(separator: slash).dropLast().compactMap { part in
+            let rest = String(decoding: bytes[part.endIndex...], as: UTF8.self)
+            // No entry has a path with `..`.
+            guard let entry = try? DatasetPath(rest) else { return nil }
+            let name = String(decoding: bytes[..<part.endIndex], as: UTF8.self)
+            let whole = DatasetPath(
+                components: entry.components + path.components, endsInSlash: path.endsInSlash)
+            return (
+                DatasetLocation(name: name, path: entry), DatasetLocation(name: name, path: whole)
+            )
+        }
+    }
+
+    private static func isURL(_ bytes: [UInt8]) -> Bool {
+        let scheme = bytes.prefix { $0 != UInt8(ascii: ":") && $0 != UInt8(ascii: "/") }
+        return !scheme.isEmpty && bytes[scheme.endIndex...].starts(with: "://".utf8)
     }
 }
