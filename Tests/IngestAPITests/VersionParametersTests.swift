@@ -27,6 +27,11 @@ struct VersionParametersTests {
         #expect(throws: ParameterError.self) { try parse(query) }
     }
 
+    @Test func theLinesOfAMessageMayEndInCRLF() throws {
+        #expect(try parse("name=a&message=a%0D%0Ab%0D").pin.version.message == "a\nb")
+        #expect(throws: ParameterError.self) { try parse("name=a&message=a%0Db") }
+    }
+
     @Test func anUpdateRejectsThem() {
         #expect(throws: ParameterError.self) {
             try PinUpdateParameters(

@@ -21,7 +21,7 @@ package struct VersionParameters: Equatable, Sendable {
     ///
     /// - Parameter name: Of the dataset; empty for a plain pin.
     init(_ reader: inout ParameterReader, name: String) throws(ParameterError) {
-        message = try Self.text("message", &reader, allowing: "\n\t") ?? ""
+        message = try Self.text("message", &reader, isMultiline: true) ?? ""
         expectedVersion = try reader.number("if-version", in: 0...Int.max)
         batch = try Self.text("batch", &reader)
         number = try reader.number("version-number", in: 1...Int.max)
@@ -59,9 +59,15 @@ package struct VersionParameters: Equatable, Sendable {
     }
 
     private static func text(
-        _ name: String, _ reader: inout ParameterReader, allowing controls: String = ""
+        _ name: String, _ reader: inout ParameterReader, isMultiline: Bool = false
     ) throws(ParameterError) -> String? {
-        guard let text = try reader.text(name) else { return nil }
+        guard var text = try reader.text(name) else { return nil }
+        if isMultiline {
+            // A shell's `$(cat FILE)` leaves the CR of the last CRLF.
+            if text.last == "\r" { text.removeLast() }
+            text = String(text.map { $0 == "\r\n" ? "\n" : $0 })
+        }
+        let controls = isMultiline ? "\n\t" : ""
         guard text.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7F || controls.utf8.contains($0) })
         else {
             throw .invalid(name: name, value: text, expected: "text without control characters")
