@@ -9,8 +9,20 @@ package final class StreamInput: Sendable {
 
     private let path: RawPath
     private let isCancelled = Atomic(false)
+    private let hasBytes = Atomic(false)
+    private let refusesEmpty: Bool
 
-    package init(_ path: RawPath) { self.path = path }
+    /// - Parameter refusesEmpty: Reading fails if the input ends without a byte.
+    package init(_ path: RawPath, refusesEmpty: Bool = false) {
+        self.path = path
+        self.refusesEmpty = refusesEmpty
+    }
+
+    /// Whether no byte has been read.
+    package var isEmpty: Bool { !hasBytes.load(ordering: .relaxed) }
+
+    /// For messages.
+    package var name: String { Self.isStandardInput(path) ? "standard input" : path.description }
 
     /// Records the descriptor numbers that were not inherited. Call it before opening anything:
     /// `/dev/fd/N` must not read one of this process's own, and not all of those have FD_CLOEXEC.
@@ -39,7 +51,6 @@ package final class StreamInput: Sendable {
     package func openFile() throws -> FileDescriptor {
         let file: FileDescriptor
         if let number = Self.descriptor(named: path) {
-            let name = number == STDIN_FILENO ? "standard input" : path.description
             // A descriptor with FD_CLOEXEC belongs to this process and was not inherited.
             guard fcntl(number, F_GETFD) == 0, !Self.closedAtStart.withLock({ $0.contains(number) })
             else { throw IOError("read", name, .system(EBADF)) }
@@ -73,6 +84,11 @@ package final class StreamInput: Sendable {
                 into: UnsafeMutableRawBufferPointer(rebasing: buffer[done...]))
             if count == 0 { break }
             done += count
+            hasBytes.store(true, ordering: .relaxed)
+        }
+        if refusesEmpty, isEmpty, !buffer.isEmpty {
+            throw SourceError(
+                "\(name) is empty, so nothing was stored; check the command that writes it")
         }
         return done
     }

@@ -44,13 +44,30 @@ package struct EditRequest: Sendable {
     package func copy(
         _ source: String, ownedBy sourceOwner: String?, to destination: String,
         _ client: ServiceClient
-    ) async throws -> EditDocument {
-        let to = try await find(destination, isOwn: owner == nil, client).location
-        return try await send(.copy(from: source, owner: sourceOwner, to: to.path), to.name, client)
+    ) async throws -> (EditDocument, createsDataset: Bool) {
+        let target = try await find(destination, isOwn: owner == nil, client)
+        let to = try target.location
+        let edit = try await send(
+            .copy(from: source, owner: sourceOwner, to: to.path), to.name, client)
+        return (edit, !target.exists)
     }
 
-    package func commit(_ dataset: String, _ client: ServiceClient) async throws -> EditDocument {
-        try await send(.commit, dataset, client)
+    /// - Parameter requiresDraft: Otherwise a missing draft gives the newest version, unchanged.
+    package func commit(_ dataset: String, requiresDraft: Bool, _ client: ServiceClient)
+        async throws -> EditDocument
+    {
+        do {
+            return try await send(.commit, dataset, client)
+        } catch let error as ClientError where error.errorCode == .draftNotFound && !requiresDraft {
+            var retries = retries
+            let newest = try await retries.run {
+                try await client.catalogEntry(DatasetAddress(dataset, owner: owner)).latest
+            }
+            try version.checkCondition(newest: newest?.version, of: dataset)
+            var edit = EditDocument(dataset: dataset, changed: false)
+            (edit.version, edit.root, edit.isDryRun) = (newest?.version, newest?.pin.root, isDryRun)
+            return edit
+        }
     }
 
     private func send(
@@ -116,6 +133,17 @@ package struct EditRequest: Sendable {
             ErrorDocument(
                 .badParameter,
                 "the paths are in different datasets, '\(name)' and '\(other.name)'; \(advice)"))
+    }
+}
+
+extension VersionParameters {
+    /// Checks `if-version` where no request does.
+    func checkCondition(newest: Int?, of dataset: String) throws(ClientError) {
+        guard let expectedVersion, expectedVersion != newest ?? 0 else { return }
+        throw .refused(
+            ErrorDocument(
+                .versionConflict,
+                "the newest version of '\(dataset)' is \(newest ?? 0), not \(expectedVersion)"))
     }
 }
 

@@ -45,6 +45,10 @@ extension PinCommand {
                 let root = try await resolve(path, client)
                 let queued = try await client.startFetch(root, options: options)
                 let job = noWait ? queued : try await follow(queued, client)
+                if job.state == .pinned, !job.name.isEmpty {
+                    await NameWarning.show(for: job.name, client)
+                    await DraftNotice.warnWriter(of: DatasetAddress(job.name), client)
+                }
                 return (root, job)
             }
             if service.isJSON { try Console.shared.printLine(JSONBody.encode(job)) }

@@ -77,6 +77,27 @@ struct DatasetCommandTests {
         #expect(await NameWarning.message(for: name) { resolution(name: $0) } == nil)
     }
 
+    @Test(arguments: [
+        ("set@paper", true), ("set@9", true), ("set--paper", true), ("set--1", true),
+        ("set--latest", true), ("set--backup", false), ("me@host", false), ("set@", false),
+    ])
+    func aNameThatHidesAVersionGetsAWarning(name: String, isHiding: Bool) async {
+        var entry = CatalogEntry(name: "set", created: .zero)
+        entry.tags = ["paper": 1]
+        let message = await NameWarning.hiddenVersionMessage(for: name) {
+            $0 == "set" ? entry : nil
+        }
+        #expect((message != nil) == isHiding)
+    }
+
+    @Test func aVersionWithOnlyEmptyFilesGetsAWarning() {
+        var (previous, next) = (version(), version())
+        (previous.pin.files, previous.pin.logicalBytes, next.pin.files) = (1, 10, 1)
+        #expect(DatasetWarnings.message(for: next, after: previous)?.contains("empty") == true)
+        #expect(DatasetWarnings.message(for: next, after: next) == nil)
+        #expect(DatasetWarnings.message(for: previous, after: next) == nil)
+    }
+
     // MARK: Output
 
     @Test func versionsKeepsTheFieldsOfTheRootBesideTheNumber() throws {
@@ -97,16 +118,20 @@ struct DatasetCommandTests {
     @Test(arguments: [
         (["last", "daily"], true, "kept", ": version 7, keep-last, keep-daily"),
         ([], true, "would remove", ": version 7, no rule keeps it"),
-        (["last"], false, "kept", ""),
+        (["last"], false, "kept", ": version 7, keep-last"),
+        ([], false, "removed", ": version 7"),
         (["tagged"], false, "kept", ": version 7, tagged"),
-        (["shared"], false, "skipped", ": it was also added under another name or token"),
+        (
+            ["shared"], false, "skipped",
+            ": version 7, it was also added under another name or token"
+        ),
     ])
-    func pruneExplainsDryRunsAndExceptions(
+    func pruneNamesEachVersionAndItsReasons(
         reasons: [String], isDryRun: Bool, action: String, note: String
     ) {
         let verdict = version(kept: !reasons.isEmpty, reasons: reasons)
         #expect(
-            PruneLine(verdict, isDryRun: isDryRun).text(isDryRun: isDryRun)
+            PruneLine(verdict, isDryRun: isDryRun).text
                 == "\(action) \(Self.root) (\(verdict.pin.created))\(note)")
     }
 }

@@ -11,6 +11,8 @@ public struct EditOptions: Sendable {
     public var message: String?
     /// The call fails with `version-conflict` unless this version is the newest; 0 for none.
     public var ifVersion: Int?
+    /// Only for `commit`: without a draft, return the newest version instead of failing.
+    public var ifPending = false
     /// The profile of a dataset that has no recorded CID options. Others must have this one.
     public var profile: ImportProfile?
     /// Only for `put`: the redundancy of the new data. `nil` uses the dataset's policy.

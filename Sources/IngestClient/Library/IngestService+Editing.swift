@@ -53,7 +53,8 @@ extension IngestService {
         try await withClient {
             try EditResult(
                 await options.request(notify: onNotice).copy(
-                    source, ownedBy: nil, to: destination, $0))
+                    source, ownedBy: nil, to: destination, $0
+                ).0)
         }
     }
 
@@ -63,7 +64,9 @@ extension IngestService {
         -> EditResult
     {
         try await withClient {
-            try EditResult(await options.request(notify: onNotice).commit(dataset, $0))
+            try EditResult(
+                await options.request(notify: onNotice).commit(
+                    dataset, requiresDraft: !options.ifPending, $0))
         }
     }
 

@@ -14,7 +14,7 @@ package struct SourceUpload: Sendable {
     /// What cannot be read again nobody goes on with when this process is killed. The input may be silent for a while.
     private static let streamLease = Duration.seconds(86_400)
 
-    let input: AddInput
+    package let input: AddInput
     var parameters: AddParameters
     /// Where an open upload of this source may be remembered: what makes it the same.
     let identity: [String]

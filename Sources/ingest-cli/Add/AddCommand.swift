@@ -185,7 +185,7 @@ struct AddCommand: AsyncParsableCommand {
             uploads: uploads, jobs: jobs, isConditional: pinFlags.ifVersion != nil, style: style,
             replicaWarning: ReplicaWarning(client: client, pin: parameters.pin),
             datasetWarnings: DatasetWarnings(
-                client: client, name: parameters.pin.name, previous: target.entry?.latest)
+                client: client, name: parameters.pin.name, entry: target.entry)
         ).run(SourceFlags.report)
         if format != .car { reportProfile(parameters) }
         return isPartial

@@ -5,8 +5,8 @@ import IngestClient
 struct DatasetWarnings {
     let client: ServiceClient
     let name: String
-    /// The newest version before the add.
-    let previous: CatalogVersion?
+    /// The dataset before the add.
+    let entry: CatalogEntry?
 
     /// The versions are already committed, so a failed check does not fail the command.
     func show(for added: [AddedVersion]) async {
@@ -17,20 +17,31 @@ struct DatasetWarnings {
                     + "use -w to store several paths as one version")
         }
         await NameWarning.show(for: name, client)
-        guard let previous, Self.hasFiles(previous) else { return }
+        DraftNotice.warnWriter(entry?.drafts, of: name)
+        guard let previous = entry?.latest else { return }
         do {
             for version in added where version.created {
                 let stored = try await client.catalogVersion(
                     "\(version.version)", of: DatasetAddress(name))
-                if Self.hasFiles(stored) { continue }
-                Console.shared.warn(
-                    "\(stored.reference) has no files, unlike \(previous.reference); check that "
-                        + "the source is mounted")
+                if let text = Self.message(for: stored, after: previous) {
+                    Console.shared.warn(text)
+                }
             }
         } catch {
             let cause = (error as? ClientError)?.cause ?? "interrupted"
             Console.shared.warn("the data is stored, but the check of its files failed: \(cause)")
         }
+    }
+
+    /// Describes a version that has lost all files or all content.
+    static func message(for version: CatalogVersion, after previous: CatalogVersion) -> String? {
+        if hasFiles(previous), !hasFiles(version) {
+            return "\(version.reference) has no files, unlike \(previous.reference); check that "
+                + "the source is mounted"
+        }
+        guard previous.pin.logicalBytes > 0, version.pin.logicalBytes == 0 else { return nil }
+        return "\(version.reference) has only empty files, unlike \(previous.reference); check "
+            + "the program that writes them"
     }
 
     /// The files of a CAR may not have been counted.

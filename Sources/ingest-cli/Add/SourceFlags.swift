@@ -28,6 +28,9 @@ struct SourceFlags: ParsableArguments {
     @Option(help: "File name for data read from standard input or a pipe.")
     var stdinName: RawArgument?
 
+    @Flag(help: "Fail and store nothing if standard input or a pipe is empty. Default: warn.")
+    var failIfEmpty = false
+
     @Option(help: "Input format: unixfs for files and directories, car for CAR files.")
     var format = ContentFormat.unixfs
 
@@ -82,6 +85,14 @@ struct SourceFlags: ParsableArguments {
         return try words + ["paths"] + input.absolutePaths()
     }
 
+    /// Call it after the upload. A producer that fails usually writes nothing.
+    static func warnIfEmpty(_ input: AddInput) {
+        guard let stream = input.stream, stream.isEmpty else { return }
+        Console.shared.warn(
+            "\(stream.name) was empty, so an empty file was stored; check the command that "
+                + "writes it, and use --fail-if-empty to refuse such input")
+    }
+
     /// - Returns: Whether something was left out that nobody asked to leave out.
     static func report(_ omissions: [WalkOmissions]) -> Bool {
         let hiddenCount = omissions.reduce(0) { $0 + $1.hiddenCount }
@@ -120,6 +131,7 @@ struct SourceFlags: ParsableArguments {
             )
         }
         let ownName = pipe.isStandardStream ? nil : try AddInput.tree(pipe).name
-        return .stream(StreamInput(pipe), name: stdinName?.bytes ?? ownName)
+        return .stream(
+            StreamInput(pipe, refusesEmpty: failIfEmpty), name: stdinName?.bytes ?? ownName)
     }
 }

@@ -41,6 +41,7 @@ struct UploadQueue {
                 case .success(let outcome):
                     try roots.add(outcome, at: index)
                     added.append(outcome.root.cid)
+                    SourceFlags.warnIfEmpty(uploads[index].input)
                     if let version = outcome.dataset { versions.append(version) }
                     if report(outcome.omissions) { isPartial = true }
                 case .failure(let error): failures.append(error)

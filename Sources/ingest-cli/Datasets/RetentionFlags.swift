@@ -21,6 +21,12 @@ struct RetentionFlags: ParsableArguments {
             "Keep the newest version of this many months that have one.", valueName: "count"))
     var keepMonthly: Int?
 
+    func validate() throws {
+        if let rule = rules.first(where: { $0.count < 0 }) {
+            throw ValidationError("--\(rule.name) cannot be negative; 0 turns the rule off")
+        }
+    }
+
     /// The rules that were specified, by the name of their flag and parameter.
     var rules: [(name: String, count: Int)] {
         [

@@ -1,4 +1,5 @@
 import ArgumentParser
+import IngestAPI
 import IngestClient
 
 struct CommitCommand: AsyncParsableCommand {
@@ -7,6 +8,9 @@ struct CommitCommand: AsyncParsableCommand {
         discussion: """
             The version appears atomically, and no content is moved. A concurrent write is either \
             in that version or stays in the draft.
+
+            Without a draft, the exit code is 2. Use --if-pending for a periodic commit, and where \
+            another writer may already have committed your changes.
 
             Examples:
               ingest-cli commit photos -m 'Import 2026'
@@ -19,13 +23,22 @@ struct CommitCommand: AsyncParsableCommand {
     @Option(help: "The draft to commit. Default: the dataset's only draft.")
     var draft: String?
 
+    @Flag(help: "Succeed and print the newest version if there is no draft to commit.")
+    var ifPending = false
+
     @OptionGroup var flags: RequestFlags
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func run() async throws {
         let request = try flags.request(draft: draft)
         try await service.withDatasetClient { client in
-            try flags.edit.print(await request.commit(name, client), isCommit: true, service)
+            do {
+                let edit = try await request.commit(name, requiresDraft: !ifPending, client)
+                try flags.edit.print(edit, isCommit: true, service)
+            } catch let error as ClientError where error.errorCode == .draftNotFound {
+                throw CommandOutcome(
+                    .refused, "\(error); if another writer may have committed it, use --if-pending")
+            }
         }
     }
 }

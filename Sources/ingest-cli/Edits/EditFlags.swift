@@ -36,6 +36,21 @@ struct EditFlags: ParsableArguments {
         if let cid = edit.root ?? edit.entry { try Console.shared.printLine(cid) }
     }
 
+    /// Reports on standard error what an edit does that its summary does not show.
+    static func showNotices(
+        for edit: EditDocument, createsDataset: Bool = false,
+        owner: String?, _ client: ServiceClient
+    ) async {
+        if createsDataset, edit.isDryRun {
+            Console.notify("the dataset '\(edit.dataset)' would be created")
+        } else if createsDataset {
+            Console.notify("'\(edit.dataset)' is a new dataset")
+            if edit.draft == nil { await NameWarning.show(for: edit.dataset, owner: owner, client) }
+        } else if edit.draft == nil {
+            await DraftNotice.warnWriter(of: DatasetAddress(edit.dataset, owner: owner), client)
+        }
+    }
+
     static func summary(_ edit: EditDocument, isCommit: Bool) -> String {
         let counts = [
             (edit.added, "added"), (edit.replaced, "replaced"), (edit.removed, "removed"),

@@ -25,7 +25,7 @@ struct RemoveCommand: AsyncParsableCommand {
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func run() async throws {
-        try await flags.run(service) { try await $0.remove(paths, $1) }
+        try await flags.run(service) { (try await $0.remove(paths, $1), false) }
     }
 }
 
@@ -51,7 +51,7 @@ struct MoveCommand: AsyncParsableCommand {
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func run() async throws {
-        try await flags.run(service) { try await $0.move(source, to: destination, $1) }
+        try await flags.run(service) { (try await $0.move(source, to: destination, $1), false) }
     }
 }
 

@@ -88,7 +88,8 @@ struct PutCommand: AsyncParsableCommand {
                 identity: try sourceFlags.identity(
                     of: inputs[0], ignoring: rules, isWrapped: false),
                 in: try makeContext(client))
-            let omissions = try await edit.dryRun ? preview(put) : upload(put)
+            let omissions = try await edit.dryRun ? preview(put, client) : upload(put, client)
+            if !edit.dryRun { SourceFlags.warnIfEmpty(inputs[0]) }
             if SourceFlags.report(omissions) { throw CommandOutcome(.partial, nil) }
         }
     }
@@ -114,16 +115,19 @@ struct PutCommand: AsyncParsableCommand {
         return context
     }
 
-    private func upload(_ put: DatasetPut) async throws -> [WalkOmissions] {
+    private func upload(_ put: DatasetPut, _ client: ServiceClient) async throws -> [WalkOmissions]
+    {
         let (outcome, result) = try await put.run()
         if !outcome.root.path.isEmpty { try style.printEntry(outcome.root) }
         try edit.print(result, service)
         try Console.shared.flush()
-        if !put.target.exists { Console.notify("'\(result.dataset)' is a new dataset") }
+        await EditFlags.showNotices(
+            for: result, createsDataset: !put.target.exists, owner: nil, client)
         return outcome.omissions
     }
 
-    private func preview(_ put: DatasetPut) async throws -> [WalkOmissions] {
+    private func preview(_ put: DatasetPut, _ client: ServiceClient) async throws -> [WalkOmissions]
+    {
         let (plan, omissions) = try await put.preview()
         let place = plan.dataset + ([".", "/"].contains(plan.path) ? "" : "/\(plan.path)")
         let verb = plan.action == .merge ? "merge into" : plan.action.rawValue
@@ -131,7 +135,11 @@ struct PutCommand: AsyncParsableCommand {
             "would \(verb) \(place)\(plan.draft.map { " in draft \($0)" } ?? ""): \(plan.entry), "
             + "\(ByteCountText.text(Int(clamping: plan.bytes))) to send"
         try service.report(plan, as: edit.quieter ? plan.entry : text)
-        if !put.target.exists { Console.notify("the dataset '\(plan.dataset)' would be created") }
+        var result = EditDocument(
+            dataset: plan.dataset, draft: draft, changed: plan.action != .keep)
+        result.isDryRun = true
+        await EditFlags.showNotices(
+            for: result, createsDataset: !put.target.exists, owner: nil, client)
         return omissions
     }
 }

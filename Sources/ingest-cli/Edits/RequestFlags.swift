@@ -43,11 +43,14 @@ struct PathEditFlags: ParsableArguments {
 
     func run(
         _ service: ServiceOptions,
-        _ perform: (EditRequest, ServiceClient) async throws -> EditDocument
+        _ perform: (EditRequest, ServiceClient) async throws -> (EditDocument, createsDataset: Bool)
     ) async throws {
         let request = try flags.request(draft: draft)
-        try await service.withDatasetClient {
-            try flags.edit.print(await perform(request, $0), service)
+        try await service.withDatasetClient { client in
+            let (edit, createsDataset) = try await perform(request, client)
+            try flags.edit.print(edit, service)
+            await EditFlags.showNotices(
+                for: edit, createsDataset: createsDataset, owner: request.owner, client)
         }
     }
 }

@@ -1,13 +1,35 @@
+import IngestAPI
 import IngestClient
 
-/// Tells a reader that a dataset has changes which no version contains yet.
+/// Reports that a dataset has changes which no version contains yet.
 enum DraftNotice {
-    static func show(_ drafts: [String]?, of dataset: String?) {
-        guard let drafts, let first = drafts.first, let dataset else { return }
+    static func show(
+        _ drafts: [String]?, of dataset: String?,
+        advice: String = "see ingest-cli draft ls, and ingest-cli commit"
+    ) {
+        guard let text = summary(drafts, of: dataset) else { return }
+        Console.notify("\(text); \(advice)")
+    }
+
+    /// For a command that has created a version, because a draft wins over later versions.
+    static func warnWriter(_ drafts: [String]?, of dataset: String) {
+        guard let text = summary(drafts, of: dataset) else { return }
+        let s3 = drafts?.contains("s3") == true ? ", and S3 clients already see them" : ""
+        Console.shared.warn(
+            "\(text); on the same paths, they override this change when they are committed\(s3); "
+                + "check ingest-cli diff --draft, and repeat the change after the commit")
+    }
+
+    /// Looks up the drafts that remain after a command has created a version.
+    static func warnWriter(of dataset: DatasetAddress, _ client: ServiceClient) async {
+        // The version is committed, so a failed lookup must not fail the command.
+        warnWriter(try? await client.catalogEntry(dataset).drafts, of: dataset.name)
+    }
+
+    private static func summary(_ drafts: [String]?, of dataset: String?) -> String? {
+        guard let drafts, let first = drafts.first, let dataset else { return nil }
         let place = drafts.count == 1 ? "the draft '\(first)'" : "\(drafts.count) drafts"
-        Console.notify(
-            "'\(dataset)' has uncommitted changes in \(place); see ingest-cli draft ls, and "
-                + "ingest-cli commit")
+        return "'\(dataset)' has uncommitted changes in \(place)"
     }
 }
 

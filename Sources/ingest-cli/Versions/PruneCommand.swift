@@ -31,9 +31,9 @@ struct PruneCommand: AsyncParsableCommand {
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func validate() throws {
-        if let rule = retention.rules.first(where: { $0.count < 1 }) {
+        if !retention.rules.isEmpty, retention.rules.allSatisfy({ $0.count == 0 }) {
             throw ValidationError(
-                "--\(rule.name) must be at least 1; use `dataset rm` to remove every version")
+                "one --keep- count must be at least 1; use `dataset rm` to remove every version")
         }
     }
 
@@ -44,7 +44,9 @@ struct PruneCommand: AsyncParsableCommand {
             do {
                 try await prune(dataset, client)
             } catch let error as ClientError where error.lacksDatasets {
-                guard retention.rules.count == 1, let count = retention.keepLast else {
+                guard let count = retention.keepLast, count > 0,
+                    retention.rules.count(where: { $0.count > 0 }) == 1
+                else {
                     throw CommandOutcome(
                         retention.rules.isEmpty ? .local : .refused,
                         "specify --keep-last only; other rules require cluster version 3")
@@ -97,6 +99,6 @@ struct PruneCommand: AsyncParsableCommand {
     }
 
     private func report(_ line: PruneLine) throws {
-        try service.report(line, as: line.text(isDryRun: dryRun))
+        try service.report(line, as: line.text)
     }
 }

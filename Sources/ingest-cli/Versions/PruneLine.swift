@@ -15,6 +15,7 @@ struct PruneLine: Encodable {
         "last-to-expire": "the version that expires last",
         "newest-with-files": "the newest version with files",
         "newest-available": "the newest readable version",
+        "date-in-doubt": "a wrong clock may have misdated it or the next version",
         "same-add": "added together with a kept version",
     ]
 
@@ -49,22 +50,21 @@ struct PruneLine: Encodable {
         reasons = verdict.reasons ?? []
     }
 
-    func text(isDryRun: Bool) -> String {
-        "\(action.rawValue.replacing("-", with: " ")) \(root) (\(created))\(note(isDryRun))"
-    }
+    var text: String { "\(action.rawValue.replacing("-", with: " ")) \(root) (\(created))\(note)" }
 
-    private func note(_ isDryRun: Bool) -> String {
-        if action == .skipped { return ": it was also added under another name or token" }
-        if action == .removed {
-            return undoEnd.map { "; `pin restore` can undo this until \($0)" } ?? ""
+    private var note: String {
+        var words = version.map { ["version \($0)"] } ?? []
+        switch action {
+        case .skipped: words.append("it was also added under another name or token")
+        case .wouldRemove: if version != nil { words.append("no rule keeps it") }
+        case .removed: break
+        case .kept:
+            words += (reasons ?? []).map {
+                Self.rules.contains($0) ? "keep-\($0)" : Self.explanations[$0] ?? $0
+            }
         }
-        guard let version, let reasons, isDryRun || Self.rules.isDisjoint(with: reasons) else {
-            return ""
-        }
-        let words = reasons.map {
-            Self.rules.contains($0) ? "keep-\($0)" : Self.explanations[$0] ?? $0
-        }
-        return ": version \(version), "
-            + (words.isEmpty ? "no rule keeps it" : words.joined(separator: ", "))
+        let command = version == nil ? "pin restore" : "dataset restore"
+        let undo = undoEnd.map { "; `\(command)` can undo this until \($0)" } ?? ""
+        return (words.isEmpty ? "" : ": " + words.joined(separator: ", ")) + undo
     }
 }
