@@ -84,13 +84,7 @@ package struct DatasetPut: Sendable {
     /// Hashes the source without sending it.
     package func preview() async throws -> (preview: Preview, omissions: [WalkOmissions]) {
         let (parameters, context) = (upload.parameters, upload.context)
-        if let expected = parameters.pin.version.expectedVersion, expected != target.version ?? 0 {
-            throw ClientError.refused(
-                ErrorDocument(
-                    .versionConflict,
-                    "the newest version of '\(target.dataset)' is \(target.version ?? 0), not \(expected)"
-                ))
-        }
+        try parameters.pin.version.checkCondition(newest: target.version, of: target.dataset)
         try SourceScan.check([upload.input], report: context.notify)
         let discarded = EntryLog { _ in }
         if let plan = try await upload.preview(newBlocks: discarded) {
@@ -171,15 +165,17 @@ extension UploadContext {
 }
 
 extension SourceUpload {
-    /// Describes an edit whose response was lost. The numbers of entries are lost with it.
-    func recoveredEdit(of upload: String, entry: CID) async throws -> EditDocument {
+    /// Completes a response that was lost. The numbers of an edit's entries are lost with it.
+    func recover(_ response: inout AddedOutput, of upload: String, entry: CID) async throws {
         let status = try await context.retrying { try await client.upload(upload) }
+        response.dataset = status.dataset
+        guard let target = parameters.target else { return }
         var edit = EditDocument(
-            dataset: parameters.pin.name, draft: parameters.target?.draft,
+            dataset: parameters.pin.name, draft: target.draft,
             changed: status.dataset?.created ?? true)
         // The completing request carried this root, and the service compared it with its own.
         edit.entry = entry.description
         if edit.draft == nil { (edit.version, edit.root) = (status.dataset?.version, status.root) }
-        return edit
+        response.edit = edit
     }
 }

@@ -32,6 +32,7 @@ final class SavedUploads: Sendable {
     private let lock: DirectoryLock
     private var path: String { directory + "/upload.json" }
     private var blocksPath: String { directory + "/base-blocks" }
+    private var batchPath: String { directory + "/batch" }
     var sectionsPath: String { directory + "/sections" }
 
     /// - Parameter words: What makes two adds the same.
@@ -105,11 +106,25 @@ final class SavedUploads: Sendable {
         try FileSystem.saveFile(path, try JSONBody.encode(upload), permissions: 0o600)
     }
 
+    /// The ID of an `UploadBatch`, which has a directory of its own.
+    ///
+    /// - Parameter new: Saved and returned if there is none yet.
+    func batch(orSaving new: String) throws -> String {
+        guard try FileSystem.loadStatus(batchPath) == nil else {
+            return String(
+                decoding: try FileSystem.loadFile(batchPath, byteLimit: Self.fileByteLimit),
+                as: UTF8.self)
+        }
+        try FileSystem.saveFile(batchPath, Array(new.utf8), permissions: 0o600)
+        return new
+    }
+
     /// Forgets the upload and keeps the lock.
     func clear() throws {
         try FileSystem.removeFile(path)
         try FileSystem.removeFile(blocksPath)
         try FileSystem.removeFile(sectionsPath)
+        try FileSystem.removeFile(batchPath)
     }
 
     /// There is nothing to go on with any more.

@@ -36,6 +36,9 @@ package struct SourceUpload: Sendable {
 
     var client: ServiceClient { context.client }
     var isArchive: Bool { parameters.format == .car }
+    /// A repeated request would conflict with its own version, so even a short source is sent as a
+    /// resumable upload, whose result the service remembers.
+    private var isConditional: Bool { parameters.pin.version.expectedVersion != nil }
 
     package struct Outcome: Sendable {
         package var root: ImportedEntry
@@ -68,7 +71,9 @@ package struct SourceUpload: Sendable {
                 try makeWork(manifest, isForm: true), isRepeatable: false)
         }
         guard let manifest else { return try await stream() }
-        guard manifest.bodyByteCount >= Self.resumableByteCount else {
+        // The next process must recognize a conditional upload too, unless it can by its batch.
+        let needsState = isConditional && parameters.pin.version.batch == nil
+        guard needsState || manifest.bodyByteCount >= Self.resumableByteCount else {
             forget(lockedState)
             return try await sendSmall(try makeWork(manifest, isForm: true), manifest)
         }
@@ -120,7 +125,7 @@ package struct SourceUpload: Sendable {
     /// Sends one request, or a resumable upload if that request is too large for a proxy.
     private func sendSmall(_ work: Work, _ manifest: SourceManifest?) async throws -> Outcome {
         let byteCount = work.body.byteCount ?? 0
-        if byteCount <= context.sizeLimit.byteCount ?? UInt64.max {
+        if !isConditional, byteCount <= context.sizeLimit.byteCount ?? UInt64.max {
             do {
                 return try await inOneRequest(work, isRepeatable: true)
             } catch ClientError.bodyTooLarge {
@@ -184,8 +189,9 @@ package struct SourceUpload: Sendable {
                     retries: retries, isWatched: context.progress.isShown)
                 let (root, received) = try await transfer.run()
                 var answer = received
-                if parameters.target != nil, answer.edit?.entry == nil {
-                    answer.edit = try await recoveredEdit(of: id, entry: root.cid)
+                let lacksEdit = parameters.target != nil && answer.edit?.entry == nil
+                if lacksEdit || isConditional && answer.dataset == nil {
+                    try await recover(&answer, of: id, entry: root.cid)
                 }
                 forget(memory)
                 let stored = try stored(root, answer, work)
@@ -198,6 +204,7 @@ package struct SourceUpload: Sendable {
         } catch {
             await body.abandon()
             if let upload { throw await outcome(of: error, upload, memory) }
+            forget(memory)
             throw error
         }
     }

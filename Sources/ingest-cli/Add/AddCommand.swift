@@ -178,15 +178,22 @@ struct AddCommand: AsyncParsableCommand {
     ) async throws -> Bool {
         let context = try makeContext(client, bar)
         let target = try await targetDataset(parameters, context)
-        let uploads = try makeUploads(
+        let (uploads, batch) = try makeUploads(
             inputs, ignoring: rules,
             target.recordingCIDOptions(in: parameters), target, context)
-        let isPartial = try await UploadQueue(
+        let queue = UploadQueue(
             uploads: uploads, jobs: jobs, isConditional: pinFlags.ifVersion != nil, style: style,
             replicaWarning: ReplicaWarning(client: client, pin: parameters.pin),
             datasetWarnings: DatasetWarnings(
-                client: client, name: parameters.pin.name, entry: target.entry)
-        ).run(SourceFlags.report)
+                client: client, name: parameters.pin.name, entry: target.entry))
+        let isPartial: Bool
+        do {
+            isPartial = try await queue.run(SourceFlags.report)
+        } catch let error as ClientError where error.errorCode == .versionConflict {
+            batch?.forget(notify: Console.notify)
+            throw error
+        }
+        batch?.forget(notify: Console.notify)
         if format != .car { reportProfile(parameters) }
         return isPartial
     }
@@ -209,21 +216,25 @@ struct AddCommand: AsyncParsableCommand {
     private func makeUploads(
         _ inputs: [AddInput], ignoring rules: TypedFile?, _ parameters: AddParameters,
         _ target: TargetDataset, _ context: UploadContext
-    ) throws -> [SourceUpload] {
+    ) throws -> ([SourceUpload], UploadBatch?) {
         var identities = try inputs.map { try identity(of: $0, ignoring: rules, context.client) }
         guard inputs.count > 1, target.hasNumberedVersions else {
-            return zip(inputs, identities).map {
+            let uploads = zip(inputs, identities).map {
                 SourceUpload($0, parameters, identity: $1, in: context)
             }
+            return (uploads, nil)
         }
         // An upload that was opened outside the batch must not be resumed as a part of it.
         identities = identities.map { $0.isEmpty ? [] : $0 + ["batch of \(inputs.count)"] }
-        let batch = UploadBatch(resuming: identities, after: target.entry?.latest)
-        return inputs.indices.map {
+        let batch = try UploadBatch(
+            resuming: identities, after: target.entry?.latest,
+            isConditional: pinFlags.ifVersion != nil && context.isResumable, notify: Console.notify)
+        let uploads = inputs.indices.map {
             SourceUpload(
                 inputs[$0], batch.parameters(parameters, ofUpload: $0), identity: identities[$0],
                 in: context)
         }
+        return (uploads, batch)
     }
 
     private func makeContext(_ client: ServiceClient, _ bar: ProgressBar) throws -> UploadContext {
