@@ -279,14 +279,19 @@ extension PinsetState {
     package func replay(
         _ decision: KeptDecision
     ) throws(AllocationError) -> AllocationDecision {
-        try allocate(
-            AllocationRequest(
-                upload: decision.upload, shardNumber: decision.shardNumber,
-                shardByteCount: decision.shardByteCount, policy: decision.policy,
-                keeping: decision.keeping, excluding: decision.excluding,
-                atMilliseconds: decision.logTime.millisecondsSinceEpoch,
-                rulesVersion: decision.rulesVersion),
-            among: capacities)
+        let request = AllocationRequest(
+            upload: decision.upload, shardNumber: decision.shardNumber,
+            shardByteCount: decision.shardByteCount, policy: decision.policy,
+            keeping: decision.keeping, excluding: decision.excluding,
+            atMilliseconds: decision.logTime.millisecondsSinceEpoch,
+            rulesVersion: decision.rulesVersion)
+        do {
+            return try allocate(request, among: capacities)
+        } catch {
+            guard let repeated = allocateInReserve(request, inputDigest: decision.inputDigest)
+            else { throw error }
+            return repeated
+        }
     }
 
     /// What it takes to tell where shards would go.

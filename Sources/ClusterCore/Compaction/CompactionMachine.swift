@@ -200,14 +200,16 @@ package struct CompactionMachine: Sendable {
     private mutating func select(
         _ round: inout Round, by usages: [Usage], in state: PinsetState
     ) -> Action {
-        // Old and new shards coexist until the switch, and uploads need free space meanwhile.
-        let free = state.members.reduce(0) { $0 + min($1.freeByteCount, 1 << 50) }
-        let limit = min(roundByteLimit, free / 8)
+        let limit = min(roundByteLimit, state.rewriteByteLimit)
         let small = shardsToJoin(of: round, in: state)
         let stackCounts = Dictionary(
             uniqueKeysWithValues: round.layouts.map { ($0.upload, $0.stacks.count) })
         var (selected, replaced, namedCount) = ([ShardRecord](), Set<UploadID>(), 0)
-        for (shard, usage) in zip(round.shards, usages) {
+        // A shard above the limit may need the space that compacting the others frees.
+        let measured = zip(round.shards, usages)
+        let large = measured.filter { $1.liveByteCount > limit }
+            .sorted { $0.1.liveByteCount < $1.1.liveByteCount }
+        for (shard, usage) in measured.filter({ $1.liveByteCount <= limit }) + large {
             let (cid, size) = (shard.description.cid, shard.description.payloadByteCount)
             let users = state.users(of: [shard])
             let layers = users.filter { stackCounts[$0, default: 0] > 0 }

@@ -23,12 +23,18 @@ package struct DraftMerge: Equatable, Sendable {
     /// Nothing lies beneath the writes, so their removals have no further effect.
     package let dropsRemovals: Bool
     private let isWholeDraft: Bool
+    /// Live blocks are copied out of shards up to this size. Larger shards are listed again.
+    package private(set) var copiedShardByteCount: Int
 
-    private init(_ writes: ArraySlice<DraftWrite>, of draft: Draft) {
+    /// - Parameter byteLimit: A merge that would write more copies no file.
+    private init(_ writes: ArraySlice<DraftWrite>, of draft: Draft, byteLimit: Int) {
         self.draft = draft.id
         self.writes = Array(writes)
         dropsRemovals = draft.isInternal && writes.startIndex == 0
         isWholeDraft = writes.count == draft.writes.count
+        copiedShardByteCount = min(
+            Self.smallShardByteCount, (writes.last?.shardLimitByteCount ?? .max) / 2)
+        if expectedByteCount > byteLimit { copiedShardByteCount = 0 }
     }
 
     /// The merges that are due and can run concurrently, the cheapest first.
@@ -42,13 +48,14 @@ package struct DraftMerge: Equatable, Sendable {
         guard !candidates.isEmpty else { return [] }
         let busy = excluded.union(writesInUse(in: state))
         let unreadable = Set(state.layersWithUnreadableShards)
+        let byteLimit = state.rewriteByteLimit
         let merges = candidates.flatMap { draft -> [DraftMerge] in
             let segments = draft.writes.split {
                 busy.contains($0.id) || !unreadable.isDisjoint(with: $0.layers)
             }
             let isWhole = segments.first?.count == draft.writes.count && isIdle(draft, at: now)
             let groups = isWhole ? [draft.writes.prefix(tiers.itemLimit)] : segments.flatMap(groups)
-            return groups.map { DraftMerge($0, of: draft) }
+            return groups.map { DraftMerge($0, of: draft, byteLimit: byteLimit) }
         }
         return merges.sorted { $0.weight < $1.weight }
     }
@@ -69,17 +76,10 @@ package struct DraftMerge: Equatable, Sendable {
         var options = UploadOptions(
             name: "", policy: .combining(writes.map(\.policy)),
             shardLimitByteCount: shardLimitByteCount, coordinator: coordinator,
-            expectedByteCount: writes.reduce(0) {
-                $0 + min($1.byteCount, copiedShardByteCount) + $1.changeCount * Self.changeByteCount
-            })
+            expectedByteCount: expectedByteCount)
         options.purpose = .compaction
         options.sources = writes.map(\.id)
         return options
-    }
-
-    /// Live blocks are copied out of shards up to this size. Larger shards are listed again.
-    package var copiedShardByteCount: Int {
-        min(Self.smallShardByteCount, (shardLimitByteCount ?? .max) / 2)
     }
 
     /// The command that removes the draft instead, if the merge has left no change in it.
@@ -96,6 +96,12 @@ package struct DraftMerge: Equatable, Sendable {
 
     private var shardLimitByteCount: Int? { writes.last?.shardLimitByteCount }
     private var weight: Int { writes.reduce(0) { $0 + Self.weight(of: $1) } }
+
+    private var expectedByteCount: Int {
+        writes.reduce(0) {
+            $0 + min($1.byteCount, copiedShardByteCount) + $1.changeCount * Self.changeByteCount
+        }
+    }
 
     private static func weight(of write: DraftWrite) -> Int {
         max(1, write.changeCount + write.byteCount / byteCountPerChange)

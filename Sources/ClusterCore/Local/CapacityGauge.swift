@@ -60,10 +60,12 @@ package struct CapacityGauge: Sendable {
     /// - Parameter ownByteCount: What shards that wait here for other peers, and SQLite's log, may still take.
     func capacityByteCount(beside room: Room, taking ownByteCount: Int) throws -> Int {
         let free = try loadFreeByteCount()
+        let total = room.usedByteCount + room.writtenByteCount + free - ownByteCount
+        let usable = total - Self.ownByteCount
+        // The reserve for removals is part of the headroom, unless that is too small for it.
+        let shared = min(total - keptByteCount, SpaceReserve.capacity(within: usable))
         // Should something else take that room, there is what is kept free.
-        let kept = max(Self.ownByteCount, keptByteCount - room.returningByteCount)
-        let physical = max(
-            0, room.usedByteCount + room.writtenByteCount + free - kept - ownByteCount)
+        let physical = max(0, min(usable, shared + room.returningByteCount))
         return min(limitByteCount ?? physical, physical)
     }
 

@@ -42,8 +42,9 @@ extension PinsetState {
         var reservation = try openReservation(id, number)
         let growth = byteCount - reservation.byteCount
         guard growth > 0 else { return .reserved(ReservedShard(reservation)) }
+        let access = reserveAccess(of: id)
         for peer in reservation.peers {
-            let free = peers[peer]?.freeByteCount ?? 0
+            let free = peers[peer]?.capacity.including(access).freeByteCount ?? 0
             guard free >= growth else {
                 throw .noSpaceToExtend(peer, neededByteCount: growth, freeByteCount: free)
             }
@@ -102,7 +103,7 @@ extension PinsetState {
     ) throws(Refusal) -> Reservation {
         let decision: AllocationDecision
         do {
-            decision = try allocate(request, among: capacities)
+            decision = try allocateShard(request)
         } catch {
             throw Refusal(error)
         }

@@ -25,7 +25,7 @@ extension PinsetState {
         try checkHosts(for: options.policy)
         try checkRequest(of: options)
         if let expected = options.expectedByteCount, expected >= 1 {
-            try checkRoomForUpload(expected, options.policy)
+            try checkRoomForUpload(expected, options)
         }
         var owned = options
         owned.owner = options.owner.map(currentOwner)
@@ -179,10 +179,13 @@ extension PinsetState {
     }
 
     private func checkRoomForUpload(
-        _ byteCount: Int, _ policy: AllocationPolicy
+        _ byteCount: Int, _ options: UploadOptions
     ) throws(Refusal) {
+        let access = reserveAccess(of: options)
         do {
-            try checkRoom(for: byteCount, policy: policy, among: capacities)
+            try checkRoom(
+                for: byteCount, policy: options.policy,
+                among: capacities.map { $0.including(access) })
         } catch {
             throw Refusal(error)
         }
