@@ -139,7 +139,7 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
         case .receiptSize(let peer, let count, let expected):
             "peer \(peer) stored \(count) of the shard's \(expected) bytes; resend the shard"
         case .tooFewReceipts(let found, let required):
-            "only \(found) of \(required) required replicas are stored; send the shard to more peers"
+            "only \(found) of \(required) required shard files are stored; send the shard to more peers"
         default: preconditionFailure("no refusal for a receipt")
         }
     }
@@ -163,7 +163,7 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
         case .tooManyShards(let sealed, let count):
             "\(sealed) shards are sealed, but the commit lists \(count)"
         case .tooFewCopies(let number, let found, let required):
-            "shard \(number) has only \(found) of \(required) required replicas; repeat the upload"
+            "shard \(number) has a redundancy of only \(found) instead of \(required); repeat the upload"
         case .clusterDAGDiffers(let computed, let given):
             "the cluster DAG of these shards is \(computed), not \(given)"
         default: preconditionFailure("no refusal for a shard")

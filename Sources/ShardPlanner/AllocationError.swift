@@ -1,18 +1,20 @@
 /// Why a shard or a whole upload gets no peers. Nothing has been promised then.
 package enum AllocationError: Error, Equatable, Sendable, CustomStringConvertible {
     case tooFewPeersWithRoom(AllocationShortfall)
-    /// All free space together cannot hold the copies wanted.
+    /// All free space together cannot hold the replicas or fragments wanted.
     case tooLittleRoom(neededByteCount: Int, copies: Int, freeByteCount: Int)
 
     package var description: String {
         switch self {
         case .tooFewPeersWithRoom(let shortfall): shortfall.description
         case .tooLittleRoom(let needed, let copies, let free):
-            "\(copies) \(copies == 1 ? "replica" : "replicas") of \(needed) bytes would exceed the "
-                + "\(free) bytes free on all eligible peers; add a peer or "
-                + "capacity, or lower the replication factor"
+            "the upload needs \(copies == 1 ? "" : "\(copies) x ")\(needed) bytes, which exceeds "
+                + "the \(free) bytes free on all eligible peers; \(Self.remedy)"
         }
     }
+
+    /// A stored refusal does not record the kind of redundancy, so the wording must fit both.
+    fileprivate static let remedy = "delete data, add a peer or capacity, or lower the redundancy"
 }
 
 /// The numbers behind a refusal.
@@ -38,9 +40,15 @@ package struct AllocationShortfall: Equatable, Sendable, CustomStringConvertible
     }
 
     package var description: String {
-        "shard of \(shardByteCount) \(shardByteCount == 1 ? "byte" : "bytes") needs \(required) "
-            + "\(required == 1 ? "peer" : "peers") with enough free space, found \(found) (others: \(counts); "
-            + "largest free space after reservations and headroom: "
-            + "\(largestFreeByteCount) bytes); add a peer or capacity, or lower the replication factor"
+        let peers = "\(required) \(required == 1 ? "peer" : "peers")"
+        guard counts.noRoom > 0 else {
+            return "the redundancy needs \(peers), found \(found) (others: \(counts); an erasure "
+                + "code uses one peer per host); start or add peers, or lower the redundancy"
+        }
+        // The check before an upload's first shard allocates one byte.
+        let subject = shardByteCount == 1 ? "the upload" : "shard of \(shardByteCount) bytes"
+        return "\(subject) needs \(peers) with enough free space, found \(found) (others: "
+            + "\(counts); largest free space after reservations and headroom: "
+            + "\(largestFreeByteCount) bytes); \(AllocationError.remedy)"
     }
 }

@@ -117,7 +117,8 @@ struct AllocateTests {
             error.description
                 == "shard of 60 bytes needs 2 peers with enough free space, found 1 (others: 1 without enough space, "
                 + "1 draining, 1 down; largest free space after reservations and "
-                + "headroom: 70 bytes); add a peer or capacity, or lower the replication factor")
+                + "headroom: 70 bytes); delete data, add a peer or capacity, or lower the redundancy"
+        )
     }
 
     @Test func theMinimumIsEnoughWhenTheMaximumDoesNotFit() throws {
@@ -184,6 +185,18 @@ struct AllocateTests {
         ]
         let decision = try allocate(request(10, min: 2, max: 2), among: peers)
         #expect(decision.chosen.contains(try Self.peer(3)))
+    }
+
+    @Test(arguments: [(2, 100, 1), (3, 0, 1), (3, 100, 1000)])
+    func aRefusedErasureCodedUploadIsNotDescribedAsReplicas(
+        peerCount: Int, freeByteCount: Int, byteCount: Int
+    ) throws {
+        let peers = try [capacity(1, freeByteCount), capacity(2, 100), capacity(3, 100)]
+        let policy = try AllocationPolicy(.erasure(ErasureScheme(parsing: "2+1")))
+        let error = try #require(throws: AllocationError.self) {
+            try checkRoom(for: byteCount, policy: policy, among: Array(peers.prefix(peerCount)))
+        }
+        #expect(!error.description.contains("replica") && !error.description.contains("shard of"))
     }
 
     @Test func roomForAWholeUploadIsCheckedAgainstAllFreeSpace() throws {
