@@ -2,7 +2,7 @@ import Multiformats
 import Pinset
 import ShardPlanner
 
-/// Decides when enough versions were deleted for a walk of the remaining ones to be worthwhile.
+/// Decides when deleted versions and committed drafts have left enough garbage to justify a walk.
 ///
 /// A **family** is the holders of a layer that is the first of some stacks, and has that layer's
 /// ID. Its stacks grow with each version, so their sizes tell how much lies between two of them.
@@ -20,7 +20,7 @@ struct GarbageEstimates: Sendable {
 
     private struct Family: Sendable {
         var holders: [UploadID: Size] = [:]
-        /// What the deletions since the last walk may have freed.
+        /// What the deletions and commits since the last walk may have freed.
         var suspectedByteCount = 0
         var deletedCount = 0
 
@@ -47,7 +47,9 @@ struct GarbageEstimates: Sendable {
     /// - Returns: The families to walk. Their estimates start again at zero.
     mutating func note(_ changes: ChangeSet?, in state: PinsetState) -> [UploadID] {
         var (deleted, added) = ([UploadID: [Size]](), Set<UploadID>())
+        var new: [UploadID] = []
         for id in changes?.layouts ?? Set(state.allStacks).union(memberships.keys) {
+            if memberships[id] == nil { new.append(id) }
             if let family = memberships.removeValue(forKey: id),
                 let size = families[family]?.holders.removeValue(forKey: id)
             {
@@ -69,17 +71,20 @@ struct GarbageEstimates: Sendable {
             families[id]?.suspectedByteCount += byteCount
             families[id]?.deletedCount += sizes.count
         }
+        let committed = Set(new.compactMap { suspectOverwritten(in: $0, state) })
         guard changes?.roots.contains(where: { state.contentUploads(of: $0).isEmpty }) ?? true
-        else { return [] }
+        else { return takeDue(among: committed) }
         for id in added {
             // Versions may have been deleted before this peer saw them.
             let dead = families[id]?.holders.values.map(\.deadByteCount).min() ?? 0
             families[id]?.suspectedByteCount += dead
         }
         let borrowers = suspect(changes?.shards ?? [], in: state)
-        let due = added.union(deleted.keys).union(borrowers).filter {
-            families[$0]?.isWorthWalking == true
-        }
+        return takeDue(among: added.union(deleted.keys).union(borrowers).union(committed))
+    }
+
+    private mutating func takeDue(among candidates: Set<UploadID>) -> [UploadID] {
+        let due = candidates.filter { families[$0]?.isWorthWalking == true }
         for id in due { families[id] = families[id].map { Family(holders: $0.holders) } }
         return due.sorted()
     }
@@ -111,6 +116,24 @@ struct GarbageEstimates: Sendable {
             root: root, storedByteCount: layout.payloadByteCount,
             liveByteCount: layout.liveByteCount ?? layout.payloadByteCount,
             blockCount: layout.blockCount, shardCount: layout.shardCount)
+    }
+
+    /// Counts the files that a draft may have overwritten or removed before its commit. The new
+    /// stack lists the layers of all writes, so it has them although no version ever did.
+    ///
+    /// - Returns: The family of the stack, if the commit of a draft has created it.
+    private mutating func suspectOverwritten(in stack: UploadID, _ state: PinsetState) -> UploadID?
+    {
+        // The stack's ID and that of its upload are each other's complement.
+        guard let options = state.upload(stack.stackID)?.options,
+            options.request?.commitsDraft == true, let family = memberships[stack],
+            let size = families[family]?.holders[stack]
+        else { return nil }
+        let base = options.base.flatMap { families[family]?.holders[$0] }
+        let addedByteCount = size.storedByteCount - (base?.storedByteCount ?? 0)
+        let deadByteCount = size.deadByteCount - (base?.deadByteCount ?? 0)
+        families[family]?.suspectedByteCount += max(0, min(addedByteCount, deadByteCount))
+        return family
     }
 
     /// Counts shards that may have lost a user, such as the dataset that they were copied from.
