@@ -1,5 +1,6 @@
 import DatasetIndex
 import Multiformats
+import ShardPlanner
 import ShardReading
 import Spill
 
@@ -15,6 +16,8 @@ final class BlockRelocation: @unchecked Sendable {
     /// From multihash key to new shard number and offset.
     private let moved: SpillTable
     private var usedShards: Set<CID> = []
+    /// The layouts whose live blocks are known.
+    private(set) var marked: Set<UploadID> = []
     private(set) var usages: [CompactionMachine.Usage]
 
     init(shards: [CID], scratch: any ScratchSpace) {
@@ -45,9 +48,8 @@ final class BlockRelocation: @unchecked Sendable {
             usages[position].largestBlockByteCount = max(
                 usages[position].largestBlockByteCount, extent.byteCount)
         }
-        guard byteCount >= layout.liveByteCount else {
-            throw CompactionError.inconsistentIndex(layout.root)
-        }
+        try Self.checkIndex(of: layout, lists: byteCount)
+        marked.insert(layout.upload)
     }
 
     func hasLiveBlocks(_ shard: CID) -> Bool { usedShards.contains(shard) }
@@ -68,18 +70,23 @@ final class BlockRelocation: @unchecked Sendable {
 
     /// Adds the live entries of an index to `recorder`, with new positions for rewritten shards.
     func relocate(
-        _ index: IndexReader, of root: CID, within reachable: ReachableBlocks?, rewritten: Set<CID>,
-        written: [CID],
+        _ index: IndexReader, of layout: CompactionMachine.Layout,
+        within reachable: ReachableBlocks?, rewritten: Set<CID>, written: [CID],
         into recorder: IndexRecorder
     ) throws {
         let table = try index.shards()
+        var byteCount = 0
         try index.forEachEntry { entry in
-            guard try reachable?.contains(entry.key) ?? true else { return }
+            byteCount += entry.extent.byteCount
+            if let reachable, try !reachable.contains(entry.key) {
+                return try reachable.noteOmitted(entry.key)
+            }
             var (shard, extent) = (table[entry.extent.shard], entry.extent)
             if rewritten.contains(shard) {
                 guard let value = try moved.lookup(SpillKey(entry.key)) else {
                     // A version that was added during the copying may reuse a dead block.
-                    throw reachable == nil ? CompactionError.inconsistentIndex(root) : .outdated
+                    let isKnown = reachable == nil && marked.contains(layout.upload)
+                    throw isKnown ? CompactionError.inconsistentIndex(layout.root) : .outdated
                 }
                 shard = written[Int(value >> Self.offsetBitCount)]
                 extent.offset = Int(value % (1 << Self.offsetBitCount))
@@ -89,6 +96,14 @@ final class BlockRelocation: @unchecked Sendable {
                     key: entry.key, codec: entry.codec, in: .existing(shard), at: extent,
                     node: entry.hasNode ? node : nil)
             }
+        }
+        try Self.checkIndex(of: layout, lists: byteCount)
+    }
+
+    private static func checkIndex(of layout: CompactionMachine.Layout, lists byteCount: Int) throws
+    {
+        guard byteCount >= layout.liveByteCount else {
+            throw CompactionError.inconsistentIndex(layout.root)
         }
     }
 

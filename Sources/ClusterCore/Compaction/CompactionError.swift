@@ -13,7 +13,8 @@ package enum CompactionError: Error, CustomStringConvertible {
             "the index of \(root) does not match its shards, so they were left unchanged; add the "
                 + "dataset again without a base"
         case .outdated:
-            "the versions changed during the compaction, so their shards were left unchanged; retry"
+            "an upload, a removal or another compaction has changed the versions meanwhile, so "
+                + "their shards were left unchanged; retry"
         case .readOnly: "the cluster is read-only; run `ingest-cli read-only off` first"
         case .alreadyRunning:
             "a compaction with other options is in progress on this peer; retry when it completes"

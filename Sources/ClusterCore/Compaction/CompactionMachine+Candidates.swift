@@ -33,7 +33,7 @@ extension CompactionMachine {
             needsWalk = versionCount > 0
             // Any other user is a draft, an open upload, or a removed base that one still holds.
             guard isFlat || needsWalk && versionCount == holders.count else { return }
-            isBusy = state.isBase(id) || state.shardCountBelowRedundancy(of: id) > 0
+            isBusy = state.isKeptForClient(id) || state.shardCountBelowRedundancy(of: id) > 0
         }
     }
 
@@ -80,10 +80,17 @@ extension CompactionMachine {
 }
 
 extension PinsetState {
-    /// The uploads, flat layouts and layers that use some shards, ascending. This omits deleted
-    /// ones, whose references are released in slices.
+    /// The client uploads, flat layouts and layers that use some shards, ascending. This omits
+    /// deleted ones, and the edits and background jobs that the switch waits for.
     func users(of shards: [ShardRecord]) -> [UploadID] {
-        Set(shards.flatMap { $0.uses.map(\.upload) }).filter { layer($0) != nil }.sorted()
+        Set(shards.flatMap { $0.uses.map(\.upload) }).filter(isLasting).sorted()
+    }
+
+    /// The users of some shards that a compaction can replace.
+    func layouts(using shards: [CID]) -> [CompactionMachine.Layout] {
+        users(of: shards.compactMap(shard)).compactMap {
+            CompactionMachine.Layout(flat: $0, in: self) ?? .init(layer: $0, in: self)
+        }
     }
 }
 

@@ -34,6 +34,8 @@ extension CompactionMachine {
         package var reclaimedByteCount = 0
         /// Shards that were skipped because an upload or draft uses them or a version needs repair.
         package var postponedShardCount = 0
+        /// Rounds that gave up because of a concurrent upload or compaction.
+        package var outdatedRoundCount = 0
     }
 
     /// A flat layout or a layer that uses only some of the blocks in its shards.
@@ -70,6 +72,9 @@ extension CompactionMachine {
         /// All shards that the relocated index refers to.
         case relocated(Set<CID>)
         case staged(LayoutSwitch)
+        case paused
+        /// The layouts whose replacements were aborted.
+        case rechecked(discarded: Set<UploadID>)
         case done
         /// Answers any action except `endRound`.
         case failed
@@ -87,12 +92,18 @@ extension CompactionMachine {
         /// Opens the layout's replacement, which reuses `shards`, and attaches the relocated index
         /// unless there are none. Answered by `staged`.
         case stage(Layout, UploadOptions, shards: [CID])
+        /// Opens uploads that pause edits until the round ends. Then waits, for a limited time,
+        /// until no upload except the replacements keeps the shards. Answered by `paused`.
+        case pauseEdits([UploadOptions], shards: [CID])
+        /// Walks the new stacks of the layouts. Aborts the replacements of the `obsolete` layouts,
+        /// and any that may omit a block of those stacks. Answered by `rechecked`.
+        case recheck([Layout], obsolete: Set<UploadID>)
         /// Answered by `done`.
         case settle(Command)
         /// Writes the root records. Answered by `done`.
         case recordRoots([CID])
-        /// Aborts the upload of `rewrite`, and the replacements unless they were switched in.
-        /// Answered by `done`.
+        /// Aborts the uploads of `rewrite` and `pauseEdits`, and the replacements unless they were
+        /// switched in. Answered by `done`.
         case endRound(isSwitched: Bool)
     }
 }

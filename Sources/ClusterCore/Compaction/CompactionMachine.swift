@@ -8,7 +8,7 @@ import ShardPlanner
 /// for each flat layout and layer that uses them, and switches all those with one command. A step
 /// returns one action, or none when the pass is complete.
 package struct CompactionMachine: Sendable {
-    private struct Round: Sendable {
+    struct Round: Sendable {
         let seed: Seed
         var shards: [ShardRecord]
         var layouts: [Layout]
@@ -16,11 +16,24 @@ package struct CompactionMachine: Sendable {
         var remaining: [CID] = []
         var copiedByteCount = 0
         var written: [CID] = []
-        var switches: [LayoutSwitch] = []
+        /// The replacements, by the layout that each replaces.
+        var staged: [UploadID: LayoutSwitch] = [:]
+        var catchUpCount = 0
+        var paused: Set<DatasetID> = []
+        /// The action that the next event answers.
+        var pending: Action?
         var roots: [CID] = []
         var isSwitched = false
 
         var cids: [CID] { shards.map(\.description.cid) }
+        var unstaged: Layout? { layouts.first { staged[$0.upload] == nil } }
+        var replacements: Set<UploadID> { Set(staged.values.map(\.upload)) }
+
+        /// A block that was removed and added again can make a new shard equal to an old one.
+        var retiring: [CID] {
+            let written = Set(written)
+            return cids.filter { !written.contains($0) }
+        }
     }
 
     /// Each replaced layer is an open upload until the switch.
@@ -28,7 +41,7 @@ package struct CompactionMachine: Sendable {
     /// The switch names the stacks of each replaced layer, and must fit a log entry.
     private static let roundStackLimit = 1 << 15
 
-    private let coordinator: PeerID
+    let coordinator: PeerID
     private let roundByteLimit: Int
     private var request = Request()
     private var estimates = GarbageEstimates()
@@ -66,6 +79,7 @@ package struct CompactionMachine: Sendable {
         if case .start(let request) = event { start(request, in: state) }
         guard var current = round else { return beginRound(in: state) }
         let action = advance(&current, after: event, in: state)
+        current.pending = action
         if case .endRound = action { round = nil } else { round = current }
         return [action]
     }
@@ -99,9 +113,7 @@ package struct CompactionMachine: Sendable {
         while let seed = seeds.popLast() {
             let shards = candidates(of: seed, in: state)
             guard !shards.isEmpty else { continue }
-            let layouts = state.users(of: shards).compactMap {
-                Layout(flat: $0, in: state) ?? Layout(layer: $0, in: state)
-            }
+            let layouts = state.layouts(using: shards.map(\.description.cid))
             let begun = Round(seed: seed, shards: shards, layouts: layouts)
             round = begun
             let continuesWalk = if case .rest = seed { true } else { false }
@@ -128,70 +140,42 @@ package struct CompactionMachine: Sendable {
             round.written = shards
             examined.formUnion(shards)
             // Versions that were added or merged during the copying use the shards too.
-            let users = state.users(of: round.cids.compactMap(state.shard))
-            let flat = round.layouts.filter(\.stacks.isEmpty)
-            round.layouts = flat + users.compactMap { Layout(layer: $0, in: state) }
-            guard let first = round.layouts.first else { return fail(round) }
-            return .relocate(first)
-        case .relocated(let used):
-            let layout = round.layouts[round.switches.count]
-            var options = UploadOptions(policy: layout.policy, coordinator: coordinator)
-            if layout.stacks.isEmpty {
-                options.base = layout.upload
-            } else {
-                options.sources = [layout.upload]
-            }
-            var unlisted = used
-            let shards = (state.shardCIDs(ofUpload: layout.upload) + round.written).filter {
-                unlisted.remove($0) != nil
-            }
-            guard unlisted.isEmpty else { return fail(round) }
-            return .stage(layout, options, shards: shards)
+            round.layouts = state.layouts(using: round.retiring)
+            guard !round.layouts.isEmpty else { return fail(round) }
+            return prepareSwitch(&round, in: state)
+        case .relocated(let used): return stage(&round, using: used, in: state)
         case .staged(let replacement):
-            round.switches.append(replacement)
-            if let next = round.layouts.dropFirst(round.switches.count).first {
-                return .relocate(next)
-            }
-            let stacks = Set(round.layouts.flatMap(\.stacks))
-            let flat = round.layouts.filter(\.stacks.isEmpty).map(\.root)
-            round.roots = Set(flat + stacks.compactMap { state.holder($0)?.root }).sorted()
-            return .settle(command(completing: round, in: state))
+            if let layout = round.unstaged { round.staged[layout.upload] = replacement }
+            return prepareSwitch(&round, in: state)
+        case .paused: return recheck(&round, in: state)
+        case .rechecked(let discarded):
+            for layout in discarded { round.staged[layout] = nil }
+            return prepareSwitch(&round, in: state)
         case .done where !round.isSwitched:
             round.isSwitched = true
             count(round)
-            for (old, new) in zip(round.layouts, round.switches) where old.stacks.isEmpty {
+            for old in round.layouts where old.stacks.isEmpty {
+                guard let new = round.staged[old.upload] else { continue }
                 seeds.append(.flat(new.upload))
                 if unfinished.contains(old.upload) { unfinished.insert(new.upload) }
             }
             if !round.remaining.isEmpty { seeds.append(.rest(round.remaining)) }
             return .recordRoots(round.roots)
         case .done: return .endRound(isSwitched: true)
-        case .failed: return fail(round)
+        case .failed:
+            switch round.pending {
+            case .settle: return catchUp(&round, in: state)
+            case .relocate(let layout) where !state.isLasting(layout.upload),
+                .stage(let layout, _, _) where !state.isLasting(layout.upload):
+                return catchUp(&round, in: state)
+            default: return fail(round)
+            }
         }
     }
 
-    private mutating func fail(_ round: Round) -> Action {
+    mutating func fail(_ round: Round) -> Action {
         postpone(round.cids + round.remaining, of: round.seed)
         return .endRound(isSwitched: round.isSwitched)
-    }
-
-    private func command(completing round: Round, in state: PinsetState) -> Command {
-        // A block that was removed and added again can make a new shard equal to an old one.
-        let written = Set(round.written)
-        let retiring = round.cids.filter { !written.contains($0) }
-        var (flat, layers) = ([LayoutSwitch](), [LayerSwitch]())
-        for (old, new) in zip(round.layouts, round.switches) {
-            guard !old.stacks.isEmpty else {
-                flat.append(new)
-                continue
-            }
-            layers.append(
-                LayerSwitch(
-                    upload: new.upload, root: old.root, shardCount: new.shardCount,
-                    holders: old.stacks.filter { state.savedPin(using: $0) != nil }))
-        }
-        guard !layers.isEmpty else { return .switchLayouts(flat, retiring: retiring) }
-        return .catalog(.switchLayers(layers, layouts: flat, retiring: retiring))
     }
 
     /// Narrows a round to sparse and small shards of equal redundancy. Others follow later.
@@ -239,14 +223,13 @@ package struct CompactionMachine: Sendable {
                 round.remaining.append(cid)
             }
         }
-        let users = Set(state.users(of: selected))
         round.shards = selected
-        round.layouts.removeAll { !users.contains($0.upload) }
+        round.layouts = state.layouts(using: round.cids)
         guard let redundancy = selected.first?.redundancy, !request.isDryRun else {
             count(round)
             return .endRound(isSwitched: false)
         }
-        // The versions were removed or replaced during the measurement.
+        // The versions were removed during the measurement.
         guard !round.layouts.isEmpty else { return fail(round) }
         let largest = usages.map(\.largestBlockByteCount).max() ?? 0
         return .rewrite(round.cids, options(for: round, redundancy, largestBlockByteCount: largest))

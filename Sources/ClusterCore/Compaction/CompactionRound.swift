@@ -1,3 +1,4 @@
+import AsyncSupport
 import DatasetIndex
 import Multiformats
 import NIOCore
@@ -10,7 +11,16 @@ import ShardStorage
 
 /// Performs the actions of one round of a `CompactionMachine`. One task uses it.
 final class CompactionRound {
+    private struct Replacement {
+        let writer: ShardedWriter
+        let isLayer: Bool
+        /// `ReachableBlocks.revivedCount` when its index was built.
+        let revivedCount: Int
+    }
+
     private static let batchByteCount = 2 << 20
+    /// How long a round waits for edits in progress, or for the deletion of earlier shards.
+    private static let waitLimit = Duration.seconds(3)
 
     let reachable: ReachableBlocks
     private let peer: CommitEnvironment
@@ -19,8 +29,11 @@ final class CompactionRound {
     private let blocks: BlockRelocation
     /// Holds the new shards until the replacements reference them.
     private var carrier: ShardedWriter?
-    private var replacements: [ShardedWriter] = []
-    private var rewritten: Set<CID> = []
+    /// By the layout that each replaces.
+    private var replacements: [UploadID: Replacement] = [:]
+    private var pauses: [ShardedWriter] = []
+    /// The shards that the round examines or rewrites.
+    private var shards: [CID]
     private var written: [CID] = []
     private var relocated: IndexReader?
 
@@ -32,11 +45,34 @@ final class CompactionRound {
         self.reachable = reachable ?? ReachableBlocks(scratch: environment.storage.scratch)
         self.reader = reader
         self.budget = budget
+        self.shards = shards
         peer = environment
         blocks = BlockRelocation(shards: shards, scratch: environment.storage.scratch)
     }
 
+    /// - Throws: `CompactionError.outdated` for any failure that a concurrent change explains.
     func perform(_ action: CompactionMachine.Action) async throws -> CompactionMachine.Event {
+        do {
+            return try await run(action)
+        } catch {
+            throw try await isOutdated(action, by: error) ? CompactionError.outdated : error
+        }
+    }
+
+    private func isOutdated(_ action: CompactionMachine.Action, by error: any Error) async throws
+        -> Bool
+    {
+        if (error as? CommandRefused)?.refusal == .compactionOutdated { return true }
+        return try await peer.driver.read { [shards] state in
+            switch action {
+            case .relocate(let layout), .stage(let layout, _, _): !state.isLasting(layout.upload)
+            case .measure, .rewrite: shards.contains { state.shard($0) == nil }
+            default: false
+            }
+        }
+    }
+
+    private func run(_ action: CompactionMachine.Action) async throws -> CompactionMachine.Event {
         switch action {
         case .measure(_, let layouts, _): return .measured(try await measure(layouts))
         case .rewrite(let shards, let options):
@@ -44,7 +80,14 @@ final class CompactionRound {
         case .relocate(let layout): return .relocated(try await relocate(layout))
         case .stage(let layout, let options, let shards):
             return .staged(try await stage(layout, options, shards: shards))
-        case .settle(let command): try await peer.driver.settle(command)
+        case .pauseEdits(let uploads, let shards):
+            try await pauseEdits(with: uploads, keeping: shards)
+            return .paused
+        case .recheck(let layouts, let obsolete):
+            return .rechecked(discarded: try await recheck(layouts, obsolete: obsolete))
+        case .settle(let command):
+            try await peer.driver.settle(command)
+            await resumeEdits()
         case .recordRoots(let roots): for root in roots { try await peer.recorder.record(root) }
         case .endRound(let isSwitched): await end(isSwitched: isSwitched)
         }
@@ -56,16 +99,35 @@ final class CompactionRound {
     {
         // Blocks that a later walk finds would be live without having been copied.
         try await reachable.add(layouts.flatMap(\.stacks), from: peer.driver, reader: reader)
-        for layout in layouts {
-            let (live, index) = (try await walk(layout), try await loadIndex(of: layout))
-            try await peer.storage.workers.run { [blocks] in
-                try blocks.markLive(index, of: layout, within: live)
+        var pending = layouts[...]
+        while let layout = pending.popFirst() {
+            let live = try await walk(layout)
+            do {
+                let index = try await loadIndex(of: layout)
+                try await peer.storage.workers.run { [blocks] in
+                    try blocks.markLive(index, of: layout, within: live)
+                }
+            } catch {
+                // The successor of a layer that was merged meanwhile lists its blocks.
+                let current = try await peer.driver.read { [shards] in $0.layouts(using: shards) }
+                guard !current.contains(where: { $0.upload == layout.upload }) else { throw error }
+                pending = current.filter { !blocks.marked.contains($0.upload) }[...]
+                try await reachable.add(
+                    pending.flatMap(\.stacks), from: peer.driver, reader: reader)
             }
         }
         return blocks.usages
     }
 
     private func rewrite(_ shards: [CID], _ options: UploadOptions) async throws -> [CID] {
+        self.shards = shards
+        // On a full peer, the previous round has filled the reserve until its shards are deleted.
+        try await peer.driver.wait(atMost: Self.waitLimit) { state in
+            state.members.allSatisfy {
+                $0.droppingByteCount == 0 || $0.status != .up
+                    || $0.freeByteCount >= options.expectedByteCount ?? 0
+            }
+        }
         let writer = try await open(options)
         carrier = writer
         for shard in shards where blocks.hasLiveBlocks(shard) {
@@ -82,7 +144,6 @@ final class CompactionRound {
             }
             try await transfer(batch, to: writer)
         }
-        rewritten = Set(shards)
         written = try await writer.seal()
         // Readers must find the new replicas as soon as the switch drops the old ones.
         let replicas = written.flatMap { peer.storage.store.copies(of: $0) }
@@ -104,9 +165,9 @@ final class CompactionRound {
     private func relocate(_ layout: CompactionMachine.Layout) async throws -> Set<CID> {
         let (live, old) = (try await walk(layout), try await loadIndex(of: layout))
         let recorder = IndexRecorder(storage: peer.storage)
-        try await peer.storage.workers.run { [blocks, rewritten, written] in
+        try await peer.storage.workers.run { [blocks, rewritten = Set(shards), written] in
             try blocks.relocate(
-                old, of: layout.root, within: live, rewritten: rewritten, written: written,
+                old, of: layout, within: live, rewritten: rewritten, written: written,
                 into: recorder)
         }
         let index = try await recorder.finish(root: layout.root, newShards: [])
@@ -119,19 +180,51 @@ final class CompactionRound {
     ) async throws -> LayoutSwitch {
         guard let index = relocated else { preconditionFailure("`relocate` precedes `stage`") }
         let writer = try await open(options)
-        replacements.append(writer)
-        try await writer.reuse(shards)
-        if !shards.isEmpty {
-            try await IndexPublisher(peer).publish(index, for: writer.plan.upload)
+        do {
+            try await writer.reuse(shards)
+            if !shards.isEmpty {
+                try await IndexPublisher(peer).publish(index, for: writer.plan.upload)
+            }
+        } catch {
+            await writer.abort(reason: "\(error)")
+            throw error
         }
+        replacements[layout.upload] = Replacement(
+            writer: writer, isLayer: !layout.stacks.isEmpty, revivedCount: reachable.revivedCount)
         return LayoutSwitch(
             upload: writer.plan.upload, clusterDAG: try ListNode.root(of: shards),
             shardCount: shards.count, liveByteCount: layout.liveByteCount)
     }
 
+    private func pauseEdits(with uploads: [UploadOptions], keeping shards: [CID]) async throws {
+        for options in uploads { pauses.append(try await open(options)) }
+        let own = Set(replacements.values.map(\.writer.plan.upload))
+        try await peer.driver.wait(atMost: Self.waitLimit) {
+            $0.uploads(keeping: shards, besides: own).isEmpty
+        }
+    }
+
+    private func resumeEdits() async {
+        for writer in exchange(&pauses, with: []) { await writer.abort(reason: "edits may resume") }
+    }
+
+    private func recheck(_ layouts: [CompactionMachine.Layout], obsolete: Set<UploadID>)
+        async throws -> Set<UploadID>
+    {
+        try await reachable.add(layouts.flatMap(\.stacks), from: peer.driver, reader: reader)
+        let discarded = obsolete.union(
+            replacements.filter { $1.isLayer && $1.revivedCount < reachable.revivedCount }.keys)
+        for layout in discarded {
+            await replacements.removeValue(forKey: layout)?.writer
+                .abort(reason: "the versions have changed")
+        }
+        return discarded
+    }
+
     private func end(isSwitched: Bool) async {
         let reason = isSwitched ? "compaction is complete" : "compaction was interrupted"
-        for writer in replacements {
+        await resumeEdits()
+        for writer in replacements.values.map(\.writer) {
             if isSwitched {
                 await writer.driver.cleanUp(CommitMachine.completion)
             } else {
@@ -159,5 +252,17 @@ final class CompactionRound {
         let index = try await reader.indexes.load(root: layout.root, layout: layout.upload)
         try await budget.spend(index.byteCount)
         return index
+    }
+}
+
+extension ReplicatedState {
+    /// Returns when the state satisfies a condition, or after `limit` if it does not.
+    func wait(atMost limit: Duration, until condition: @escaping @Sendable (PinsetState) -> Bool)
+        async throws
+    {
+        let deadline = ContinuousClock.now + limit
+        try await Backoff(first: .milliseconds(5), limit: .milliseconds(100)).wait {
+            try await read(condition) || ContinuousClock.now >= deadline
+        }
     }
 }

@@ -17,7 +17,9 @@ package final class Compactor: BackgroundWorker {
     }
 
     /// A requested pass is repeated if it loses a race with an upload, a removal or another peer.
-    private static let attemptLimit = 3
+    private static let attemptLimit = 5
+    /// How long a repetition waits for the compactions and merges that are in progress.
+    private static let rivalWaitLimit = Duration.seconds(60)
     private static let intervalsAfterFailure = 20
 
     package let monitor = WorkerMonitor(name: "compaction")
@@ -88,8 +90,10 @@ package final class Compactor: BackgroundWorker {
     func runJob(_ request: CompactionMachine.Request) async throws {
         let machine = MachineCell(CompactionMachine(coordinator: peer.id))
         var failure: (any Error)?
-        for _ in 0..<(request.isDryRun ? 1 : Self.attemptLimit) {
-            let earlier = job?.totals ?? CompactionMachine.Totals()
+        for _ in 0..<Self.attemptLimit {
+            if failure != nil { try await awaitRivals() }
+            // A dry run finds the same shards again.
+            let earlier = (request.isDryRun ? nil : job?.totals) ?? CompactionMachine.Totals()
             let unmerged = request.purgesAll && !request.isDryRun ? try await consolidate() : nil
             failure =
                 try await pass(request, machine) { totals in
@@ -101,6 +105,15 @@ package final class Compactor: BackgroundWorker {
         latestJob.withLock { job in
             job?.isRunning = false
             job?.failure = message
+        }
+    }
+
+    private func awaitRivals() async throws {
+        let rivals = try await peer.driver.read {
+            $0.allOpenUploads.filter { $0.options.purpose == .compaction }.map(\.id)
+        }
+        try await peer.driver.wait(atMost: Self.rivalWaitLimit) { state in
+            !rivals.contains { state.upload($0)?.isOpen == true }
         }
     }
 
@@ -138,6 +151,8 @@ package final class Compactor: BackgroundWorker {
         var event = CompactionMachine.Event.start(request)
         var round: CompactionRound?
         var failure: (any Error)?
+        // The machine may recover from the error of an action.
+        var lastError: (any Error)?
         while true {
             let actions = try await machine.step(on: peer.driver) { [event] in
                 $0.step(event, in: $1)
@@ -153,11 +168,18 @@ package final class Compactor: BackgroundWorker {
                     shards: shards, reachable: walked, in: peer, reader: reader, budget: budget)
             }
             guard let round else { preconditionFailure("a round starts with `measure`") }
+            if case .endRound(let isSwitched) = action {
+                if !isSwitched || event == .failed { failure = lastError ?? failure }
+                lastError = nil
+            }
             do {
                 event = try await round.perform(action)
             } catch {
-                (event, failure) = (.failed, error)
+                (event, lastError) = (.failed, error)
             }
+        }
+        if failure == nil, machine.read(\.totals.outdatedRoundCount) > 0 {
+            failure = CompactionError.outdated
         }
         try Task.checkCancellation()
         report(request.isDryRun ? CompactionMachine.Totals() : machine.read(\.totals), failure)

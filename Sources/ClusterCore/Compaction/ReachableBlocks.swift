@@ -12,11 +12,15 @@ import Spill
 ///
 /// `@unchecked Sendable`: one task owns it, and waits whenever it passes it to a worker.
 final class ReachableBlocks: @unchecked Sendable {
-    /// For each key, a bit for each way in which its links were followed.
+    private static let omittedBit: UInt64 = 16
+
+    /// For each key, a bit for each way in which its links were followed, or only `omittedBit`.
     private let visited: SpillTable
     private var walked: Set<UploadID> = []
     /// False during and after a walk that did not complete, whose nodes hide unvisited subtrees.
     private var isValid = true
+    /// How many blocks a walk has reached after they were omitted from a replacement.
+    private(set) var revivedCount = 0
 
     init(scratch: any ScratchSpace) {
         visited = SpillTable(scratch: scratch, seed: UInt64.random(in: 0...UInt64.max))
@@ -24,8 +28,11 @@ final class ReachableBlocks: @unchecked Sendable {
 
     func contains(_ key: Key32) throws -> Bool {
         precondition(isValid, "an incomplete walk proves no block dead")
-        return try visited.lookup(SpillKey(key)) != nil
+        return try (visited.lookup(SpillKey(key)) ?? 0) & ~Self.omittedBit != 0
     }
+
+    /// Records that a replacement omits a block that no walk has reached.
+    func noteOmitted(_ key: Key32) throws { try visited.insert(SpillKey(key), Self.omittedBit) }
 
     /// Walks the stacks that still exist.
     ///
@@ -33,17 +40,22 @@ final class ReachableBlocks: @unchecked Sendable {
     func add(_ stacks: [UploadID], from driver: any ReplicatedState, reader: BlockReader)
         async throws
     {
-        precondition(isValid, "an incomplete walk cannot be continued")
+        guard isValid else { throw CompactionError.outdated }
         // Oldest first, because a merge would interrupt a long walk of the newest.
         let ordered = try await driver.read { [new = Set(stacks).subtracting(walked)] state in
             new.map { (state.savedLayout($0)?.payloadByteCount ?? 0, $0) }.sorted(by: <).map(\.1)
         }
         for id in ordered {
             walked.insert(id)
-            guard let root = try await driver.read({ $0.holder(id)?.root }) else { continue }
+            guard let stack = try await driver.read({ $0.holder(id) }) else { continue }
             isValid = false
-            let dataset = try await reader.open(root) { $0.indexedLayers(of: id) }
-            try await dataset.walk(root, entering: enter) { _, _ in }
+            do {
+                let dataset = try await reader.open(stack.root) { $0.indexedLayers(of: id) }
+                try await dataset.walk(stack.root, entering: enter) { _, _ in }
+            } catch {
+                let layers = try await driver.read { $0.holder(id)?.layers }
+                throw layers == stack.layers ? error : CompactionError.outdated
+            }
             isValid = true
         }
     }
@@ -60,6 +72,7 @@ final class ReachableBlocks: @unchecked Sendable {
         let key = SpillKey(cid.multihashKey32)
         let bits = try visited.lookup(key) ?? 0
         guard bits & bit == 0 else { return false }
+        if bits == Self.omittedBit { revivedCount += 1 }
         try visited.insert(key, bits | bit)
         return true
     }

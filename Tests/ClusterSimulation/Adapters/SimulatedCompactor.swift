@@ -14,7 +14,11 @@ final class SimulatedCompactor: Adapter {
         var relocated = BlockIndex()
         /// Holds the new shards until the replacements reference them.
         var carrier: SimulatedWriter?
-        var replacements: [SimulatedWriter] = []
+        /// By the layout that each replaces.
+        var replacements: [UploadID: SimulatedWriter] = [:]
+        /// The blocks that the replacement of each layer omits.
+        var omitted: [UploadID: Set<Block>] = [:]
+        var pauses: [SimulatedWriter] = []
     }
 
     unowned let daemon: SimulatedDaemon
@@ -74,10 +78,16 @@ final class SimulatedCompactor: Adapter {
         case .relocate(let layout): return .relocated(try await relocate(layout))
         case .stage(let layout, let options, let shards):
             return .staged(try await stage(layout, options, shards: shards))
+        case .pauseEdits(let uploads, let shards):
+            try await pauseEdits(with: uploads, keeping: shards)
+            return .paused
+        case .recheck(let layouts, let obsolete):
+            return .rechecked(discarded: try await recheck(layouts, obsolete: obsolete))
         case .settle(let command): try await daemon.perform(command, untilKnown: true)
         case .recordRoots(let roots): for root in roots { try await daemon.reconciler.record(root) }
         case .endRound(let isSwitched):
-            for writer in round.replacements {
+            for writer in round.pauses { try await writer.abort() }
+            for (_, writer) in round.replacements.sorted(by: { $0.key < $1.key }) {
                 if isSwitched {
                     try await writer.cleanUp(CommitMachine.completion)
                 } else {
@@ -115,7 +125,9 @@ final class SimulatedCompactor: Adapter {
 
     private func liveEntries(of layout: CompactionMachine.Layout) async throws -> BlockIndex {
         let index = try await daemon.reader.loadIndex(of: layout.root, layout: layout.upload)
-        return layout.stacks.isEmpty ? index : index.filter { round.reachable.contains($0.key) }
+        guard !layout.stacks.isEmpty else { return index }
+        round.omitted[layout.upload] = Set(index.keys).subtracting(round.reachable)
+        return index.filter { round.reachable.contains($0.key) }
     }
 
     private func rewrite(_ shards: [CID], _ options: UploadOptions) async throws -> [CID] {
@@ -148,11 +160,39 @@ final class SimulatedCompactor: Adapter {
         return Set(new.values)
     }
 
+    private func pauseEdits(with uploads: [UploadOptions], keeping shards: [CID]) async throws {
+        for options in uploads {
+            let writer = SimulatedWriter(options: options, in: daemon)
+            round.pauses.append(writer)
+            try await writer.request(.open)
+        }
+        let own = Set(round.replacements.values.map(\.upload))
+        for _ in 0..<30 where !peer.state.uploads(keeping: shards, besides: own).isEmpty {
+            try await tasks.sleep(100, "pause edits")
+        }
+    }
+
+    private func recheck(_ layouts: [CompactionMachine.Layout], obsolete: Set<UploadID>)
+        async throws -> Set<UploadID>
+    {
+        layouts.forEach(walk)
+        let current = Set(layouts.map(\.upload))
+        let discarded = round.replacements.keys.filter {
+            obsolete.contains($0) || !current.contains($0)
+                || round.omitted[$0]?.isDisjoint(with: round.reachable) == false
+        }
+        for layout in discarded.sorted() {
+            try await round.replacements.removeValue(forKey: layout)?.abort()
+        }
+        return Set(discarded)
+    }
+
     private func stage(_ layout: CompactionMachine.Layout, _ options: UploadOptions, shards: [CID])
         async throws -> LayoutSwitch
     {
         let writer = SimulatedWriter(options: options, in: daemon)
-        round.replacements.append(writer)
+        // A failed replacement is aborted by `recheck` or at the end of the round.
+        round.replacements[layout.upload] = writer
         try await writer.request(.open)
         try await writer.request(.reuse(shards))
         if !shards.isEmpty { try await daemon.publish(round.relocated, for: writer.upload) }
