@@ -89,6 +89,7 @@ extension PinsetState {
         let byteCount = confirmed.reduce(0) { $0 + $1.fileByteCount }
         updatePeer(peer) { $0.droppingByteCount -= byteCount }
         let isForgotten = canForget(record, before: oldestOpenIndex)
+        if clusterVersion >= 4 { record.logIndex = appliedIndex }
         drops[peer]?[shard] = isForgotten ? nil : record
         noteDropChange(of: shard, on: peer)
         return .done
@@ -232,8 +233,14 @@ extension PinsetState {
 
     /// A drop may be forgotten when it is confirmed and no upload is open that could still bring
     /// a receipt from before it: a receipt is at least as new as its reservation.
+    ///
+    /// An upload can stay open for days. But a peer confirms a drop only after the uploads have
+    /// released their claims on the file, so such a receipt is then in a command that was proposed
+    /// earlier. From cluster version 4 on, the drop is forgotten once that command is too old.
     private func canForget(_ record: DropRecord, before oldestOpen: LogIndex?) -> Bool {
-        record.pending.isEmpty && (oldestOpen.map { record.logIndex < $0 } ?? true)
+        guard record.pending.isEmpty else { return false }
+        if clusterVersion >= 4, record.logIndex < requests.forgottenThrough { return true }
+        return oldestOpen.map { record.logIndex < $0 } ?? true
     }
 
     private var oldestOpenIndex: LogIndex? {

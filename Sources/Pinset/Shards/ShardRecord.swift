@@ -172,6 +172,7 @@ package struct DropRecord: Equatable, Sendable {
 
     /// Number of the last drop. Drops are numbered through the whole state.
     package var generation = 0
+    /// Of the last drop or, from cluster version 4 on, the last confirmation.
     package var logIndex = LogIndex.beforeFirst
     /// Not confirmed yet, oldest first.
     package var pending: [Pending] = []
