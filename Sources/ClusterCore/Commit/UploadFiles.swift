@@ -12,13 +12,11 @@ final class UploadFiles {
         let number: Int
         let writer: ShardWriter
         let delivery: ShardDelivery
-        var spool: SpoolSpace?
     }
 
     private struct ClosedFile: Sendable {
         let staging: Task<StagedShard, any Error>
         let delivery: ShardDelivery
-        let spool: SpoolSpace?
         /// The replica that an earlier session installed, claimed.
         let installed: ShardCopyID?
         var result: Task<ShardCopyID?, any Error>?
@@ -69,10 +67,8 @@ final class UploadFiles {
     }
 
     func reserveSpool(byteCount: Int) async throws {
-        if let spool = current.spool { return try await peer.capacity.raise(spool, to: byteCount) }
-        let spool = try await peer.capacity.spoolSpace(
-            for: upload, number: current.number, byteCount: byteCount)
-        open?.spool = spool
+        try await peer.capacity.reserveSpool(
+            Spool.Name(upload: upload, number: current.number), byteCount: byteCount)
     }
 
     func close(as shard: CID) async throws {
@@ -96,13 +92,12 @@ final class UploadFiles {
             staging = Task { try await job.run() }
         }
         closed[file.number] = ClosedFile(
-            staging: staging, delivery: file.delivery, spool: file.spool, installed: installed)
+            staging: staging, delivery: file.delivery, installed: installed)
     }
 
     func deliver(number: Int) {
         guard let file = closed[number] else { preconditionFailure("the file is not closed") }
         closed[number]?.result = Task { [peer, upload] in
-            defer { file.spool?.release() }
             let staged: StagedShard
             do {
                 staged = try await file.staging.value
@@ -110,7 +105,8 @@ final class UploadFiles {
                 if let own = file.installed { peer.claims.leave(own, of: upload, number: number) }
                 throw error
             }
-            file.spool?.end(at: staged.fileByteCount)
+            peer.capacity.closeSpool(
+                Spool.Name(upload: upload, number: number), byteCount: staged.fileByteCount)
             return try await file.delivery.run(staged, own: file.installed)
         }
     }

@@ -38,42 +38,68 @@ package final class CapacityLedger: Sendable {
         self.log = log
     }
 
-    /// Takes disk space for a shard that waits here until other peers have it.
+    /// Takes disk space for a shard that waits here until other peers have it. The space is held
+    /// for as long as the shard's reservation, also while its upload is idle.
     ///
-    /// - Throws: `SpoolFull`.
-    package func spoolSpace(
-        for upload: UploadID, number: Int, byteCount: Int
-    ) async throws -> SpoolSpace {
-        let space = SpoolSpace(Spool.Name(upload: upload, number: number), of: spool)
-        try await raise(space, to: byteCount)
-        return space
-    }
-
-    /// Takes more of it.
-    ///
-    /// - Throws: `SpoolFull`; the upload cannot go on here.
-    package func raise(_ space: SpoolSpace, to byteCount: Int) async throws {
+    /// - Throws: `SpoolFull`; the upload cannot continue here.
+    func reserveSpool(_ name: Spool.Name, byteCount: Int) async throws {
         try await capacityTurns.withLock {
             do {
-                return try await self.take(byteCount, for: space) { $0.fullyReserved }
+                return try await self.take(byteCount, for: name) { $0.fullyReserved }
             } catch is SpoolFull {
-                try await self.take(byteCount, for: space)
+                try await self.take(byteCount, for: name)
             }
             // The state may promise that space to others until it hears that there is less.
             try await self.driver.perform(
                 .setCapacity(self.id, byteCount: try await self.measuredCapacity()))
-            try await self.take(byteCount, for: space)
+            try await self.take(byteCount, for: name)
         }
     }
 
+    /// Releases the spool space that a completed file does not need.
+    func closeSpool(_ name: Spool.Name, byteCount: Int) { spool.lower(name, to: byteCount) }
+
+    /// Accounts for the unsealed files of the uploads that an earlier process left to be resumed.
+    func restore(from storage: LocalStorage) async throws {
+        let staged = try await workers.run { [capacity] in try capacity.stagedFiles() }
+        let reservations = try await driver.read { [uploads = storage.journals.uploads] state in
+            uploads.flatMap(state.reservations)
+        }
+        for reservation in reservations {
+            let (upload, number) = (reservation.decision.upload, reservation.decision.shardNumber)
+            let name = Spool.Name(upload: upload, number: number)
+            if reservation.fragmentNumbers.isEmpty, reservation.peers.contains(id) {
+                guard let copy = storage.received.copy(of: upload, number: number) else { continue }
+                try await restoreInstalled(copy, as: name)
+            } else if staged[name] != nil {
+                let dataCount = reservation.decision.policy.erasure?.dataCount ?? 1
+                do {
+                    try await take(reservation.byteCount * dataCount, for: name)
+                } catch is SpoolFull {
+                    // The upload requests the space again when it resumes.
+                }
+            }
+        }
+    }
+
+    private func restoreInstalled(_ copy: ShardCopyID, as name: Spool.Name) async throws {
+        // A file that the state lists for another upload counts as used.
+        let isListed = try await driver.read { [id] in
+            $0.shard(copy.shard)?.copy(on: id)?.generation == copy.generation
+        }
+        guard !isListed, let path = store.path(of: copy) else { return }
+        let byteCount = try await workers.run { try FileSystem.loadStatus(path)?.byteCount }
+        installed.withLock { $0[name] = byteCount }
+    }
+
     private func take(
-        _ byteCount: Int, for space: SpoolSpace,
+        _ byteCount: Int, for name: Spool.Name,
         assuming change: (CapacityGauge.Room) -> CapacityGauge.Room = { $0 }
     ) async throws {
         let (measured, written) = try await measuredRoom()
         let room = change(measured)
         try await workers.run { [spool, capacity] in
-            try spool.raise(space.name, to: byteCount, beside: written) { waitingByteCount in
+            try spool.raise(name, to: byteCount, beside: written) { waitingByteCount in
                 try capacity.checkSpool(of: waitingByteCount, beside: room)
             }
         }
@@ -111,7 +137,8 @@ package final class CapacityLedger: Sendable {
             .merging(installed.withLock(\.self), uniquingKeysWith: max)
         let returning = reconciler.keptCopies.map(\.shard)
         let removed = reconciler.removedFiles
-        let (room, unsealed) = try await driver.read { [id] state in
+        let spooled = spool.names
+        let (room, unsealed, ended) = try await driver.read { [id] state in
             // Others are on their way to other peers.
             let own = written.filter { file, _ in
                 state.reservation(file.upload, number: file.number)?.peers.contains(id) == true
@@ -132,8 +159,10 @@ package final class CapacityLedger: Sendable {
                 returningByteCount: returning.compactMap {
                     state.shard($0)?.description.fileByteCount
                 }.max() ?? 0)
-            return (room, Set(own.keys))
+            let ended = spooled.filter { state.reservation($0.upload, number: $0.number) == nil }
+            return (room, Set(own.keys), ended)
         }
+        spool.remove(ended)
         installed.withLock {
             $0 = $0.filter { unsealed.contains($0.key) || written[$0.key] == nil }
         }

@@ -33,6 +33,8 @@ package final class Spool: Sendable {
     ) throws {
         // One at a time: two that each fit need not fit together.
         try promised.withLock { promised in
+            // A resumed upload repeats its request.
+            guard byteCount > promised[name, default: 0] else { return }
             let former = promised.updateValue(byteCount, forKey: name)
             do {
                 try check(Self.waitingByteCount(promised, written))
@@ -43,35 +45,16 @@ package final class Spool: Sendable {
         }
     }
 
-    fileprivate func lower(_ name: Name, to byteCount: Int) {
+    /// The file is complete, and this long.
+    func lower(_ name: Name, to byteCount: Int) {
         promised.withLock { promised in
             promised[name] = promised[name].map { min($0, byteCount) }
         }
     }
 
-    fileprivate func remove(_ name: Name) { promised.withLock { $0[name] = nil } }
-}
+    var names: [Name] { promised.withLock { Array($0.keys) } }
 
-/// What one shard takes of the spool, given back when this goes at the latest.
-package final class SpoolSpace: Sendable {
-    package let name: Spool.Name
-    private let spool: Spool
-    private let isReleased = Mutex(false)
-
-    package init(_ name: Spool.Name, of spool: Spool) {
-        self.name = name
-        self.spool = spool
-    }
-
-    deinit { release() }
-
-    /// The file is whole, and this long.
-    package func end(at byteCount: Int) { spool.lower(name, to: byteCount) }
-
-    package func release() {
-        isReleased.withLock { isReleased in
-            if !isReleased { spool.remove(name) }
-            isReleased = true
-        }
+    func remove(_ names: [Name]) {
+        promised.withLock { for name in names { $0[name] = nil } }
     }
 }

@@ -77,6 +77,11 @@ extension PinsetState {
         return .reserved(ReservedShard(reservation))
     }
 
+    /// The reservations of an upload's unsealed shards, by number.
+    package func reservations(of id: UploadID) -> [Reservation] {
+        manifests[id]?.reservations ?? []
+    }
+
     /// The reservation of a shard that is not sealed yet.
     func openReservation(_ id: UploadID, _ number: Int) throws(Refusal) -> Reservation {
         _ = try openRecord(id)
