@@ -26,9 +26,25 @@ extension ServiceClient {
         in root: CID, path: [[UInt8]], without peers: [String],
         _ body: (UnavailableFile) throws -> Void
     ) async throws {
+        try await forEachUnavailableFile(
+            at: Self.target("unavailable", root, path), without: peers, body)
+    }
+
+    /// Streams the unreadable files that a draft has written.
+    package func forEachUnavailableFile(
+        inDraft draft: String, of dataset: DatasetAddress, without peers: [String],
+        _ body: (UnavailableFile) throws -> Void
+    ) async throws {
+        let query = QueryString.encode(Self.items(draft, of: dataset))
+        try await forEachUnavailableFile(at: "/drafts/unavailable?" + query, without: peers, body)
+    }
+
+    private func forEachUnavailableFile(
+        at target: String, without peers: [String], _ body: (UnavailableFile) throws -> Void
+    ) async throws {
         let failed = peers.isEmpty ? "" : "&without=" + escaped(peers.joined(separator: ","))
         let response = try await requiringSupport {
-            try await execute(request(.GET, Self.target("unavailable", root, path) + failed))
+            try await execute(request(.GET, target + failed))
         }
         var pieces = response.body.makeAsyncIterator()
         var partial: [UInt8] = []

@@ -13,6 +13,7 @@ struct StatusCommand: AsyncParsableCommand {
               ingest-cli status
               ingest-cli status photos --wait 10m
               ingest-cli status photos --files --without peer2
+              ingest-cli status photos --files --draft s3
             """)
 
     @Argument(
@@ -39,6 +40,9 @@ struct StatusCommand: AsyncParsableCommand {
             "With --files: assume that this peer has failed. Repeatable.", valueName: "peer"))
     var without: [String] = []
 
+    @Option(help: "With --files: check the files that this draft of the dataset has written.")
+    var draft: String?
+
     @OptionGroup var rootOptions: RootOptions
 
     @OptionGroup(title: "Service options") var service: ServiceOptions
@@ -47,6 +51,7 @@ struct StatusCommand: AsyncParsableCommand {
 
     func validate() throws {
         if !without.isEmpty, !files { throw ValidationError("--without requires --files.") }
+        if draft != nil, !files { throw ValidationError("--draft requires --files.") }
         if files, cid == nil {
             throw ValidationError("--files requires a dataset name or root CID.")
         }
@@ -57,7 +62,7 @@ struct StatusCommand: AsyncParsableCommand {
 
     func run() async throws {
         if files, let cid {
-            return try await service.withClient {
+            return try await service.withDatasetClient {
                 try await listUnavailableFiles(of: cid, from: $0)
             }
         }

@@ -1,10 +1,8 @@
 import ClusterCore
-import HTTPTypes
 import Hummingbird
 import Importer
 import IngestAPI
 import Multiformats
-import NIOCore
 import PeerRuntime
 import Pinset
 import ShardReading
@@ -52,39 +50,16 @@ struct FilePlacementRoutes: Sendable {
 
     private func unavailable(_ call: APICall) async throws -> Response {
         let subject = try await subject(of: call, accepting: ["path", "owner", "without"])
-        let without = try await peers(in: call.query().filter { $0.name == "without" })
-        let body = ResponseBody { writer in
-            var output = writer
-            do {
-                try await subject.survey.forEachUnavailable(
-                    below: subject.cid, at: subject.path, without: without
-                ) {
-                    let file = UnavailableFile(
-                        path: String(decoding: $0.path, as: UTF8.self), cid: $0.cid.description,
-                        type: $0.kind.rawValue, shards: $0.shards.map(\.description))
-                    try await output.write(
-                        ByteBuffer(bytes: JSONBody.encode(file) + [UInt8(ascii: "\n")]))
-                }
-            } catch {
-                // The status has been sent. The last line gives the cause, and the response is truncated.
-                let line = Problem(error).body(
-                    dialect: .cluster, instance: nil, requestID: call.request.headers[.requestID])
-                try await output.write(ByteBuffer(bytes: line + [UInt8(ascii: "\n")]))
-                throw error
-            }
-            try await writer.finish(nil)
+        let without = try await UnavailableFiles.failedPeers(in: call, driver)
+        return UnavailableFiles.response(to: call) {
+            try await subject.survey.forEachUnavailable(
+                below: subject.cid, at: subject.path, without: without, $0)
         }
-        return Response(status: .ok, headers: [.contentType: "application/x-ndjson"], body: body)
     }
 
     private func subject(of call: APICall, accepting parameters: [String]) async throws -> Subject {
         let (root, query) = (try call.cid(), try call.query())
-        if let unknown = query.first(where: { !parameters.contains($0.name) }) {
-            throw Problem(
-                .badParameter,
-                "unknown parameter '\(unknown.name.prefix(40))'; use \(parameters.joined(separator: ", "))"
-            )
-        }
+        try UnavailableFiles.check(query, accepting: parameters)
         // Released peers serve no ranges, so their shards cannot be indexed.
         try await versions.require(version: 2, for: "placement by file")
         guard let pin = try await driver.read({ $0.root(root) }) else {
@@ -95,22 +70,5 @@ struct FilePlacementRoutes: Sendable {
         let dataset = try await reader.confined(to: call.token).open(root)
         let cid = try await dataset.resolve(names, below: root).terminal
         return Subject(survey: FileSurvey(pin, reader: reader), path: TreePath(names), cid: cid)
-    }
-
-    private func peers(in items: [QueryItem]) async throws -> Set<PeerID> {
-        let members = try await driver.read { $0.members }
-        var peers: Set<PeerID> = []
-        for text in items.flatMap({ ($0.value ?? "").split(separator: ",") }) {
-            let matches = members.filter { $0.peer.description == text || $0.name == text }
-            guard matches.count == 1 else {
-                let cause =
-                    matches.isEmpty ? "is not a peer of this cluster" : "names several peers"
-                throw Problem(
-                    .badParameter,
-                    "without: '\(text.prefix(100))' \(cause); use an ID from `ingest-cli peers ls`")
-            }
-            peers.insert(matches[0].peer)
-        }
-        return peers
     }
 }

@@ -1,4 +1,3 @@
-import AsyncSupport
 import Importer
 import Multiformats
 import Pinset
@@ -26,16 +25,8 @@ package struct FileSurvey: Sendable {
         package let shares: [Share]
     }
 
-    package struct UnavailablePath: Sendable {
-        package let path: [UInt8]
-        package let cid: CID
-        package let kind: PathKind
-        package let shards: [CID]
-    }
-
     /// Shards examined in one read of the state.
     private static let sliceCount = 2048
-    private static let probeTimeout = Duration.seconds(3)
 
     private let reader: BlockReader
     private let pin: RootRecord
@@ -62,6 +53,7 @@ package struct FileSurvey: Sendable {
         } report: { _, _, _, _ in
             isComplete = false
         }
+        walk.reportsEveryPath = false
         let summary = try await walk.run(cid, at: TreePath([]))
         return Placement(
             kind: summary.kind, fileCount: summary.fileCount, isComplete: isComplete,
@@ -69,41 +61,16 @@ package struct FileSurvey: Sendable {
     }
 
     /// Reports the paths below `cid` that are unreadable now, or would be without some peers.
-    ///
-    /// A corrupt file counts as entirely unreadable.
     package func forEachUnavailable(
         below cid: CID, at path: TreePath, without peers: Set<PeerID>,
-        _ body: @escaping (UnavailablePath) async throws -> Void
+        _ body: @escaping Outage.Report
     ) async throws {
-        let offline = try await unreachablePeers().union(peers)
-        let lost = try await unreadableShards(of: pin.upload, offline: offline)
-        if lost.isEmpty { return }
+        let outage = try await Outage(reader, without: peers)
         for layout in pin.retained {
-            if try await unreadableShards(of: layout.upload, offline: offline).isEmpty { return }
+            if try await outage.unreadableShards(of: [layout.upload]).isEmpty { return }
         }
-        let index = try await openIndex()
-        index.avoid(lost.keys)
-        var skeletons: Set<UploadID> = []
-        for layer in index.layers {
-            guard let upload = layer.storedUpload,
-                try await unreadableShards(of: upload, offline: offline).isEmpty
-            else { continue }
-            skeletons.insert(layer.layer.id)
-        }
-        let walk = SkeletonWalk(index, shards: reader.shards) { block in
-            guard let sources = lost[block.location.shard],
-                !(block.entry.hasNode && skeletons.contains(block.layer))
-            else { return false }
-            // A coded shard with too few fragments still yields the blocks in its data fragments.
-            let route = sources.route(
-                under: .init(unreachable: offline, excluded: sources.corruptFiles))
-            return route?.parts(of: block.location.range) == nil
-        } report: { path, cid, kind, damage in
-            try await body(
-                UnavailablePath(
-                    path: path.bytes, cid: cid, kind: kind, shards: damage.shards.sorted()))
-        }
-        _ = try await walk.run(cid, at: path)
+        let losses = try await outage.losses(in: [pin.upload], opening: openIndex)
+        try await losses?.walk(reporting: body)(cid, path)
     }
 
     private func openIndex() async throws -> IndexHandle {
@@ -150,46 +117,5 @@ package struct FileSurvey: Sendable {
         let numbers = Dictionary(
             zip(state.shardCIDs(ofUpload: pin.upload), 0...), uniquingKeysWith: min)
         return { numbers[$0.description.cid] }
-    }
-
-    private func unreadableShards(of upload: UploadID, offline: Set<PeerID>) async throws -> [CID:
-        ShardSources]
-    {
-        let unusable = Array(
-            try await environment.driver.read {
-                $0.unusableShards(ofLayout: upload, offline: offline)
-            })
-        var unreadable: [CID: ShardSources] = [:]
-        for start in stride(from: 0, to: unusable.count, by: Self.sliceCount) {
-            let found = try await environment.driver.read { state in
-                unusable[start...].prefix(Self.sliceCount).compactMap { state.shard($0) }
-                    .filter { state.strength(of: $0, offline: offline) <= 0 }
-                    .map { ShardSources($0, in: state, localPeer: environment.peer) }
-            }
-            for sources in found { unreadable[sources.description.cid] = sources }
-        }
-        return unreadable
-    }
-
-    /// Probes the peers, because the state lists a failed one as up until its lease expires.
-    private func unreachablePeers() async throws -> Set<PeerID> {
-        guard let network = environment.network else { return [] }
-        let members = try await environment.driver.read { $0.members }
-        return await withTaskGroup(of: PeerID?.self) { group in
-            for member in members where member.peer != environment.peer {
-                group.addTask {
-                    if environment.isDown(member) { return member.peer }
-                    // A peer that fails this request fails reads too, whatever the cause.
-                    let response = try? await withTimeout(Self.probeTimeout) {
-                        try await network.read(
-                            PeerReadRequest.ranges([]).encoded, limit: 64, from: member)
-                    }
-                    return response == nil ? member.peer : nil
-                }
-            }
-            var unreachable: Set<PeerID> = []
-            for await case let peer? in group { unreachable.insert(peer) }
-            return unreachable
-        }
     }
 }

@@ -1,0 +1,65 @@
+import HTTPTypes
+import Hummingbird
+import IngestAPI
+import Multiformats
+import NIOCore
+import PeerRuntime
+import Pinset
+import ShardReading
+
+/// The query and the response of the routes that list unavailable files.
+enum UnavailableFiles {
+    static func check(_ query: [QueryItem], accepting names: [String]) throws {
+        guard let unknown = query.first(where: { !names.contains($0.name) }) else { return }
+        throw Problem(
+            .badParameter,
+            "unknown parameter '\(unknown.name.prefix(40))'; use \(names.joined(separator: ", "))")
+    }
+
+    /// The peers that the parameter `without` names.
+    static func failedPeers(in call: APICall, _ driver: any ReplicatedState) async throws
+        -> Set<PeerID>
+    {
+        let items = try call.query().filter { $0.name == "without" }
+        let members = try await driver.read { $0.members }
+        var peers: Set<PeerID> = []
+        for text in items.flatMap({ ($0.value ?? "").split(separator: ",") }) {
+            let matches = members.filter { $0.peer.description == text || $0.name == text }
+            guard matches.count == 1 else {
+                let cause =
+                    matches.isEmpty ? "is not a peer of this cluster" : "names several peers"
+                throw Problem(
+                    .badParameter,
+                    "without: '\(text.prefix(100))' \(cause); use an ID from `ingest-cli peers ls`")
+            }
+            peers.insert(matches[0].peer)
+        }
+        return peers
+    }
+
+    /// Streams one line for each path that `list` reports.
+    static func response(
+        to call: APICall, _ list: @escaping @Sendable (@escaping Outage.Report) async throws -> Void
+    ) -> Response {
+        let body = ResponseBody { writer in
+            var output = writer
+            do {
+                try await list {
+                    let file = UnavailableFile(
+                        path: String(decoding: $0.path, as: UTF8.self), cid: $0.cid.description,
+                        type: $0.kind.rawValue, shards: $0.shards.map(\.description))
+                    try await output.write(
+                        ByteBuffer(bytes: JSONBody.encode(file) + [UInt8(ascii: "\n")]))
+                }
+            } catch {
+                // The status has been sent. The last line gives the cause, and the response is truncated.
+                let line = Problem(error).body(
+                    dialect: .cluster, instance: nil, requestID: call.request.headers[.requestID])
+                try await output.write(ByteBuffer(bytes: line + [UInt8(ascii: "\n")]))
+                throw error
+            }
+            try await writer.finish(nil)
+        }
+        return Response(status: .ok, headers: [.contentType: "application/x-ndjson"], body: body)
+    }
+}
