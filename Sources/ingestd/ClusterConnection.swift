@@ -89,6 +89,7 @@ struct ClusterConnection: Sendable {
             cluster: settings.secret.fingerprint, endpoints: etcd.endpoints,
             isManaged: managed != nil)
         info.copies = settings.copyCount
+        info.erasure = settings.erasure?.description
         return info
     }
 }

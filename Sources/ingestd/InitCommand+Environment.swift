@@ -22,7 +22,7 @@ extension InitCommand {
             let file = try await findCluster(
                 own: values.text(.advertise), peers: peers, secret: secret,
                 log: .daemon(.notice, isJSON: values.text(.logFormat) == "json"))
-            membership = (secret, file, nil)
+            membership = (secret, file, [:])
         }
         try await command.create(
             membership, adminToken: environment.adminToken, replacingCredentials: true)

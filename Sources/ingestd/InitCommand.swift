@@ -31,7 +31,7 @@ struct InitCommand: AsyncParsableCommand {
     @Option(help: "File with the cluster secret. Default with --cluster: generate one.")
     var secretFile: String?
 
-    @Option(help: "Default replicas per shard. Default: 1, or with --join the member's value.")
+    @Option(help: "Default replicas per shard. Default: 1, or with --join the member's redundancy.")
     var copies: Int?
 
     @Option(
@@ -62,7 +62,7 @@ struct InitCommand: AsyncParsableCommand {
         }
     }
 
-    typealias Membership = (secret: ClusterSecret, file: ClusterFile, copies: Int?)
+    typealias Membership = (secret: ClusterSecret, file: ClusterFile, defaults: [String: String])
 
     func run() async throws {
         try await create(cluster || join != nil ? try await readMembership() : nil)
@@ -83,7 +83,7 @@ struct InitCommand: AsyncParsableCommand {
         let isRetry =
             try replacingCredentials && FileSystem.loadStatus(data.configurationFile) != nil
         if !isRetry { try credentials?.checkFilesAreNew() }
-        try await saveConfiguration(credentials, inheritedCopies: membership?.copies)
+        try await saveConfiguration(credentials, inherited: membership?.defaults ?? [:])
         try credentials?.save(secret: membership?.secret ?? .random(), adminToken: adminToken)
         try makeStorageID(in: directory)
         if let membership {
@@ -108,18 +108,18 @@ struct InitCommand: AsyncParsableCommand {
 extension InitCommand {
     /// Writes the configuration file. An existing file is kept and must agree with the flags.
     private func saveConfiguration(
-        _ credentials: APICredentials?, inheritedCopies: Int?
+        _ credentials: APICredentials?, inherited: [String: String]
     ) async throws {
         let path = data.configurationFile
         var settings = credentials?.settings ?? [:]
+        settings[Setting.copies.name] = copies?.description
         guard try FileSystem.loadStatus(path) != nil else {
-            settings[Setting.copies.name] = (copies ?? inheritedCopies)?.description
+            settings.merge(inherited) { own, _ in own }
             try FileSystem.saveFile(path, Array(Setting.commentedFile(with: settings).utf8))
             return
         }
-        settings[Setting.copies.name] = copies?.description
-        if let inheritedCopies, inheritedCopies > 1, copies == nil {
-            print("keeping \(path); check that it has cluster.copies: \(inheritedCopies)")
+        for (name, value) in inherited.sorted(by: <) {
+            print("keeping \(path); check that it has \(name): \(value)")
         }
         guard !settings.isEmpty else { return }
         let saved = try await SettingValues.load(
@@ -147,7 +147,7 @@ extension InitCommand {
     private func readMembership() async throws -> Membership {
         let secret = try secretFile.map { try ClusterSecret.load(from: $0) } ?? .random()
         var file = ClusterFile(joins: join)
-        var copies: Int?
+        var defaults: [String: String] = [:]
         if let join {
             let credentials = try PeerCredentials(
                 secret: secret, identity: PeerIdentity(), now: Date())
@@ -160,8 +160,12 @@ extension InitCommand {
                 endpoints: info.endpoints, credentials: credentials,
                 log: Logger.daemon(.warning, isJSON: false))
             file.endpoints = info.endpoints
-            copies = info.copies
+            // An erasure code would take precedence over --copies.
+            if copies == nil {
+                defaults[Setting.copies.name] = info.copies.flatMap { $0 > 1 ? "\($0)" : nil }
+                defaults[Setting.erasure.name] = info.erasure
+            }
         }
-        return (secret, file, copies)
+        return (secret, file, defaults)
     }
 }

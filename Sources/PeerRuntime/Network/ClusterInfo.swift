@@ -14,6 +14,8 @@ package struct ClusterInfo: Codable, Sendable {
     package var isManaged: Bool
     /// The member's cluster.copies; released peers do not report it.
     package var copies: Int?
+    /// The member's cluster.erasure; releases up to 0.3.0 do not report it.
+    package var erasure: String?
     /// Releases up to 0.2.0 do not report it.
     package var disk: DiskStatus?
 
@@ -26,7 +28,7 @@ package struct ClusterInfo: Codable, Sendable {
     }
 
     package enum CodingKeys: String, CodingKey {
-        case cluster, time, endpoints, copies, disk
+        case cluster, time, endpoints, copies, erasure, disk
         case stateFormat = "state_format"
         case isManaged = "managed"
     }
