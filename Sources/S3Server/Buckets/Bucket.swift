@@ -26,15 +26,26 @@ enum Bucket: Sendable {
             try Self.dataset(named: name, for: token, in: state).map { [Self.current($0)] } ?? []
         func isOwn(_ bucket: Bucket) -> Bool { bucket.dataset?.owner == token?.owner }
         for reading in BucketName.versionReadings(of: name) where !meanings.contains(where: isOwn) {
-            guard let selector = VersionSelector(reading.version),
-                let dataset = try Self.dataset(named: reading.name, for: token, in: state),
-                let claim = state.version(selector, of: dataset.id)
-            else { continue }
-            meanings.append(.version(claim, of: dataset))
+            guard let selector = VersionSelector(reading.version) else { continue }
+            let visible = state.datasets(named: reading.name).filter {
+                token?.maySee(name: $0.name, owner: $0.owner) != false
+            }
+            let own = visible.filter { $0.owner == token?.owner }
+            for dataset in own.isEmpty ? visible : own {
+                guard let claim = state.version(selector, of: dataset.id) else { continue }
+                meanings.append(.version(claim, of: dataset))
+            }
+        }
+        // Any token can create a bucket, so one without versions does not compete with a version.
+        if meanings.count > 1, case .current(let dataset) = meanings[0], !isOwn(meanings[0]),
+            state.versionCount(of: dataset.id).live == 0,
+            meanings.allSatisfy({ $0.dataset?.id == dataset.id || $0.owner != meanings[0].owner })
+        {
+            meanings.removeFirst()
         }
         guard let meaning = meanings.first(where: isOwn) ?? meanings.first else { return nil }
         guard isOwn(meaning) || meanings.allSatisfy({ $0.owner == meaning.owner }) else {
-            throw Self.ambiguity(of: name, owners: Set(meanings.map(\.owner)).sorted())
+            throw Self.ambiguity(of: name)
         }
         self = meaning
     }
@@ -60,15 +71,16 @@ enum Bucket: Sendable {
             let dataset = try state.resolveDataset(name, for: token)
             return dataset.isRemoved ? nil : dataset
         } catch {
-            guard case .severalOwners(_, let owners) = error else { return nil }
-            throw ambiguity(of: name, owners: owners)
+            guard case .severalOwners = error else { return nil }
+            throw ambiguity(of: name)
         }
     }
 
-    private static func ambiguity(of name: String, owners: [String]) -> S3Error {
+    /// The holder of a presigned link may read the message, so it names no owner.
+    private static func ambiguity(of name: String) -> S3Error {
         S3Error(
             .invalidRequest,
-            "the name '\(name)' has several owners (\(owners.joined(separator: ", "))); use "
-                + "one owner's token, or a root's CID as the bucket")
+            "the name '\(name)' has several owners; use one owner's token, or a root's CID as the "
+                + "bucket")
     }
 }
