@@ -50,7 +50,8 @@ struct UploadEdit {
         var result = UploadResult(entry: root ?? entry, reuse: reuse, archive: archive)
         result.edit = outcome.document
         result.dataset = outcome.document.version.map {
-            AddedVersion(name: destination.name, version: $0, created: outcome.document.changed)
+            AddedVersion(
+                name: outcome.document.dataset, version: $0, created: outcome.document.changed)
         }
         return result
     }

@@ -123,10 +123,11 @@ extension PinsetState {
         }
     }
 
-    /// The version that a committed upload resulted in, while it has that name and owner.
+    /// The version that a committed upload resulted in, while it is in that dataset of that owner.
     package func addedVersion(of id: UploadID) -> AddedVersion? {
         guard let upload = upload(id), let result = upload.result, let claim = claim(result.claim),
-            let number = claim.version?.number, claim.options.name == upload.options.name,
+            let number = claim.version?.number,
+            claim.version?.dataset == dataset(writtenWith: upload.options)?.id,
             claim.owner == upload.options.owner.map(currentOwner)
         else { return nil }
         return AddedVersion(name: claim.options.name, version: number, created: result.isNew)

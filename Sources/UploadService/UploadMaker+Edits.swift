@@ -21,8 +21,7 @@ extension UploadMaker {
             throw ParameterError.contradiction("an expiry", "draft", advice: "drafts do not expire")
         }
         var options = try await options(for: parameters, by: token, owner: owner)
-        let known = try await editor.cidOptions(
-            ofDataset: options.name, owner: options.owner, draft: draft)
+        let known = try await editor.cidOptions(for: DraftAddress(options, draft: draft))
         let adopted = try known.adopted(by: parameters, default: defaultCIDOptions)
         options.request?.cidOptions = adopted.pin.version.cidOptions
         options.request?.draft = draft
@@ -37,16 +36,19 @@ extension UploadMaker {
 
     /// The same for a request without a body, or for a job of the daemon.
     ///
-    /// - Parameter owner: Of the dataset; `nil` if it has none, which only an admin may edit.
+    /// - Parameter dataset: What the name has been resolved to; `nil` selects or creates the token's
+    ///   own. Only an admin may edit one without an owner.
     package func destination(
-        for edit: EditParameters, by token: TokenRecord?, owner: String?,
+        for edit: EditParameters, by token: TokenRecord?, in dataset: Dataset?,
         defaultCIDOptions: String? = nil
     ) async throws -> EditDestination {
+        let owner = dataset == nil ? token?.owner : dataset?.owner
         var parameters = AddParameters()
         (parameters.pin.name, parameters.pin.version) = (edit.name, edit.version)
         parameters.profile = edit.profile ?? parameters.profile
         parameters.target = UploadTarget(
             path: DatasetPath(), draft: edit.draft, hasProfile: edit.profile != nil)
+        parameters.target?.datasetID = dataset.flatMap { $0.isRemoved ? nil : $0.id.rawValue }
         // With the token, a missing owner would select the admin's own dataset of that name.
         let isUnowned = owner == nil && token?.isAdmin == true
         var destination = try await destination(

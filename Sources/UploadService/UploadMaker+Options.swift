@@ -32,6 +32,10 @@ extension UploadMaker {
                 return options
             }
         }
+        // The name of a dataset that is identified by its ID may have changed.
+        guard token?.admits(name: options.name) != false else {
+            throw CommandRefused(refusal: .catalog(.datasetGone(pin.name)))
+        }
         if options.policy.erasure != nil { try await checkErasure(of: options.policy) }
         return options
     }
@@ -67,16 +71,24 @@ extension UploadMaker {
         if let owner { options.owner = state.currentOwner(owner) }
         guard state.hasClaims else { return options }
         var request = ClaimRequest(parameters, author: author)
-        if let dataset = state.dataset(named: pin.name, owner: options.owner) {
+        let id = parameters.target?.datasetID.map(DatasetID.init)
+        if var dataset = state.dataset(id, orNamed: pin.name, owner: options.owner) {
+            options.name = dataset.name
+            dataset.policy.redundancy = state.redundancy(of: dataset)
             options.policy = try defaults.policy(
                 for: pin, continuing: dataset, members: state.members.map(\.peer))
             request.inheritsAllocations = !pin.setsAllocations
             if !request.setsShardLimit, let limit = dataset.policy.shardLimitByteCount {
                 options.shardLimitByteCount = limit == 0 ? nil : limit
             }
+        } else if id != nil {
+            throw Refusal.catalog(.datasetGone(pin.name))
         }
+        request.isEdit = parameters.target != nil && state.clusterVersion >= 4
         options.request = request
-        return options
+        options = state.bindingDataset(options)
+        guard parameters.target?.draft != nil else { return options }
+        return state.deferringOptions(options, intent: intent(of: pin, by: nil))
     }
 
     /// - Throws: If the cluster cannot store shards with the policy's erasure code.

@@ -38,7 +38,7 @@ import Testing
         }
     }
 
-    @Test func aDraftWithOtherCIDOptionsThanTheNewestVersionIsNamed() async throws {
+    @Test func aDraftSurvivesAVersionWithOtherCIDOptions() async throws {
         try await StandalonePeer.run { peer in
             var (drafted, direct) = (try Self.destination(on: peer), try Self.destination(on: peer))
             let other = direct.options.request?.cidOptions.map { $0 + "&chunker=size-1024" }
@@ -48,12 +48,12 @@ import Testing
             try await Self.put("b", in: direct, on: peer)
             let editor = DatasetEditor(
                 peer: peer.peer.commits, reader: peer.reader, drafts: peer.drafts)
-            let expected = DatasetEditError.outdatedDraft(
-                "d", cidOptions: "profile=unixfs-v1-2025", newest: try #require(other))
-            let (name, owner) = (drafted.name, drafted.owner)
-            await #expect(throws: expected) {
-                _ = try await editor.cidOptions(ofDataset: name, owner: owner, draft: "d")
-            }
+            try await Self.put("c", in: drafted, on: peer)
+            let document = try await editor.commit(drafted).document
+            let state = try await peer.state()
+            let version = state.claims(on: try CID(#require(document.root))).first
+            #expect(version?.version?.cidOptions == other && state.allDrafts.isEmpty)
+            #expect(document.added == 2 && document.version == 2)
         }
     }
 

@@ -32,7 +32,8 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
                 + "repeat the upload"
         case .belowRedundancy(let count):
             "\(count) reused shards do not have the requested redundancy yet, and repair is not "
-                + "making progress; check `ingest-cli health` and retry, or upload without a base"
+                + "making progress; check `ingest-cli health` and retry. An add can also omit its base, "
+                + "and an edit can write to a draft"
         case .expiryPassed:
             "expire-at has passed during the upload; repeat it with a later time, or with "
                 + "expire-in, which counts from the end of the upload"

@@ -25,7 +25,7 @@ extension CommitMachine {
     mutating func awaitRedundancy(
         previousCount: Int, stalledFor: Duration, in state: PinsetState
     ) throws(CommitError) -> [Action] {
-        let count = state.shardCountBelowRedundancy(of: plan.upload)
+        let count = state.awaitedShardCount(of: plan.upload)
         guard count > 0 else { return [] }
         let stalled = count < previousCount ? .zero : stalledFor + Self.pollInterval
         guard stalled < Self.stallTimeout else { throw .belowRedundancy(shardCount: count) }

@@ -132,8 +132,10 @@ extension CommitMachine {
         let usual =
             fullShardByteCount == nil
             ? ReservationSteps.byteCount(atLeast: needed) : needed + Self.extensionByteCount
-        let gradual = reservesGradually ? min(usual, needed + needed / 2) : usual
-        return min(gradual, needed + allowance.reservationStepByteCount)
+        // A small commit that outgrows its estimate must not ask for most of the reserve.
+        let estimated = plan.options.expectedByteCount == nil ? usual : 4 * needed
+        let limit = reservesGradually ? needed + needed / 2 : estimated
+        return min(usual, limit, needed + allowance.reservationStepByteCount)
     }
 
     private func byteCountPerPeer(forFile byteCount: Int) -> Int {

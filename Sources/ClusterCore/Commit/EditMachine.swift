@@ -9,18 +9,21 @@ package struct EditMachine: Sendable {
     package struct Attempt: Sendable {
         /// With the base, the expected version and, as sources, the draft's writes.
         package var options: UploadOptions
+        /// With the options that the writes of a commit have deferred.
+        package var intent: AddIntent?
         /// The newest version; `nil` if the dataset has none.
         package let version: Claim?
         package let base: RootRecord?
         /// The writes that a commit applies, oldest first.
         package let writes: [DraftWrite]
-        package let draftCIDOptions: String?
         /// Whether a stack of the base, the writes and the edit's own layers is within the limit.
         package let mayStack: Bool
+        /// Only a flat version waits for repair to give its shards a higher redundancy.
+        package let needsStrengthening: Bool
     }
 
     package enum Step: Sendable {
-        /// Gives the merge of layers time. Call `next` again afterwards.
+        /// Gives the merge of layers or another edit time. Call `next` again afterwards.
         case wait(Duration)
         case attempt(Attempt)
         /// The draft to commit does not exist.
@@ -34,19 +37,29 @@ package struct EditMachine: Sendable {
     /// For refusals that do not prove that another edit has succeeded.
     private static let retryLimit = 32
 
-    private let options: UploadOptions
+    private static let yieldDelay = Duration.milliseconds(50)
+
+    private var options: UploadOptions
+    private let intent: AddIntent?
     private let seed: UInt64
+    private let isDryRun: Bool
     /// Short, because a writer that has lost often must not wait longer than its competitors.
     private var backoff = Backoff(first: .milliseconds(10), limit: .milliseconds(100))
     private var hasWaited = false
     private var conflictCount: UInt64 = 0
+    private var lostCount = 0
     private var retryCount = 0
 
     /// - Parameters:
     ///   - options: For a commit, the request names the draft and sets `commitsDraft`.
     ///   - seed: Determines the jitter.
-    package init(options: UploadOptions, seed: UInt64) {
+    ///   - isDryRun: Nothing is committed, so no step waits.
+    package init(
+        options: UploadOptions, intent: AddIntent? = nil, seed: UInt64, isDryRun: Bool = false
+    ) {
+        self.isDryRun = isDryRun
         self.options = options
+        self.intent = intent
         self.seed = seed
     }
 
@@ -54,40 +67,47 @@ package struct EditMachine: Sendable {
     /// - Throws: If the caller's own condition on the version does not hold.
     package mutating func next(in state: PinsetState) throws(Refusal) -> Step {
         try state.checkRequest(of: options)
-        let dataset = state.dataset(
-            named: options.name, owner: options.owner.map(state.currentOwner))
+        options = state.bindingDataset(options)
+        let dataset = state.dataset(writtenWith: options)
         let version = dataset.flatMap { state.version(.latest, of: $0.id) }
         let base = version.flatMap { state.record(of: $0) }
-        var draft: Draft?
+        var writes: [DraftWrite] = []
         if options.request?.commitsDraft == true {
-            guard let dataset, let name = options.request?.draft else { return .noDraft }
-            draft = state.draft(DraftID(dataset: dataset.id, name: name))
-            if draft == nil { return .noDraft }
+            guard let draft = state.draft(writtenWith: options) else { return .noDraft }
+            writes = draft.writes
         }
-        let writes = draft?.writes ?? []
         let layerCount = base.map { state.layers(of: $0.upload).count } ?? 0
-        if layerCount > Self.undelayedLayerCount, !hasWaited {
+        if layerCount > Self.undelayedLayerCount, !hasWaited, !isDryRun {
             hasWaited = true
             let delay = Self.delayPerLayer * (layerCount - Self.undelayedLayerCount)
             return .wait(min(delay, Self.longestDelay))
         }
-        var attempted = options
+        var (attempted, intent) = (options, intent)
         attempted.base = base?.upload
         attempted.sources = writes.map(\.id) + options.sources
         attempted.request?.expectedVersion = version?.version?.number ?? 0
+        if state.clusterVersion >= 4 {
+            attempted.request?.isEdit = true
+            attempted.request?.conflictCount = lostCount
+        }
+        if !isDryRun, state.mustYield(attempted) { return .wait(Self.yieldDelay) }
+        DatasetPolicy(deferredBy: writes)?.specify(
+            in: &attempted, intent: &intent, members: state.members.map(\.peer))
+        let listed = [base?.upload].compactMap(\.self) + writes.map(\.id)
         let addedCount = writes.reduce(options.sources.count + 1) { $0 + $1.layers.count }
         return .attempt(
             Attempt(
-                options: attempted, version: version, base: base, writes: writes,
-                draftCIDOptions: draft?.cidOptions,
-                mayStack: layerCount + addedCount <= PinsetState.stackLayerLimit))
+                options: attempted, intent: intent, version: version, base: base, writes: writes,
+                mayStack: layerCount + addedCount <= PinsetState.stackLayerLimit,
+                needsStrengthening: state.needsStrengthening(listed, for: attempted)))
     }
 
     /// - Parameter refusal: Of a command of the last attempt, whose upload the caller has aborted.
     /// - Returns: The delay before `next`, or `nil` if the edit fails with this refusal.
     package mutating func retryDelay(after refusal: Refusal) -> Duration? {
         switch refusal {
-        case .catalog(.versionConflict): break
+        case .catalog(.versionConflict): lostCount += 1
+        case .catalog(.editInProgress): break
         case .catalog(.draftChanged), .baseUnavailable, .uploadExists:
             retryCount += 1
             guard retryCount <= Self.retryLimit else { return nil }

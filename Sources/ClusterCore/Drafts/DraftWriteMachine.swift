@@ -130,7 +130,7 @@ package struct DraftWriteMachine: Sendable {
     }
 
     private func position(in state: PinsetState) -> DraftPosition {
-        state.draftPosition(of: draft, dataset: options.name, owner: options.owner)
+        state.draftPosition(of: draft, in: state.dataset(writtenWith: options)?.id)
     }
 
     private mutating func retry(after refusal: Refusal, in state: PinsetState) throws(Refusal)
@@ -150,10 +150,7 @@ package struct DraftWriteMachine: Sendable {
     }
 
     private func mergeIfCrowded(in state: PinsetState) -> Action {
-        guard
-            let dataset = state.dataset(
-                named: options.name, owner: options.owner.map(state.currentOwner)),
-            let current = state.draft(DraftID(dataset: dataset.id, name: draft)),
+        guard let current = state.draft(writtenWith: options),
             current.writes.count >= crowdedWriteCount,
             let merge = DraftMerge.due(in: [current], of: state, at: current.updatedAt).first
         else { return .check }

@@ -199,9 +199,9 @@ package final class RootRecorder: BackgroundWorker {
 
 extension PinsetState {
     fileprivate func draftID(writtenWith options: UploadOptions) -> DraftID? {
-        guard let name = options.request?.draft,
-            let dataset = dataset(named: options.name, owner: options.owner)
-        else { return nil }
+        guard let name = options.request?.draft, let dataset = dataset(writtenWith: options) else {
+            return nil
+        }
         return DraftID(dataset: dataset.id, name: name)
     }
 }

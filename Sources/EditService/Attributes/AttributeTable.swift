@@ -179,6 +179,7 @@ extension EditDestination {
         copy.options.request?.commitsDraft = false
         copy.options.request?.expectedVersion = nil
         copy.options.request?.message = ""
+        copy.options.request?.deferred = nil
         return copy
     }
 }

@@ -60,14 +60,14 @@ package final class DraftReader: Sendable {
         guard error is BlockReadError || error is BlockUnavailable else { return false }
         // Other peers may have deleted the files before this one has applied the command.
         _ = await peer.driver.catchUp(within: Self.catchUpTimeout)
-        let current = try await peer.driver.read { DraftSnapshot.Basis(address, in: $0) }
+        let current = try await peer.driver.read { try DraftSnapshot.Basis(address, in: $0) }
         return !Set(snapshot.basis.layers).isSubset(of: current.layers)
     }
 
     private func snapshot(of address: DraftAddress, _ level: ReadLevel) async throws
         -> DraftSnapshot
     {
-        let basis = try await peer.driver.read(level) { DraftSnapshot.Basis(address, in: $0) }
+        let basis = try await peer.driver.read(level) { try DraftSnapshot.Basis(address, in: $0) }
         let id = basis.dataset.map { DraftID(dataset: $0.id, name: address.name) }
         let runs = basis.draft?.writes.map(\.run) ?? []
         let content = try await blocks.open(basis.root ?? runs.last ?? .emptyInline) {

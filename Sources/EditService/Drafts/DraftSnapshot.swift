@@ -1,5 +1,6 @@
 import DatasetEditing
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
 import ShardReading
@@ -9,6 +10,8 @@ package struct DraftAddress: Hashable, Sendable {
     package let dataset: String
     package let owner: String?
     package let name: String
+    /// Takes precedence over the dataset's name.
+    private var id: DatasetID?
 
     package init(dataset: String, owner: String?, name: String) {
         self.dataset = dataset
@@ -18,7 +21,27 @@ package struct DraftAddress: Hashable, Sendable {
 
     init(_ destination: EditDestination) {
         guard let name = destination.draft else { preconditionFailure("no draft is named") }
-        self.init(dataset: destination.name, owner: destination.owner, name: name)
+        self.init(destination.options, draft: name)
+    }
+
+    /// - Parameter draft: `nil` addresses only the newest version.
+    package init(_ options: UploadOptions, draft: String?) {
+        self.init(dataset: options.name, owner: options.owner, name: draft ?? "")
+        id = options.request?.dataset
+    }
+
+    package init(_ name: String, of dataset: Dataset) {
+        self.init(dataset: dataset.name, owner: dataset.owner, name: name)
+        id = dataset.isRemoved ? nil : dataset.id
+    }
+
+    /// - Throws: If the address has an ID, and that dataset was removed or transferred.
+    func dataset(in state: PinsetState) throws -> Dataset? {
+        let found = state.dataset(id, orNamed: dataset, owner: owner)
+        guard found != nil || id == nil else {
+            throw CommandRefused(refusal: .catalog(.datasetGone(dataset)))
+        }
+        return found
     }
 
     /// A table is an internal draft that maps paths to attributes. Its runs do not link to the
@@ -37,11 +60,9 @@ package struct DraftSnapshot: Sendable {
         let root: CID?
         let layers: [IndexedLayer]
 
-        init(_ address: DraftAddress, in state: PinsetState) {
-            dataset = state.dataset(
-                named: address.dataset, owner: address.owner.map(state.currentOwner))
-            position = state.draftPosition(
-                of: address.name, dataset: address.dataset, owner: address.owner)
+        init(_ address: DraftAddress, in state: PinsetState) throws {
+            dataset = try address.dataset(in: state)
+            position = state.draftPosition(of: address.name, in: dataset?.id)
             let id = dataset.map { DraftID(dataset: $0.id, name: address.name) }
             draft = id.flatMap(state.draft)
             root = id.flatMap(state.record(beneath:))?.root

@@ -46,32 +46,37 @@ package struct DatasetCIDOptions: Sendable {
 }
 
 extension DatasetEditor {
-    /// The options of the newest version, or else those of a draft.
-    ///
-    /// - Parameter draft: The draft to prefer.
-    /// - Throws: If that draft cannot be combined with the newest version.
-    package func cidOptions(ofDataset name: String, owner: String?, draft: String?) async throws
-        -> DatasetCIDOptions
-    {
+    /// The options of the addressed draft, or else those of the newest version or another draft.
+    package func cidOptions(for address: DraftAddress) async throws -> DatasetCIDOptions {
         var options = try await peer.driver.read(.applied) { state in
-            let id = state.dataset(named: name, owner: owner)?.id
+            let id = try address.dataset(in: state)?.id
             let version = id.flatMap { state.version(.latest, of: $0) }
             let drafts = id.map(state.drafts(of:))?.filter { !$0.isInternal } ?? []
-            let (own, newest) = (drafts.first { $0.id.name == draft }, version?.version?.cidOptions)
-            if let draft, let written = own?.cidOptions, let newest,
-                try AddParameters(cidOptions: written).importOptions()
-                    != AddParameters(cidOptions: newest).importOptions()
-            {
-                throw DatasetEditError.outdatedDraft(draft, cidOptions: written, newest: newest)
+            let own = drafts.first { $0.id.name == address.name }?.cidOptions
+            let other = try drafts.compactMap(\.cidOptions).first { options in
+                try version.map { try ImportOptions(recorded: options).mayProduce($0.root) } ?? true
             }
             return DatasetCIDOptions(
-                dataset: name, root: version?.root,
-                recorded: own?.cidOptions ?? newest ?? drafts.first?.cidOptions)
+                dataset: address.dataset, root: version?.root,
+                recorded: own ?? version?.version?.cidOptions ?? other)
         }
         if options.recorded == nil, let root = options.root {
             options.inferred = try await inferCIDOptions(of: root, in: reader.open(root))
         }
         return options
+    }
+
+    /// The options for the directories that a commit rebuilds. If an add has changed them since
+    /// the draft was written, the version's apply, and the draft's files keep their CIDs.
+    func cidOptions(committing destination: EditDestination, over version: Claim) async throws
+        -> String
+    {
+        if let recorded = version.version?.cidOptions { return recorded }
+        if try destination.importOptions().mayProduce(version.root) {
+            return destination.cidOptions
+        }
+        return try await inferCIDOptions(of: version.root, in: reader.open(version.root))
+            ?? destination.cidOptions
     }
 
     func inferCIDOptions(of root: CID, in content: DatasetReader) async throws -> String? {
@@ -91,9 +96,7 @@ extension DatasetEditor {
 extension EditDestination {
     var cidOptions: String { options.request?.cidOptions ?? "" }
 
-    package func importOptions() throws -> ImportOptions {
-        try AddParameters(cidOptions: cidOptions).importOptions()
-    }
+    package func importOptions() throws -> ImportOptions { try ImportOptions(recorded: cidOptions) }
 
     /// Checks that content can be combined with this edit's nodes.
     ///
@@ -104,13 +107,17 @@ extension EditDestination {
             throw DatasetEditError.foreignCID(root, cidOptions: cidOptions)
         }
         guard recorded != cidOptions,
-            try AddParameters(cidOptions: recorded).importOptions() != importOptions()
+            try ImportOptions(recorded: recorded) != importOptions()
         else { return }
         throw DatasetEditError.foreignCID(root, cidOptions: cidOptions)
     }
 }
 
 extension ImportOptions {
+    fileprivate init(recorded: String) throws {
+        self = try AddParameters(cidOptions: recorded).importOptions()
+    }
+
     /// Whether the version, codec and hash function of a CID are among those that an import uses.
     fileprivate func mayProduce(_ cid: CID) -> Bool {
         guard !cid.isIdentity else { return true }

@@ -8,8 +8,7 @@ package enum DatasetEditError: CodedError, Equatable {
     case noDraft(dataset: String, draft: String?)
     case unknownCIDOptions(dataset: String)
     case foreignCID(CID, cidOptions: String)
-    /// An add has changed the dataset's CID options since the draft was written.
-    case outdatedDraft(String, cidOptions: String, newest: String)
+    case lostWrites(draft: String, changeCount: Int)
     case severalRoots
     case sourceChanged(EditPath)
     case sourceNotFound(CID)
@@ -20,9 +19,9 @@ package enum DatasetEditError: CodedError, Equatable {
         switch self {
         case .noVersion, .sourceNotFound: .pinNotFound
         case .noDraft: .draftNotFound
-        case .unknownCIDOptions, .foreignCID, .outdatedDraft: .cidOptionsDiffer
+        case .unknownCIDOptions, .foreignCID: .cidOptionsDiffer
         case .severalRoots: .badCAR
-        case .sourceChanged: .conflict
+        case .sourceChanged, .lostWrites: .conflict
         case .shardUnavailable, .logUnreachable: .unavailable
         }
     }
@@ -42,10 +41,9 @@ package enum DatasetEditError: CodedError, Equatable {
         case .foreignCID(let cid, let options):
             "\(cid) was not made with the CID options of this edit (\(options)); specify the "
                 + "matching profile, or upload the files with the dataset's options"
-        case .outdatedDraft(let draft, let options, let newest):
-            "draft '\(draft)' has the CID options \(options), but the newest version was added with "
-                + "\(newest); remove that version, add it again with the draft's options, or "
-                + "discard the draft"
+        case .lostWrites(let draft, let count):
+            "draft '\(draft)' has lost \(count) changes together with their paths; restore the disk, "
+                + "or commit the other changes with --skip-lost or ?skip-lost=true"
         case .severalRoots: "a CAR with a target must have one root; send one upload for each"
         case .sourceChanged(let path):
             "'\(path)' kept changing while it was being moved; retry when its writers have finished"

@@ -87,10 +87,8 @@ extension DatasetEditor {
     ) async throws -> EditOutcome {
         let time = Self.now
         let (base, writes) = try await peer.driver.read { state in
-            let id = state.dataset(named: destination.name, owner: destination.owner)?.id
-            let draft = id.flatMap {
-                state.draft(DraftID(dataset: $0, name: destination.draft ?? ""))
-            }
+            let id = try DraftAddress(destination).dataset(in: state)?.id
+            let draft = state.draft(writtenWith: destination.options)
             let version = id.flatMap { state.version(.latest, of: $0) }
             return (version.flatMap { state.record(of: $0) }, draft?.writes ?? [])
         }

@@ -8,22 +8,23 @@ import Pinset
 extension DatasetEditor {
     /// Fails if an upload to this path would, whatever it contains.
     package func checkTarget(_ path: DatasetPath, in destination: EditDestination) async throws {
-        let address = DraftAddress(
-            dataset: destination.name, owner: destination.owner, name: destination.draft ?? "")
+        let address = DraftAddress(destination.options, draft: destination.draft)
         try await drafts.reader.read(address, linearizable: false) {
             try await $0.view.checkDirectories(of: path)
         }
     }
 
-    package func describe(_ location: DatasetLocation, owner: String?, draft: String?) async throws
+    package func describe(_ location: DatasetLocation, in dataset: Dataset, draft: String?)
+        async throws
         -> EditTargetDocument
     {
-        let address = DraftAddress(dataset: location.name, owner: owner, name: draft ?? "")
+        let address = DraftAddress(draft ?? "", of: dataset)
         var document = try await drafts.reader.read(address, linearizable: false) { snapshot in
             try await snapshot.view.checkDirectories(
                 of: DatasetPath(components: location.path.components))
             var document = EditTargetDocument(
                 location, exists: snapshot.dataset?.isRemoved == false)
+            if document.exists { document.id = dataset.id.rawValue }
             document.root = snapshot.root?.description
             document.version = snapshot.root == nil ? nil : snapshot.position.version
             if snapshot.root != nil || snapshot.draft != nil,
@@ -33,7 +34,7 @@ extension DatasetEditor {
             }
             return document
         }
-        let options = try await cidOptions(ofDataset: location.name, owner: owner, draft: draft)
+        let options = try await cidOptions(for: address)
         document.cidOptions = options.recorded ?? options.inferred
         document.areOptionsInferred = options.inferred != nil
         return document

@@ -73,9 +73,10 @@ package final class DatasetEditor: Sendable {
         for path in paths.sorted() where outermost.last?.contains(path) != true {
             outermost.append(path)
         }
+        let removal = destination.asRemoval
         return destination.draft == nil
-            ? try await apply(TreeEdit(operation: .remove(outermost)), to: destination, mode)
-            : try await removeInDraft(outermost, in: destination, mode)
+            ? try await apply(TreeEdit(operation: .remove(outermost)), to: removal, mode)
+            : try await removeInDraft(outermost, in: removal, mode)
     }
 
     package func move(
@@ -87,12 +88,15 @@ package final class DatasetEditor: Sendable {
     }
 
     /// Makes a version from the writes that the destination's draft has now. Later ones stay in it.
-    package func commit(_ destination: EditDestination, _ mode: Mode = .apply) async throws
-        -> EditOutcome
-    {
+    ///
+    /// - Parameter skippingLost: Drops the writes whose list of changes has no intact copy.
+    package func commit(
+        _ destination: EditDestination, skippingLost: Bool = false, _ mode: Mode = .apply
+    ) async throws -> EditOutcome {
         var committing = destination
         committing.options.request?.commitsDraft = true
-        return try await apply(TreeEdit(operation: .commit), to: committing, mode)
+        let edit = TreeEdit(operation: .commit(skipsLost: skippingLost))
+        return try await apply(edit, to: committing, mode)
     }
 
     /// The result of a request that has been applied, for as long as the state remembers it.
@@ -116,21 +120,27 @@ package final class DatasetEditor: Sendable {
     private func runAttempts(of edit: TreeEdit, to destination: EditDestination, _ mode: Mode)
         async throws -> EditOutcome
     {
-        var machine = EditMachine(options: destination.options, seed: .random(in: 0 ... .max))
+        var machine = EditMachine(
+            options: destination.options, intent: destination.intent, seed: .random(in: 0 ... .max),
+            isDryRun: mode.isDryRun)
+        var hasMetDamage = false
         while true {
             let id = try await nextUpload(for: mode)
             if let earlier = try await earlierOutcome(of: id) { return earlier }
             let step: EditMachine.Step
             (machine, step) = try await next(of: machine)
             switch step {
-            case .wait(let delay): if !mode.isDryRun { try await Task.sleep(for: delay) }
+            case .wait(let delay): try await Task.sleep(for: delay)
             case .noDraft:
                 throw DatasetEditError.noDraft(dataset: destination.name, draft: destination.draft)
             case .attempt(let basis):
                 do {
-                    let attempt = EditAttempt(
-                        edit: edit, basis: basis, destination: destination, editor: self)
+                    var attempt = try await attempt(edit, on: basis, to: destination)
+                    attempt.prefersStack = hasMetDamage
+                    if hasMetDamage { try await attempt.checkRuns() }
                     return try await run(attempt, as: id, mode)
+                } catch  where Self.isDamage(error) && !hasMetDamage {
+                    hasMetDamage = true
                 } catch let refused as CommandRefused {
                     if case .shardNotReusable(let shard) = refused.refusal {
                         throw DatasetEditError.shardUnavailable(shard)
@@ -142,6 +152,27 @@ package final class DatasetEditor: Sendable {
                 }
             }
         }
+    }
+
+    /// Whether an error means that stored data cannot be read.
+    static func isDamage(_ error: any Error) -> Bool {
+        if case .shardNotReusable = (error as? CommandRefused)?.refusal { return true }
+        return error is BlockReadError || error is BlockUnavailable || error is BlockDamaged
+    }
+
+    private func attempt(
+        _ edit: TreeEdit, on given: EditMachine.Attempt, to destination: EditDestination
+    ) async throws -> EditAttempt {
+        var (basis, destination) = (given, destination)
+        // Another writer may have replaced the dataset since the options were chosen.
+        if let version = basis.version, basis.writes.isEmpty {
+            try destination.checkCIDOptions(of: version.root, recorded: version.version?.cidOptions)
+        } else if let version = basis.version {
+            let options = try await cidOptions(committing: destination, over: version)
+            destination.options.request?.cidOptions = options
+            basis.options.request?.cidOptions = options
+        }
+        return EditAttempt(edit: edit, basis: basis, destination: destination, editor: self)
     }
 
     private func next(of machine: EditMachine) async throws -> (EditMachine, EditMachine.Step) {
@@ -160,16 +191,9 @@ package final class DatasetEditor: Sendable {
         -> EditOutcome
     {
         let (destination, version) = (attempt.destination, attempt.basis.version)
-        // Another writer may have replaced the dataset since the options were chosen.
-        if let version {
-            try destination.checkCIDOptions(of: version.root, recorded: version.version?.cidOptions)
-        }
-        if let recorded = attempt.basis.draftCIDOptions, recorded != destination.cidOptions {
-            throw CIDOptionsDiffer(requested: recorded, recorded: destination.cidOptions)
-        }
         let result = mode.isDryRun ? try await attempt.preview() : try await attempt.commit(as: id)
         var document = EditDocument(
-            dataset: destination.name, draft: destination.draft,
+            dataset: attempt.basis.options.name, draft: destination.draft,
             changed: result.root.cid != version?.root)
         if !document.changed { document.version = version?.version?.number }
         if !mode.isDryRun, let committed = try await earlierOutcome(of: id) {
@@ -177,6 +201,7 @@ package final class DatasetEditor: Sendable {
         }
         document.root = result.root.cid.description
         document.isDryRun = mode.isDryRun
+        if attempt.skippedChangeCount > 0 { document.skipped = attempt.skippedChangeCount }
         (document.added, document.replaced) = (result.addedCount, result.replacedCount)
         document.removed = result.removedCount
         return EditOutcome(document: document, root: result.root)

@@ -1,7 +1,9 @@
 import ClusterCore
 import DatasetEditing
 import Importer
+import Logging
 import Multiformats
+import NIOCore
 import Pinset
 import ShardPlanner
 import ShardReading
@@ -18,11 +20,43 @@ struct EditAttempt {
     let basis: EditMachine.Attempt
     let destination: EditDestination
     let editor: DatasetEditor
+    /// A stack can list a lost shard, whereas a flat version must read or borrow every block.
+    var prefersStack = false
+    /// The writes of a commit that are removed from the draft without being applied.
+    private(set) var skipped: Set<UploadID> = []
 
+    var skippedChangeCount: Int {
+        basis.writes.filter { skipped.contains($0.id) }.reduce(0) { $0 + $1.changeCount }
+    }
+
+    private var runs: [CID] { basis.writes.filter { !skipped.contains($0.id) }.map(\.run) }
     private var absorbed: [SealedUpload] { edit.payload.upload.map { [$0] } ?? [] }
     private var isCommit: Bool { !basis.writes.isEmpty }
     /// Names the content in the errors and leases of a reader.
     private var subject: CID { basis.base?.root ?? basis.writes.first?.run ?? .emptyInline }
+
+    /// Finds the writes whose list of changes is lost, and skips them if the request allows that.
+    mutating func checkRuns() async throws {
+        guard case .commit(let skipsLost) = edit.operation else { return }
+        for write in basis.writes where try await isLost(write) { skipped.insert(write.id) }
+        guard skipped.isEmpty || skipsLost else {
+            throw DatasetEditError.lostWrites(
+                draft: destination.draft ?? "", changeCount: skippedChangeCount)
+        }
+    }
+
+    /// A shard on a peer that is only down does not count as lost.
+    private func isLost(_ write: DraftWrite) async throws -> Bool {
+        guard try await !lostShards(of: write.id).isEmpty else { return false }
+        let content = try await editor.reader.open(write.run) { $0.indexedLayers(of: write.id) }
+        var changes = editor.drafts.reader.tree(content).cursor(inRun: write.run)
+        do {
+            while try await changes.next() != nil {}
+            return false
+        } catch  where DatasetEditor.isDamage(error) {
+            return true
+        }
+    }
 
     /// Computes the result without storing anything.
     func preview() async throws -> EditResult {
@@ -37,7 +71,7 @@ struct EditAttempt {
     /// After an error, the upload is aborted and the payload is as it was.
     func commit(as id: UploadID) async throws -> EditResult {
         var attempted = destination
-        attempted.options = basis.options
+        (attempted.options, attempted.intent) = (basis.options, basis.intent)
         // The reservation grows with the nodes that are written.
         attempted.options.expectedByteCount = edit.payload.memoryByteCount + 1
         let builder = LayerBuilder(attempted.plan(id), peer: editor.peer, reader: editor.reader)
@@ -69,8 +103,9 @@ struct EditAttempt {
             sharesLayers = false
             _ = try await write(to: nodes, isFlat: true, reading: blocks)
         }
+        if sharesLayers { try await restoreLostNodes(from: held, in: builder) }
         try await editor.drafts.writer.recordAttributes(
-            ofRuns: basis.writes.map(\.run), in: editor.tree(blocks), committedAs: result.root.cid,
+            ofRuns: runs, in: editor.tree(blocks), committedAs: result.root.cid,
             after: basis.version?.version?.number ?? 0, to: destination)
         let totals = try await baseTotals(reading: blocks)
         _ = try await builder.seal(root: result.root.cid)
@@ -120,9 +155,36 @@ struct EditAttempt {
         case .move(let from, let to):
             guard let root else { throw DatasetEditError.noVersion(dataset: destination.name) }
             return try await treeEditor.move(from, to: to, in: root, emit: emit)
-        case .commit: changes = tree.changes(inRuns: basis.writes.map(\.run))
+        case .commit: changes = tree.changes(inRuns: runs)
         }
         return try await treeEditor.apply(changes, to: root, emit: emit)
+    }
+
+    /// Stores the base's nodes again that only an index still has. No edit would write them, so
+    /// their lost shard would stay needed after all lost files have been replaced.
+    private func restoreLostNodes(from held: DatasetReader, in builder: LayerBuilder) async throws {
+        guard let base = basis.base, case let lost = try await lostShards(of: base.upload),
+            !lost.isEmpty
+        else { return }
+        let isNode = { (cid: CID) in cid.codec == .dagPB }
+        do {
+            try await held.walk(base.root, entering: isNode) { block, bytes in
+                guard let bytes, lost.contains(block.location.shard) else { return }
+                try await builder.append(block.location.cid, Array(bytes.readableBytesView))
+            }
+        } catch  where DatasetEditor.isDamage(error) {
+            editor.peer.log.warning(
+                "cannot restore all lost directory nodes of a dataset",
+                metadata: ["dataset": "\(destination.name)", "error": "\(error)"])
+        }
+    }
+
+    private func lostShards(of layout: UploadID) async throws -> Set<CID> {
+        try await editor.peer.driver.read { state in
+            state.unusableShards(ofLayout: layout, offline: []).filter { cid in
+                state.shard(cid).map { state.strength(of: $0) } == 0
+            }
+        }
     }
 
     private func baseTotals(reading blocks: OverlaidBlocks) async throws
@@ -158,9 +220,12 @@ struct EditAttempt {
     }
 
     private func mayShareLayers(keptByteCount: Int) async throws -> Bool {
-        guard let base = basis.base?.upload, basis.mayStack else { return false }
-        return try await editor.peer.driver.read { [options = basis.options] in
-            $0.sharesLayers(of: base, with: options, keptByteCount: keptByteCount)
+        guard basis.mayStack, prefersStack || !basis.needsStrengthening else { return false }
+        guard let base = basis.base?.upload else { return prefersStack && isCommit }
+        return try await editor.peer.driver.read { [options = basis.options, prefersStack] in
+            prefersStack
+                ? $0.mayListLayers(of: base, with: options)
+                : $0.sharesLayers(of: base, with: options, keptByteCount: keptByteCount)
         }
     }
 

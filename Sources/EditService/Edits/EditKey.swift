@@ -41,7 +41,7 @@ extension PinsetState {
             return nil
         }
         var document = EditDocument(
-            dataset: upload.options.name, draft: upload.options.request?.draft,
+            dataset: bindingDataset(upload.options).name, draft: upload.options.request?.draft,
             changed: upload.result?.isNew ?? true)
         guard let result = upload.result else { return document }
         document.root = root.description

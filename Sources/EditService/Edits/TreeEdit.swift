@@ -11,8 +11,8 @@ struct TreeEdit: Sendable {
         case duplicate(TreeEntry, from: EditPath, to: EditPath)
         case remove([EditPath])
         case move(from: EditPath, to: EditPath)
-        /// Applies the writes of the attempt.
-        case commit
+        /// Applies the writes of the attempt, optionally without those whose run is lost.
+        case commit(skipsLost: Bool)
     }
 
     /// The version no longer has the entry that `duplicate` relies on.

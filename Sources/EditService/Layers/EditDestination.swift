@@ -19,6 +19,14 @@ package struct EditDestination: Equatable, Sendable {
     package var owner: String? { options.owner }
     package var draft: String? { options.request?.draft }
 
+    /// For a write that adds no content, and may therefore use the reserved space.
+    package var asRemoval: EditDestination {
+        var removal = self
+        // Both flags exist from cluster version 4 on.
+        removal.options.request?.isRemoval = options.request?.isEdit == true
+        return removal
+    }
+
     package func plan(_ id: UploadID = .random()) -> CommitMachine.Plan {
         var plan = CommitMachine.Plan(upload: id, options: options)
         plan.intent = intent

@@ -14,7 +14,7 @@ package struct EditParameters: Equatable, Sendable {
             case .remove: ["path"]
             case .move: ["from", "to"]
             case .copy: ["from", "from-owner", "to"]
-            case .commit: []
+            case .commit: ["skip-lost"]
             }
         }
     }
@@ -43,6 +43,8 @@ package struct EditParameters: Equatable, Sendable {
     package var owner: String?
     package var draft: String?
     package var isDryRun = false
+    /// A commit leaves out the writes whose list of changes is lost.
+    package var skipsLost = false
     /// For a dataset whose CID options are not recorded.
     package var profile: ImportProfile?
     /// Only the message and the expected version.
@@ -61,6 +63,7 @@ package struct EditParameters: Equatable, Sendable {
         owner = try reader.text("owner")
         draft = try reader.draftName()
         isDryRun = try reader.flag("dry-run") ?? false
+        if kind == .commit { skipsLost = try reader.flag("skip-lost") ?? false }
         profile = try reader.profile()
         version = try VersionParameters(&reader, name: name)
         if kind != .commit { try version.checkApplies(toDraft: draft) }
@@ -78,6 +81,7 @@ package struct EditParameters: Equatable, Sendable {
         case .commit: break
         }
         values += [("dry-run", isDryRun ? "true" : nil), ("profile", profile?.rawValue)]
+        values.append(("skip-lost", skipsLost ? "true" : nil))
         return values.compactMap { name, value in value.map { QueryItem(name: name, value: $0) } }
             + version.queryItems
     }

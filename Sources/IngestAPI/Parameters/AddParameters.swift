@@ -127,6 +127,7 @@ package struct AddParameters: Equatable, Sendable {
         items += overrides.queryItems + pin.queryItems
         add("target", target?.path.description)
         add("draft", target?.draft)
+        add("dataset-id", target?.datasetID.map { "\($0)" })
         add("base", base)
         add("base-owner", baseOwner)
         add("content-size", totals.contentByteCount.map { "\($0)" })

@@ -7,8 +7,10 @@ package struct UploadTarget: Equatable, Sendable {
     package var draft: String?
     /// Without a `profile` parameter, the dataset's applies.
     package var hasProfile = false
+    /// `EditTargetDocument.id`. The upload edits that dataset, even if its name has changed.
+    package var datasetID: Int?
 
-    static let names = ["target", "draft"]
+    static let names = ["target", "draft", "dataset-id"]
 
     package init(path: DatasetPath, draft: String? = nil, hasProfile: Bool = false) {
         self.path = path
@@ -22,8 +24,13 @@ package struct UploadTarget: Equatable, Sendable {
     {
         let text = try reader.text("target") ?? ""
         let draft = try reader.draftName()
+        let datasetID: Int? = try reader.number("dataset-id", in: 1...1 << 62)
         // An empty target must not turn an edit into an add, which would drop all other files.
         guard items.contains(where: { $0.name == "target" }) else {
+            if let datasetID {
+                throw .unsupported(
+                    name: "dataset-id", value: "\(datasetID)", advice: "it requires target")
+            }
             guard let draft else { return nil }
             throw .unsupported(name: "draft", value: draft, advice: "it requires target")
         }
@@ -31,9 +38,11 @@ package struct UploadTarget: Equatable, Sendable {
             throw .unsupported(name: "target", value: text, advice: "it requires name")
         }
         try pin.version.checkApplies(toDraft: draft)
-        return UploadTarget(
+        var target = UploadTarget(
             path: try DatasetPath(text, parameter: "target"), draft: draft,
             hasProfile: items.contains { $0.name == "profile" && $0.value != "" })
+        target.datasetID = datasetID
+        return target
     }
 }
 

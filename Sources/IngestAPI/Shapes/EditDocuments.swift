@@ -17,9 +17,11 @@ package struct EditDocument: Equatable, Sendable, Codable {
     package var replaced = 0
     package var removed = 0
     package var isDryRun = false
+    /// The changes that a commit has left out because their record is lost.
+    package var skipped: Int?
 
     private enum CodingKeys: String, CodingKey {
-        case dataset, draft, version, root, entry, changed, added, replaced, removed
+        case dataset, draft, version, root, entry, changed, added, replaced, removed, skipped
         case isDryRun = "dry_run"
     }
 
@@ -59,6 +61,8 @@ package struct EditTargetDocument: Equatable, Sendable, Codable {
     /// As `DatasetPath` writes it.
     package var path: String
     package var exists: Bool
+    /// Identifies an existing dataset across renames.
+    package var id: Int?
     /// The newest version, if there is one.
     package var version: Int?
     package var root: String?
@@ -70,7 +74,7 @@ package struct EditTargetDocument: Equatable, Sendable, Codable {
     package var entry: Entry?
 
     private enum CodingKeys: String, CodingKey {
-        case dataset, path, exists, version, root, entry
+        case dataset, path, exists, id, version, root, entry
         case cidOptions = "cid_options"
         case areOptionsInferred = "cid_options_inferred"
     }

@@ -177,7 +177,14 @@ struct CatalogRoutes: Sendable {
         change.name = try PinParameters(parsing: [QueryItem(name: "name", value: name)], now: .now)
             .name
         let dataset = try await dataset(of: call, requiring: .change)
-        try Permission.change.check(call.token, name: name, owner: dataset.owner)
+        // An empty dataset with the new name is deleted.
+        let forgetsHistory = try await driver.read { state in
+            state.dataset(named: name, owner: dataset.owner).map {
+                $0.id != dataset.id && $0.hasHistory && state.versionCount(of: $0.id) == (0, 0)
+            } ?? false
+        }
+        let permission: Permission = forgetsHistory ? .remove : .change
+        try permission.check(call.token, name: name, owner: dataset.owner)
         return try await perform(
             .renameDataset(dataset.id, name), on: dataset, growingBy: change, for: call)
     }
@@ -243,7 +250,7 @@ struct CatalogRoutes: Sendable {
     ) async throws -> Response {
         let claims = try await allVersions(of: dataset)
         try await editor.perform(command, changing: claims, by: call.caller) {
-            $0.charges(ofUpdating: claims.filter(\.isLive), with: change)
+            $0.charges(ofChanging: dataset, with: change)
         }
         try await editor.recorder.recordDrafts(of: dataset.id)
         return try await entry(of: dataset)

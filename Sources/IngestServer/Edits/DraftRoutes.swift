@@ -46,7 +46,7 @@ struct DraftRoutes: Sendable {
         let parameters = try DraftParameters(parsing: call.query(), for: .changes)
         let dataset = try await catalog.dataset(named: parameters.name ?? "", for: call)
         let draft = try await catalog.draft(named: parameters.draft, of: dataset)
-        let address = DraftAddress(dataset: dataset.name, owner: dataset.owner, name: draft.id.name)
+        let address = DraftAddress(draft.id.name, of: dataset)
         return try .json(
             await editor.changes(in: address, after: parameters.after, limit: parameters.limit))
     }

@@ -28,7 +28,10 @@ struct EditRoutes: Sendable {
     private func perform(_ kind: EditParameters.Kind, _ call: APICall) async throws -> EditDocument
     {
         let parameters = try EditParameters(parsing: call.query(), for: kind)
-        guard !parameters.isDryRun else { return try await apply(parameters, .dryRun, for: call) }
+        guard !parameters.isDryRun else {
+            ClientConnection.current?.allowCancellation()
+            return try await apply(parameters, .dryRun, for: call)
+        }
         guard let key = try IdempotencyKey(call.request)?.editKey(for: parameters, by: call.token)
         else { return try await apply(parameters, .apply, for: call) }
         do {
@@ -46,19 +49,19 @@ struct EditRoutes: Sendable {
         async throws -> EditDocument
     {
         var parameters = given
-        var owner = call.token?.owner
+        var resolved: Dataset?
         // Like an upload, a copy can create the caller's own dataset.
         if given.operation.kind != .copy || given.owner != nil {
             let dataset = try await catalog.dataset(
                 named: given.name, for: call, requiring: .change)
-            owner = dataset.owner
+            resolved = dataset
             if given.operation == .commit {
                 parameters.draft = try await catalog.draft(named: given.draft, of: dataset).id.name
             }
         }
         func destination(defaultCIDOptions: String? = nil) async throws -> EditDestination {
             try await maker.destination(
-                for: parameters, by: call.token, owner: owner, defaultCIDOptions: defaultCIDOptions)
+                for: parameters, by: call.token, in: resolved, defaultCIDOptions: defaultCIDOptions)
         }
         switch given.operation {
         case .remove(let paths):
@@ -74,7 +77,9 @@ struct EditRoutes: Sendable {
             let destination = try await destination(
                 defaultCIDOptions: given.profile == nil ? source.cidOptions : nil)
             return try await editor.copy(source, to: path, in: destination, mode).document
-        case .commit: return try await editor.commit(destination(), mode).document
+        case .commit:
+            return try await editor.commit(destination(), skippingLost: given.skipsLost, mode)
+                .document
         }
     }
 
@@ -109,7 +114,7 @@ struct EditRoutes: Sendable {
             return (location, try find(location.name))
         }
         guard let dataset else { return EditTargetDocument(location, exists: false) }
-        return try await editor.describe(location, owner: dataset.owner, draft: parameters.draft)
+        return try await editor.describe(location, in: dataset, draft: parameters.draft)
     }
 }
 

@@ -205,7 +205,9 @@ extension CatalogRefusal {
         case .tagged: .versionTagged
         case .claimChanged, .numberUnavailable, .tagExists, .tooManyTags, .nameTaken: .conflict
         case .invalidTag, .needsName, .tooLong, .restrictedAdmin: .badParameter
-        case .draftChanged, .draftFull, .hasDraft: .conflict
+        case .draftChanged, .draftFull, .hasDraft, .editInProgress: .conflict
+        case .datasetGone: .pinNotFound
+        case .tooManyEmptyDatasets: .quotaExceeded
         case .invalidDraft: .badParameter
         case .cidOptionsDiffer: .cidOptionsDiffer
         case .unknownTag: .pinNotFound

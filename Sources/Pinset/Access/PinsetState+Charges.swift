@@ -9,6 +9,7 @@ extension PinsetState {
     /// An owner's pins and open uploads. A shard that several of its pins share counts once.
     package func charge(ofOwner owner: String, besides excluded: UploadID? = nil) -> Charge {
         var total = Charge(overheadByteCount: pinOverheads.byOwner[owner] ?? 0)
+        total.overheadByteCount.addClamping(catalog.metadataByteCounts[owner] ?? 0)
         for group in placements.groups(where: { $0.chargedTokens.contains(owner) }) {
             total = total + Charge(group.total)
         }
@@ -113,6 +114,21 @@ extension PinsetState {
         claims.reduce(into: [:]) { charges, claim in
             charges.merge(growth(of: claim.options, by: change), uniquingKeysWith: +)
         }
+    }
+
+    /// What a change adds to the policy and the live versions of a dataset, by owner.
+    package func charges(ofChanging dataset: Dataset, with change: PinChange) -> [String: Charge] {
+        var charges = charges(ofUpdating: versions(of: dataset.id), with: change)
+        let metadata = dataset.policy.metadata
+        // The state refuses metadata that cannot be merged.
+        if let owner = dataset.owner,
+            let merged = try? change.mergedMetadata(metadata, countsOwner: false),
+            merged.byteCount > metadata.byteCount
+        {
+            charges[owner, default: Charge()].overheadByteCount +=
+                merged.byteCount - metadata.byteCount
+        }
+        return charges
     }
 
     /// What an update adds to a pin's record, by owner. Empty for an update that the state refuses.

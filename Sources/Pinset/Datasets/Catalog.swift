@@ -25,6 +25,9 @@ struct Catalog: Sendable {
     private(set) var datasetsByOwner: [String: SortedSet<DatasetCursor>] = [:]
     /// Datasets without a draft and without a live or restorable version.
     private(set) var emptyDatasets = SortedSet<DatasetID>()
+    private(set) var emptyByOwner: [String: SortedSet<DatasetID>] = [:]
+    /// The size of the metadata in each owner's policies.
+    private(set) var metadataByteCounts: [String: Int] = [:]
     private(set) var datasetsWithRetention = SortedSet<DatasetID>()
 
     mutating func save(_ claim: Claim) {
@@ -46,7 +49,7 @@ struct Catalog: Sendable {
             removedVersions[version.dataset, default: SortedSet()].insert(key)
         }
         for tag in version.tags { tags[version.dataset, default: [:]][tag] = claim.id }
-        emptyDatasets.remove(version.dataset)
+        setEmpty(version.dataset, false)
     }
 
     mutating func delete(_ id: ClaimID) {
@@ -63,7 +66,7 @@ struct Catalog: Sendable {
         removedVersions.remove(key, under: version.dataset)
         for tag in version.tags { tags[version.dataset]?[tag] = nil }
         if tags[version.dataset]?.isEmpty == true { tags[version.dataset] = nil }
-        if isEmpty(version.dataset) { emptyDatasets.insert(version.dataset) }
+        if isEmpty(version.dataset) { setEmpty(version.dataset, true) }
     }
 
     mutating func save(_ dataset: Dataset) {
@@ -74,7 +77,8 @@ struct Catalog: Sendable {
         datasetsByName[dataset.name, default: SortedSet()].insert(dataset.id)
         datasetOrder.insert(key)
         datasetsByOwner[key.owner, default: SortedSet()].insert(key)
-        if isEmpty(dataset.id) { emptyDatasets.insert(dataset.id) }
+        metadataByteCounts[key.owner, default: 0] += dataset.policy.metadata.byteCount
+        if isEmpty(dataset.id) { setEmpty(dataset.id, true) }
         if !dataset.policy.retention.isEmpty { datasetsWithRetention.insert(dataset.id) }
     }
 
@@ -85,7 +89,9 @@ struct Catalog: Sendable {
         datasetsByName.remove(id, under: dataset.name)
         datasetOrder.remove(key)
         datasetsByOwner.remove(key, under: key.owner)
+        metadataByteCounts[key.owner, default: 0] -= dataset.policy.metadata.byteCount
         emptyDatasets.remove(id)
+        emptyByOwner.remove(id, under: key.owner)
         datasetsWithRetention.remove(id)
     }
 
@@ -95,16 +101,28 @@ struct Catalog: Sendable {
         dirtyDrafts.insert(draft.id)
         drafts[id, default: [:]][draft.id.name] = draft.writes.isEmpty ? nil : draft
         if drafts[id]?.isEmpty == true { drafts[id] = nil }
-        if isEmpty(id), datasets[id] != nil {
-            emptyDatasets.insert(id)
-        } else {
-            emptyDatasets.remove(id)
-        }
+        setEmpty(id, isEmpty(id) && datasets[id] != nil)
     }
 
     func isEmpty(_ id: DatasetID) -> Bool {
         liveVersions[id] == nil && removedVersions[id] == nil
             && drafts[id]?.values.allSatisfy(\.isInternal) != false
+    }
+
+    /// Whether a dataset is empty and has no open multipart upload either.
+    func holdsNoData(_ id: DatasetID) -> Bool {
+        isEmpty(id) && drafts[id]?.values.allSatisfy(\.id.isTable) != false
+    }
+
+    private mutating func setEmpty(_ id: DatasetID, _ isEmpty: Bool) {
+        let owner = datasets[id].map { DatasetCursor($0).owner }
+        if isEmpty {
+            emptyDatasets.insert(id)
+            if let owner { emptyByOwner[owner, default: SortedSet()].insert(id) }
+        } else {
+            emptyDatasets.remove(id)
+            if let owner { emptyByOwner.remove(id, under: owner) }
+        }
     }
 }
 

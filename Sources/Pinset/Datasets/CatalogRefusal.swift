@@ -24,6 +24,11 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
     case invalidDraft(String)
     case cidOptionsDiffer(draft: String, expected: String)
     case hasDraft(dataset: String, draft: String)
+    /// The dataset that a write began with was removed or transferred.
+    case datasetGone(String)
+    /// An edit on another peer has priority.
+    case editInProgress
+    case tooManyEmptyDatasets
 
     package var description: String {
         switch self {
@@ -49,8 +54,8 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
         case .tooManyTags(let reference):
             "\(reference) has \(VersionTag.countLimit) tags, which is the limit; remove one first"
         case .nameTaken(let name):
-            "the owner already has a dataset '\(name)' with live or restorable versions; choose "
-                + "another name, or rename or delete that dataset"
+            "the owner already has a dataset '\(name)' with live or restorable versions, drafts or "
+                + "multipart uploads; choose another name, or rename or delete that dataset"
         case .needsName: "this applies only to a version of a dataset; specify a name"
         case .tooLong(let field, let byteCount, let limit):
             "the \(field) has \(byteCount) bytes, but the limit is \(limit); shorten it"
@@ -70,6 +75,13 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
         case .hasDraft(let dataset, let draft):
             "dataset '\(dataset)' has uncommitted changes in draft '\(draft)'; commit them, or "
                 + "remove them with `ingest-cli draft discard`"
+        case .datasetGone(let name):
+            "dataset '\(name)' was removed or transferred during the write, which has changed "
+                + "nothing; check `ingest-cli dataset ls` and repeat the command"
+        case .editInProgress: "a long edit of the dataset is in progress; repeat the command"
+        case .tooManyEmptyDatasets:
+            "the owner has \(PinsetState.emptyDatasetLimit) empty datasets and buckets, which is the "
+                + "limit; remove some of those in `ingest-cli dataset ls --removed`"
         case .restrictedAdmin:
             "an admin token cannot be restricted to datasets; use the scopes read, ingest and manage"
         }

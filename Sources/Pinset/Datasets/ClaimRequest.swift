@@ -33,10 +33,19 @@ package struct ClaimRequest: Equatable, Sendable {
     package var dataset: DatasetID?
     /// The upload only records removals, so it may use reserved space. Needs cluster version 4.
     package var isRemoval = false
+    /// The upload is part of an edit, so it does not wait for the repair of the shards that it
+    /// reuses. Needs cluster version 4.
+    package var isEdit = false
+    /// For an attempt of an edit, how often other versions came first. Needs cluster version 4.
+    package var conflictCount: Int?
+    /// The options of a write to a draft, which take effect at its commit. Needs cluster version 4.
+    package var deferred: DatasetPolicy?
 
     package init() {}
 
-    var requiredVersion: Int { dataset != nil || isRemoval ? 4 : 3 }
+    var requiredVersion: Int {
+        dataset != nil || isRemoval || isEdit || conflictCount != nil || deferred != nil ? 4 : 3
+    }
 
     func validate() throws(Refusal) {
         for (field, text, limit) in [

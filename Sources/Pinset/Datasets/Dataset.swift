@@ -25,6 +25,13 @@ package struct Dataset: Equatable, Sendable {
     package var gaps: [ClosedRange<Int>] = []
     /// The dataset is deleted with its last restorable version.
     package var isRemoved = false
+    /// A write to a draft has created the dataset, and it is deleted with its last draft.
+    var isProvisional = false
+    /// The required redundancy has risen, and some shards may not have reached it yet.
+    var isRaised = false
+
+    /// Whether deleting the dataset would forget version numbers or retention rules.
+    package var hasHistory: Bool { lastNumber > 0 || !policy.retention.isEmpty }
 
     /// Records that a version has this number.
     ///
@@ -48,6 +55,7 @@ package struct Dataset: Equatable, Sendable {
 
 /// What a new version inherits, and which versions are kept. `nil` stands for the daemon's default.
 package struct DatasetPolicy: Equatable, Sendable {
+    /// From cluster version 4 on, the first write sets it. See `PinsetState.redundancy(of:)`.
     package var redundancy: Redundancy?
     /// Empty allows all peers.
     package var allocations: [PeerID] = []

@@ -13,6 +13,8 @@ package struct DraftID: Hashable, Comparable, Sendable {
 
     /// An internal draft is never committed or listed, and is deleted with its dataset.
     package var isInternal: Bool { name.hasPrefix(".") }
+    /// A table is an internal draft that describes the versions of its dataset.
+    var isTable: Bool { name.hasPrefix(".table") }
 
     package static func < (left: Self, right: Self) -> Bool {
         (left.dataset, left.name) < (right.dataset, right.name)
@@ -53,6 +55,8 @@ package struct DraftWrite: Equatable, Sendable {
     package var byteCount: Int
     package var policy: AllocationPolicy
     package var shardLimitByteCount: Int?
+    /// See `ClaimRequest`.
+    package var deferred: DatasetPolicy?
 }
 
 /// What a writer has checked its changes against.
@@ -77,7 +81,7 @@ package struct DraftCommit: Equatable, Sendable {
     package var changeCount: Int
     package var byteCount: Int
     package var absorbed: [SealedUpload]
-    /// Options that the request specified become the dataset's, as with an add.
+    /// Before cluster version 4, options that the request specified become the dataset's.
     package var intent: AddIntent?
     /// The write is refused if it would create the draft.
     package var extendsDraft = false

@@ -16,7 +16,7 @@ extension PinsetState {
         guard !options.name.isEmpty else {
             return claims(on: root).first { $0.isLive && $0.version == nil && $0.owner == owner }
         }
-        guard let id = dataset(named: options.name, owner: owner)?.id else { return nil }
+        guard let id = dataset(writtenWith: options)?.id else { return nil }
         let selector = options.request?.number.map(VersionSelector.number) ?? .latest
         guard let claim = version(selector, of: id), claim.root == root else { return nil }
         // Retention keeps a batch as a whole, so each of its roots needs a version in it.
@@ -36,13 +36,17 @@ extension PinsetState {
             }
             throw .catalog(.needsName)
         }
+        let dataset = dataset(writtenWith: options)
+        guard dataset != nil || request.dataset == nil else {
+            throw .catalog(.datasetGone(options.name))
+        }
         guard let expected = request.expectedVersion else { return }
-        let dataset = dataset(named: options.name, owner: options.owner.map(currentOwner))
         let newest = dataset.flatMap { version(.latest, of: $0.id) }?.version?.number ?? 0
         guard newest == expected else {
             throw .catalog(
                 .versionConflict(dataset: options.name, expected: expected, newest: newest))
         }
+        if mustYield(options) { throw .catalog(.editInProgress) }
     }
 
     mutating func claimRoot(
@@ -65,7 +69,7 @@ extension PinsetState {
     ) throws(Refusal) -> PlannedClaim {
         try checkRequest(of: given)
         let request = given.request ?? ClaimRequest()
-        var options = given.pinned(at: logTime)
+        var options = bindingDataset(given).pinned(at: logTime)
         options.owner = given.owner.map(currentOwner)
         options.purpose = .content
         options.expectedByteCount = nil
@@ -113,7 +117,13 @@ extension PinsetState {
 
     @discardableResult
     mutating func save(_ plan: PlannedClaim) -> ClaimResult {
-        if let dataset = plan.dataset { saveIfChanged(dataset) }
+        if var dataset = plan.dataset {
+            if clusterVersion >= 4, dataset.policy.redundancy == nil {
+                dataset.policy.redundancy = plan.claim.options.policy.redundancy
+            }
+            dataset.isProvisional = false
+            save(dataset)
+        }
         catalog.save(plan.claim)
         catalog.lastID = max(catalog.lastID, plan.claim.rank)
         return ClaimResult(claim: plan.claim.id, isNew: plan.isNew)
@@ -128,14 +138,8 @@ extension PinsetState {
                 id: DatasetID(rawValue: catalog.lastID + 2), name: name, owner: owner,
                 createdAt: createdAt ?? logTime)
         dataset.isRemoved = false
+        if clusterVersion >= 4 { dataset.policy.redundancy = redundancy(of: dataset) }
         return dataset
-    }
-
-    mutating func saveIfChanged(_ dataset: Dataset) {
-        guard dataset != catalog.datasets[dataset.id] else { return }
-        // The record on disk of the version that was the newest no longer needs the dataset.
-        noteChange(of: dataset.id)
-        catalog.save(dataset)
     }
 
     /// Whether no live version of the claim's dataset has a higher number.

@@ -71,7 +71,11 @@ extension PinsetState {
         let options = uploads[id]?.options
         updateRoot(commit.root, to: record, verified: options?.reusesShards == true ? nil : id)
         if !record.uploads.contains(added.upload) { _ = releaseManifest(added.upload) }
-        if let options { removeCommittedWrites(of: options) }
+        guard let options else { return }
+        removeCommittedWrites(of: options)
+        if let dataset = claim.version?.dataset {
+            noteWrite(to: dataset, storedWith: options.policy)
+        }
     }
 
     /// Validates a commit.

@@ -3,7 +3,7 @@ import ShardPlanner
 
 /// The commands that change a dataset as a whole, and its tags.
 extension PinsetState {
-    /// Datasets without a version keep their numbering and policy, up to this many.
+    /// Datasets without a version keep their numbering and policy, up to this many for each owner.
     package static let emptyDatasetLimit = 10_000
     /// A name has at most 255 code points.
     static let nameByteLimit = 4 * 255
@@ -20,6 +20,7 @@ extension PinsetState {
         (pin.name, pin.expiry, pin.origins) = (nil, nil, nil)
         for peer in pin.allocations ?? [] { try checkMember(peer) }
         let fallback = version(.latest, of: id)?.options.policy ?? .replicas(upTo: 1, on: [])
+        dataset.isProvisional = false
         let policy = try pin.policy(
             replacing: fallback.with(
                 dataset.policy.redundancy ?? fallback.redundancy, on: dataset.policy.allocations),
@@ -45,6 +46,7 @@ extension PinsetState {
         for index in drafts.indices {
             for (number, write) in drafts[index].writes.enumerated() {
                 drafts[index].writes[number].policy = try updated(write.policy)
+                drafts[index].writes[number].deferred = write.deferred?.overridden(by: change)
             }
         }
 
@@ -56,7 +58,7 @@ extension PinsetState {
                 claim.options.metadata, countsOwner: false)
             if claim != original { changed.append(claim) }
         }
-        catalog.save(dataset)
+        save(dataset)
         for claim in changed { catalog.save(claim) }
         for draft in drafts { save(draft) }
         noteChange(of: id)
@@ -69,12 +71,19 @@ extension PinsetState {
             throw .catalog(
                 .tooLong(field: "name", byteCount: name.utf8.count, limit: Self.nameByteLimit))
         }
-        saveIfChanged(datasetToWrite(named: name, owner: owner))
+        var dataset = datasetToWrite(named: name, owner: owner)
+        if clusterVersion >= 4, catalog.datasets[dataset.id] == nil,
+            catalog.emptyByOwner[owner ?? Self.noOwner]?.count ?? 0 >= Self.emptyDatasetLimit
+        {
+            throw .catalog(.tooManyEmptyDatasets)
+        }
+        dataset.isProvisional = false
+        save(dataset)
         settle([])
     }
 
     /// Deletes an empty dataset with its internal drafts.
-    private mutating func deleteDataset(_ id: DatasetID) {
+    mutating func deleteDataset(_ id: DatasetID) {
         for var draft in drafts(of: id) {
             draft.writes = []
             save(draft)
@@ -86,7 +95,8 @@ extension PinsetState {
     mutating func move(_ original: Dataset, toName name: String, owner: String?) throws(Refusal) {
         guard !name.isEmpty else { throw .catalog(.needsName) }
         if let other = dataset(named: name, owner: owner), other.id != original.id {
-            guard catalog.isEmpty(other.id) else { throw .catalog(.nameTaken(name)) }
+            guard clusterVersion >= 4 ? catalog.holdsNoData(other.id) : catalog.isEmpty(other.id)
+            else { throw .catalog(.nameTaken(name)) }
             deleteDataset(other.id)
         }
         relabel(original, name: name, owner: owner)
@@ -158,13 +168,28 @@ extension PinsetState {
         for id in Set(claims.compactMap(\.version?.dataset)).sorted() {
             if dataset(id)?.isRemoved == true, catalog.isEmpty(id) { deleteDataset(id) }
             noteChange(of: id)
+            updateDraftPolicies(of: id)
         }
-        while catalog.emptyDatasets.count > Self.emptyDatasetLimit,
+        if clusterVersion >= 4 {
+            for owner in Set(claims.map { $0.owner ?? Self.noOwner }).sorted() {
+                forgetSurplusDatasets(of: owner)
+            }
+        }
+        while clusterVersion < 4, catalog.emptyDatasets.count > Self.emptyDatasetLimit,
             let oldest = catalog.emptyDatasets.first
         {
             deleteDataset(oldest)
         }
         return release(Set(claims.map(\.root)).sorted().compactMap { updateRoot($0) })
+    }
+
+    /// Deletes an owner's oldest empty datasets beyond the limit.
+    private mutating func forgetSurplusDatasets(of owner: String) {
+        while catalog.emptyByOwner[owner]?.count ?? 0 > Self.emptyDatasetLimit,
+            let oldest = catalog.emptyByOwner[owner]?.first(where: catalog.holdsNoData)
+        {
+            deleteDataset(oldest)
+        }
     }
 
     /// Reports a dataset's change as one of its newest version, whose root record describes it.

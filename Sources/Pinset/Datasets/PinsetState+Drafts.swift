@@ -15,8 +15,11 @@ extension PinsetState {
     package func draftPosition(of draft: String, dataset name: String, owner: String?)
         -> DraftPosition
     {
-        let id = dataset(named: name, owner: owner.map(currentOwner))?.id
-        return DraftPosition(
+        draftPosition(of: draft, in: dataset(named: name, owner: owner.map(currentOwner))?.id)
+    }
+
+    package func draftPosition(of draft: String, in id: DatasetID?) -> DraftPosition {
+        DraftPosition(
             version: id.flatMap { version(.latest, of: $0) }?.version?.number ?? 0,
             sequence: id.flatMap { catalog.drafts[$0]?[draft] }?.writes.last?.sequence ?? 0)
     }
@@ -24,13 +27,13 @@ extension PinsetState {
     mutating func writeDraft(_ commit: DraftCommit, after position: DraftPosition?) throws(Refusal)
     {
         let upload = try openRecord(commit.upload, for: .content)
-        let options = upload.options
+        let options = bindingDataset(upload.options)
         guard let request = options.request, let name = request.draft, !request.commitsDraft else {
             throw .wrongPurpose(of: upload.id)
         }
         try checkRequest(of: options)
         var write = try planWrite(commit, of: upload)
-        let current = draftPosition(of: name, dataset: options.name, owner: options.owner)
+        let current = draftPosition(of: name, in: dataset(writtenWith: options)?.id)
         guard position ?? current == current, current.sequence > 0 || !commit.extendsDraft else {
             throw .catalog(.draftChanged)
         }
@@ -46,14 +49,26 @@ extension PinsetState {
             throw .catalog(.cidOptionsDiffer(draft: name, expected: draft.cidOptions ?? ""))
         }
         write.policy = dataset.policy.applied(to: options, request, intent: commit.intent)
-        dataset.policy.adopt(options, request, intent: commit.intent, given: options)
-        saveIfChanged(dataset)
+        if clusterVersion >= 4 {
+            write.deferred = draft.isInternal ? nil : request.deferred
+            if catalog.datasets[dataset.id] == nil { dataset.isProvisional = true }
+            // A provisional dataset goes with its drafts, so their options cannot outlast them.
+            if dataset.policy.redundancy == nil,
+                dataset.isProvisional || write.deferred?.redundancy == nil
+            {
+                dataset.policy.redundancy = options.policy.redundancy
+            }
+        } else {
+            dataset.policy.adopt(options, request, intent: commit.intent, given: options)
+        }
+        save(dataset)
         draft.updatedAt = logTime
         draft.writes.append(write)
         complete(commit.sealedUploads, into: (write.id, stack(of: write, in: id))) { [logTime] in
             .committed(root: $0.root, at: logTime)
         }
         save(draft)
+        noteWrite(to: dataset.id, storedWith: options.policy, isVersion: false)
     }
 
     mutating func mergeDraft(_ id: DraftID, _ commit: DraftCommit) throws(Refusal) {
@@ -70,11 +85,13 @@ extension PinsetState {
         write.firstSequence = replaced.first?.firstSequence ?? write.sequence
         write.sequence = replaced.last?.sequence ?? write.sequence
         write.policy = .combining(replaced.map(\.policy))
+        write.deferred = DatasetPolicy(deferredBy: replaced)
         draft.writes.replaceSubrange(replaced.indices, with: [write])
         complete(commit.sealedUploads, into: (write.id, stack(of: write, in: id))) { [logTime] _ in
             .completed(at: logTime)
         }
         save(draft)
+        noteWrite(to: id.dataset, storedWith: upload.options.policy, isVersion: false)
     }
 
     mutating func discardDraft(_ id: DraftID, ifSequence sequence: Int?) throws(Refusal) {
@@ -82,6 +99,9 @@ extension PinsetState {
         else { throw .catalog(.draftChanged) }
         draft.writes = []
         save(draft)
+        if dataset(id.dataset)?.isProvisional == true, catalog.holdsNoData(id.dataset) {
+            deleteDataset(id.dataset)
+        }
     }
 
     /// The writes that the commit of an upload removes from their draft.
@@ -106,7 +126,8 @@ extension PinsetState {
     }
 
     /// Saves a draft and applies it to its layers. A draft without a write is deleted.
-    mutating func save(_ draft: Draft) {
+    mutating func save(_ changed: Draft) {
+        let draft = withDatasetPolicy(changed)
         let previous = self.draft(draft.id)?.writes.map(\.id) ?? []
         catalog.save(draft)
         effects.changes.drafts.insert(draft.id)
@@ -122,10 +143,10 @@ extension PinsetState {
             terms: StackTerms(kind: .draft, policies: [write.policy], chargedOwners: owners))
     }
 
-    private func draft(writtenWith options: UploadOptions) -> Draft? {
-        guard let name = options.request?.draft,
-            let dataset = dataset(named: options.name, owner: options.owner)
-        else { return nil }
+    package func draft(writtenWith options: UploadOptions) -> Draft? {
+        guard let name = options.request?.draft, let dataset = dataset(writtenWith: options) else {
+            return nil
+        }
         return draft(DraftID(dataset: dataset.id, name: name))
     }
 

@@ -64,6 +64,9 @@ extension ClaimRequest: WireValue {
         fields.put("isBatch", flag: isBatch)
         fields.put("dataset", optional: dataset)
         fields.put("isRemoval", flag: isRemoval)
+        fields.put("isEdit", flag: isEdit)
+        fields.put("conflicts", optional: conflictCount)
+        fields.put("deferred", optional: deferred)
         return fields.wire
     }
 
@@ -83,6 +86,9 @@ extension ClaimRequest: WireValue {
         isBatch = try fields.takeOptional("isBatch") ?? false
         dataset = try fields.takeOptional("dataset")
         isRemoval = try fields.takeOptional("isRemoval") ?? false
+        isEdit = try fields.takeOptional("isEdit") ?? false
+        conflictCount = try fields.takeSerial("conflicts")
+        deferred = try fields.takeOptional("deferred")
         try fields.finish()
     }
 }
@@ -98,6 +104,8 @@ extension Dataset: WireValue {
         fields.put("lastNumber", lastNumber)
         fields.put("gaps", nonEmpty: gaps.map { [$0.lowerBound, $0.upperBound] })
         fields.put("removed", flag: isRemoved)
+        fields.put("provisional", flag: isProvisional)
+        fields.put("raised", flag: isRaised)
         return fields.wire
     }
 
@@ -115,6 +123,8 @@ extension Dataset: WireValue {
             gaps.append(bounds[0]...bounds[1])
         }
         isRemoved = try fields.takeOptional("removed") ?? false
+        isProvisional = try fields.takeOptional("provisional") ?? false
+        isRaised = try fields.takeOptional("raised") ?? false
         try fields.finish()
     }
 }

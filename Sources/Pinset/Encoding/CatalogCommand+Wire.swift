@@ -103,6 +103,9 @@ extension CatalogRefusal: WireValue {
             case .invalidDraft(let name): [17.wire, name.wire]
             case .cidOptionsDiffer(let draft, let expected): [18.wire, draft.wire, expected.wire]
             case .hasDraft(let dataset, let draft): [19.wire, dataset.wire, draft.wire]
+            case .datasetGone(let name): [20.wire, name.wire]
+            case .editInProgress: [21.wire]
+            case .tooManyEmptyDatasets: [22.wire]
             }
         return .array(items)
     }
@@ -133,6 +136,9 @@ extension CatalogRefusal: WireValue {
         case 17: self = try .invalidDraft(values.take())
         case 18: self = try .cidOptionsDiffer(draft: values.take(), expected: values.take())
         case 19: self = try .hasDraft(dataset: values.take(), draft: values.take())
+        case 20: self = try .datasetGone(values.take())
+        case 21: self = .editInProgress
+        case 22: self = .tooManyEmptyDatasets
         case let number: throw .unknownTag(what: "catalog refusal", tag: UInt64(number.magnitude))
         }
         try values.finish()

@@ -107,6 +107,7 @@ extension DraftWrite: WireValue {
         fields.put("bytes", byteCount)
         fields.put("policy", policy)
         fields.put("shardLimit", optional: shardLimitByteCount)
+        fields.put("deferred", optional: deferred)
         return fields.wire
     }
 
@@ -121,6 +122,7 @@ extension DraftWrite: WireValue {
         byteCount = try fields.takeCount("bytes")
         policy = try fields.take("policy")
         shardLimitByteCount = try fields.takeOptional("shardLimit")
+        deferred = try fields.takeOptional("deferred")
         try fields.finish()
     }
 }

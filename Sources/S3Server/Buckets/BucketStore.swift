@@ -85,7 +85,7 @@ struct BucketStore: Sendable {
         var edit = EditParameters(.commit, name: dataset.name)
         edit.draft = AttributeTable.objectDraft
         return try await maker.destination(
-            for: edit, by: token, owner: dataset.owner, defaultCIDOptions: Self.defaultCIDOptions)
+            for: edit, by: token, in: dataset, defaultCIDOptions: Self.defaultCIDOptions)
     }
 
     /// Reads one of a dataset's drafts as of this peer's state. `body` may be repeated.
@@ -93,8 +93,7 @@ struct BucketStore: Sendable {
         draft name: String, of dataset: Dataset, _ body: (DraftSnapshot) async throws -> Value
     ) async throws -> Value {
         try await drafts.reader.read(
-            DraftAddress(dataset: dataset.name, owner: dataset.owner, name: name),
-            linearizable: false, body)
+            DraftAddress(name, of: dataset), linearizable: false, body)
     }
 
     /// Reads a bucket. `body` may be repeated.
@@ -143,6 +142,9 @@ struct BucketStore: Sendable {
     func failure(_ error: any Error, requestID: String) -> S3Error {
         if let error = error as? S3Error { return error }
         let (code, message) = services.describe(error)
+        if case .catalog(.datasetGone) = (error as? CommandRefused)?.refusal {
+            return S3Error(.noSuchBucket, message)
+        }
         let failure = S3Error(S3Error.Code(code), message)
         if [.internalError, .serviceUnavailable].contains(failure.code), !Task.isCancelled {
             maker.log.error(

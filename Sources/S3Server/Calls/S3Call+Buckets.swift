@@ -39,7 +39,7 @@ extension S3Call {
         }
     }
 
-    /// Succeeds for a bucket that the caller can already write to, as in Amazon's default region.
+    /// Succeeds for a bucket that the caller's owner already has, as in Amazon's default region.
     func createBucket() async throws -> Response {
         let name = request.bucket
         let existing = try await store.find(name, for: token)
@@ -52,7 +52,10 @@ extension S3Call {
             }
         }
         switch existing {
-        case .current(let dataset) where token?.mayChange(name: name, owner: dataset.owner) != false:
+        // An admin could write to another owner's bucket, but must not take it for a new one.
+        case .current(let dataset)
+        where token?.mayChange(name: name, owner: dataset.owner) != false
+            && (token == nil || dataset.owner == nil || dataset.owner == token?.owner):
             break
         case .some:
             throw S3Error(
@@ -96,11 +99,22 @@ extension S3Call {
                 .bucketNotEmpty,
                 "the dataset has versions or other drafts; remove it with `ingest-cli dataset rm`")
         }
+        guard
+            !dataset.hasHistory
+                || token?.mayRemove(name: dataset.name, owner: dataset.owner) != false
+        else {
+            throw S3Error(
+                .accessDenied,
+                "deleting the bucket would reset its version numbers and retention rules; use a "
+                    + "token with the manage scope")
+        }
         if let draft, try await !store.discardIfUnchanged(draft) { throw notEmpty }
         // A version that was added since the check gets the usual undo window.
         let end = LogTime(millisecondsSinceEpoch: UInt64(now) + 24 * 3_600_000)
         do {
             try await store.driver.perform(.catalog(.removeDataset(dataset.id, until: end)))
+        } catch let refused as CommandRefused where refused.refusal == .catalog(.claimChanged) {
+            // The dataset has gone with its draft.
         } catch let refused as CommandRefused {
             guard case .catalog(.hasDraft) = refused.refusal else { throw refused }
             throw notEmpty

@@ -3,7 +3,7 @@ import Multiformats
 import Pinset
 import ShardPlanner
 
-/// The redundancy of uploads that specify none.
+/// The redundancy of plain pins and new datasets that specify none.
 package struct DefaultRedundancy: Sendable {
     private let replicaCount: Int
     private let erasure: ErasureParameters?
