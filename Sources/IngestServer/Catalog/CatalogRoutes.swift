@@ -82,6 +82,9 @@ struct CatalogRoutes: Sendable {
             try permission?.check(token, name: dataset.name, owner: dataset.owner)
             return dataset
         } catch let error as ReferenceError {
+            if error == .unknown, !isOwn {
+                try await checkIsNoVersion(name, owner: owner, for: token)
+            }
             throw Problem(error, resolving: name, owner: owner)
         }
     }

@@ -113,8 +113,19 @@ struct EditRoutes: Sendable {
                 }
             return (location, try find(location.name))
         }
-        guard let dataset else { return EditTargetDocument(location, exists: false) }
-        return try await editor.describe(location, in: dataset, draft: parameters.draft)
+        func describe(_ location: DatasetLocation, in dataset: Dataset) async throws
+            -> EditTargetDocument
+        {
+            try await editor.describe(location, in: dataset, draft: parameters.draft)
+        }
+        if let dataset { return try await describe(location, in: dataset) }
+        if case .reference = parameters.subject,
+            let target = try await catalog.unmarkedTarget(
+                of: location, owner: selected, for: token, describe: describe)
+        {
+            return target
+        }
+        return EditTargetDocument(location, exists: false)
     }
 }
 
