@@ -18,7 +18,7 @@ package final class CapacityLedger: Sendable {
     private let capacity: CapacityGauge
     private let timers: Timers
     private let log: Logger
-    private let spool = Spool()
+    let spool = Spool()
     /// Lengths of this peer's own shards that have their final name and may not be sealed yet.
     private let installed = Mutex<[Spool.Name: Int]>([:])
     /// Who tells the state what can be lent, or takes some of it for the spool.
@@ -132,7 +132,7 @@ package final class CapacityLedger: Sendable {
     /// What the state says of this peer's disk, and how much of its promises is written already.
     ///
     /// - Returns: Also the disk space of all files that are not sealed.
-    private func measuredRoom() async throws -> (CapacityGauge.Room, [Spool.Name: Int]) {
+    func measuredRoom() async throws -> (CapacityGauge.Room, [Spool.Name: Int]) {
         let written = try await workers.run { [capacity] in try capacity.stagedFiles() }
             .merging(installed.withLock(\.self), uniquingKeysWith: max)
         let returning = reconciler.keptCopies.map(\.shard)

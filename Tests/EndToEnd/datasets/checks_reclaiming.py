@@ -1,0 +1,125 @@
+"""Space can be freed on a full store, and while a dataset is being edited."""
+import concurrent.futures
+import itertools
+import threading
+
+import s3_clients
+from catalog import mark
+from client import Client
+from cluster import Cluster, copies, dataset
+from daemon import eventually, expect
+from datasets.checks_compaction import compact
+from datasets.checks_reuse import KIB, first_version, upload
+from forms import Entry, add, random_bytes
+
+MIB = 1 << 20
+
+
+def is_stored(daemon, content):
+    def has(path):
+        try:
+            return content[:KIB] in path.read_bytes()
+        except FileNotFoundError:
+            return False
+    return any(has(path) for path in daemon.shard_paths)
+
+
+def delete_from_full_store(bench, daemon, s3, **redundancy):
+    """Follows "Free space on a full cluster" with each kind of removal."""
+    client = Client(bench, daemon.api)
+    files = dataset('full', *[300 * KIB] * 8)
+    upload(daemon.api, files, name='photos', shard_size=MIB, **redundancy)
+    numbers = itertools.count()
+
+    def put(size):
+        number = next(numbers)
+        return s3.request('PUT', f'/photos/key-{number}', body=random_bytes(f'object {number}', size)).status
+
+    for size in 900 * KIB, 100 * KIB, 10 * KIB:
+        while (status := put(size)) == 200:
+            pass
+        expect(status == 507, 'a PUT into a full store returned %d', status)
+
+    response = s3.request('DELETE', '/photos/key-0')
+    expect(response.status == 204, 'DeleteObject failed: %s', response)
+    client.run('rm', '--draft', 's3', 'photos/file-0', 'photos/file-1')
+    client.run('commit', 'photos')
+    client.run('rm', 'photos/file-3', 'photos/file-6')
+    expect(put(900 * KIB) == 507, 'an upload has used the reserve')
+    client.run('prune', 'photos', '--keep-last', 1, '--now')
+    compact(bench, daemon, '--all')
+    eventually(lambda: put(900 * KIB) == 200, 'no space was freed')
+    for number in 2, 4, 5, 7:
+        name = f'file-{number}'
+        expect(s3.request('GET', f'/photos/{name}').body == files[name], '%s has changed', name)
+
+
+def a_full_daemon_can_delete_commit_and_compact(bench):
+    environment, s3 = s3_clients.listening()
+    with bench.daemon('--capacity', '5MiB', environment=environment) as daemon:
+        delete_from_full_store(bench, daemon, s3)
+
+
+def delete_from_full_cluster(bench, **redundancy):
+    environment, s3 = s3_clients.listening()
+    with Cluster(bench, peers=0) as cluster:
+        for number in range(3):
+            cluster.peers.append(
+                cluster.make_peer(f'p{number}', '--capacity', '4MiB', environment=None if number else environment))
+        delete_from_full_store(bench, cluster.start().peers[0], s3, **redundancy)
+
+
+@mark('ci')
+def a_full_replicated_cluster_can_delete_commit_and_compact(bench):
+    delete_from_full_cluster(bench, **copies(2))
+
+
+@mark('ci')
+def a_full_coded_cluster_can_delete_commit_and_compact(bench):
+    delete_from_full_cluster(bench, erasure='2+1')
+
+
+def compact_during_edits(bench, file_count, shard_size):
+    files = first_version(count=file_count, size=4 * KIB)
+    with bench.daemon(environment={'INGESTD_CLUSTER_REPAIR_RATE': '0'}) as daemon:
+        client = Client(bench, daemon.api)
+        upload(daemon.api, files, name='data', shard_size=shard_size)
+        client.run('rm', 'data/file-0')
+        client.run('prune', 'data', '--keep-last', 1, '--now')
+        edits, done = [], threading.Event()
+
+        def edit(writer):
+            while not done.is_set():
+                path = f'{writer}-{len(edits)}'
+                added = add(daemon.api, [Entry('f', path.encode())], name='data', target=path)
+                expect(added.root, 'an edit failed: %s', added)
+                edits.append(path)
+
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            writers = [pool.submit(edit, writer) for writer in 'ab']
+            try:
+                eventually(lambda: len(edits) > 4, 'no edit succeeds')
+                compact(bench, daemon, '--all')
+            finally:
+                done.set()
+            for writer in writers:
+                writer.result()
+        eventually(lambda: not is_stored(daemon, files['file-0']), 'the removed file is still stored')
+        client.run('verify', 'data')
+
+
+@mark('ci')
+def compaction_finishes_while_a_flat_dataset_is_edited(bench):
+    compact_during_edits(bench, file_count=40, shard_size=MIB)
+
+
+@mark('ci')
+def compaction_finishes_while_a_layered_dataset_is_edited(bench):
+    # With more than 64 shards, versions share layers.
+    compact_during_edits(bench, file_count=140, shard_size=9 * KIB)
+
+
+CHECKS = [
+    a_full_daemon_can_delete_commit_and_compact, a_full_replicated_cluster_can_delete_commit_and_compact,
+    a_full_coded_cluster_can_delete_commit_and_compact, compaction_finishes_while_a_flat_dataset_is_edited,
+    compaction_finishes_while_a_layered_dataset_is_edited]
