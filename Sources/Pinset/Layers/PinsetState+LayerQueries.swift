@@ -82,14 +82,9 @@ extension PinsetState {
     package func mayShareLayers(of id: UploadID, with options: UploadOptions) -> Bool {
         guard hasClaims, let pin = savedPin(using: id)?.record,
             let layout = pin.layouts.first(where: { $0.upload == id }),
-            layout.hasOnlyReachableBlocks,
             layout.blockCount > Self.smallLayout.blockCount
                 || layout.shardCount > Self.smallLayout.shardCount
         else { return false }
-        let owner = options.owner.map(currentOwner)
-        return claims(on: pin.root).contains { claim in
-            claim.owner == owner && claim.options.name == options.name
-                && (layout.layers.isEmpty || layout.lineage == claim.version?.dataset)
-        }
+        return mayListLayers(of: id, with: options)
     }
 }

@@ -2,15 +2,13 @@ import Multiformats
 import ShardPlanner
 
 extension UploadOptions {
-    /// Whether the upload writes the directories of an edit or a commit. An add with a base
-    /// declares no length.
-    package var isEdit: Bool {
-        purpose == .content && base != nil && request?.expectedVersion != nil
-            && expectedByteCount != nil
-    }
-
     /// Whether the upload ends without waiting for a client, so that compaction can wait for it.
-    package var isBrief: Bool { purpose != .content || isEdit }
+    ///
+    /// Of the uploads with a base, only the attempts of edits and commits declare a length.
+    package var isBrief: Bool {
+        purpose != .content
+            || base != nil && request?.expectedVersion != nil && expectedByteCount != nil
+    }
 
     /// An upload that stores nothing. While it is open, new edits of the dataset wait.
     package init(pausingEditsOf dataset: Dataset, policy: AllocationPolicy, coordinator: PeerID) {

@@ -203,7 +203,10 @@ extension PinsetState {
                 case .sealed(let cid) = manifest.entries[number], let shard = shards[cid]
             else { throw .uploadIncomplete(unsealedNumber: number, shardCount: shardCount) }
             let found = strength(of: shard)
-            guard redundancy.isDurable(strength: found) || inherited.contains(cid) else {
+            guard
+                redundancy.isDurable(strength: found) || inherited.contains(cid)
+                    || mayStayDegraded(shard, in: id)
+            else {
                 throw .tooFewCopies(
                     number: number, found: found, required: redundancy.requiredStrength)
             }
