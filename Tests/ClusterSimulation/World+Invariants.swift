@@ -11,7 +11,7 @@ extension World {
         for member in truth.members {
             let taken = member.usedByteCount + member.reservedByteCount
             let old = before.first { $0.peer == member.peer }
-            if taken > member.capacityByteCount, let old,
+            if taken > member.capacityByteCount + truth.reserveByteCount(of: member), let old,
                 taken > old.usedByteCount + old.reservedByteCount
             {
                 report("the reservations of peer \(member.name) exceed its capacity")

@@ -23,7 +23,7 @@ package struct EditMachine: Sendable {
     }
 
     package enum Step: Sendable {
-        /// Gives the merge of layers or another edit time. Call `next` again afterwards.
+        /// Gives a merge, a compaction or another edit time. Call `next` again afterwards.
         case wait(Duration)
         case attempt(Attempt)
         /// The draft to commit does not exist.
@@ -37,7 +37,9 @@ package struct EditMachine: Sendable {
     /// For refusals that do not prove that another edit has succeeded.
     private static let retryLimit = 32
 
-    private static let yieldDelay = Duration.milliseconds(50)
+    private static let yieldDelay = Duration.milliseconds(20)
+    /// An edit waits for the last step of a compaction for at most 30 seconds.
+    private static let pauseLimit = 1500
 
     private var options: UploadOptions
     private let intent: AddIntent?
@@ -48,6 +50,7 @@ package struct EditMachine: Sendable {
     private var hasWaited = false
     private var conflictCount: UInt64 = 0
     private var lostCount = 0
+    private var pauseCount = 0
     private var retryCount = 0
 
     /// - Parameters:
@@ -69,6 +72,10 @@ package struct EditMachine: Sendable {
         try state.checkRequest(of: options)
         options = state.bindingDataset(options)
         let dataset = state.dataset(writtenWith: options)
+        if let dataset, !isDryRun, pauseCount < Self.pauseLimit, state.areEditsPaused(in: dataset) {
+            pauseCount += 1
+            return .wait(Self.yieldDelay)
+        }
         let version = dataset.flatMap { state.version(.latest, of: $0.id) }
         let base = version.flatMap { state.record(of: $0) }
         var writes: [DraftWrite] = []

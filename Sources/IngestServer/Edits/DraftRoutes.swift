@@ -17,6 +17,7 @@ struct DraftRoutes: Sendable {
             catalog.route(.get, APIPath.drafts, CatalogRoutes.readers, list),
             catalog.route(.get, APIPath.draftChanges, CatalogRoutes.readers, changes),
             catalog.route(.delete, APIPath.drafts, [.manage], discard),
+            DraftFilesRoute(catalog: catalog).route,
         ]
     }
 
