@@ -19,7 +19,7 @@ extension Mistake {
         case .compactionWalksOneStack, .mergeOmitsIndex, .removesNeededShard:
             return scenario.usesLayers
         case .writesWithoutPosition, .rejectsWithoutCatchUp, .draftMergeOmitsFile,
-            .commitOmitsWrite:
+            .commitOmitsWrite, .editSkipsStrengthening:
             return scenario.usesDrafts
         case .removesWithoutQuorum, .leavesAtOnce, .neverHandsOver, .votesAfterLoss,
             .believesOldLists, .keepsFormerMember:

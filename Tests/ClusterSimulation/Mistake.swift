@@ -45,6 +45,7 @@ enum Mistake: String, CaseIterable, Sendable {
     case rejectsWithoutCatchUp
     case draftMergeOmitsFile
     case commitOmitsWrite
+    case editSkipsStrengthening
     case neverRepairs
     case neverRebuilds
     case repairIgnoresHosts
@@ -107,6 +108,7 @@ enum Mistake: String, CaseIterable, Sendable {
         case .rejectsWithoutCatchUp: "a request to a draft is rejected by a peer that is behind"
         case .draftMergeOmitsFile: "a merged write lacks one of its files"
         case .commitOmitsWrite: "a commit removes a write that it has not applied"
+        case .editSkipsStrengthening: "an edit that raises the redundancy does not wait for it"
         case .neverRepairs: "repair sends no replicas"
         case .neverRebuilds: "repair rebuilds no fragments"
         case .repairIgnoresHosts: "repair places replicas without regard to their hosts"

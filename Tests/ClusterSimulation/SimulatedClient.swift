@@ -72,15 +72,7 @@ final class SimulatedClient {
     }
 
     func makeChange(to redundancy: Redundancy) -> PinChange {
-        var change = PinChange()
-        switch redundancy {
-        case .replicas(let min, let max):
-            change.replicationMin = min
-            change.replicationMax = max
-        case .erasure(let scheme, let minimum):
-            change.erasure = scheme
-            change.minimumFragments = minimum
-        }
+        var change = PinChange(setting: redundancy)
         if world.scenario.usesAllocations { change.allocations = allocations(for: redundancy) }
         return change
     }
@@ -195,6 +187,20 @@ final class SimulatedClient {
         switch failure {
         case .refused, .commit(.pinnedLonger), .commit(.expiryPassed): true
         default: false
+        }
+    }
+}
+
+extension PinChange {
+    init(setting redundancy: Redundancy) {
+        self.init()
+        switch redundancy {
+        case .replicas(let min, let max):
+            replicationMin = min
+            replicationMax = max
+        case .erasure(let scheme, let minimum):
+            erasure = scheme
+            minimumFragments = minimum
         }
     }
 }

@@ -50,6 +50,7 @@ final class World {
     private(set) var clients: [SimulatedClient] = []
     private(set) var editors: [SimulatedEditor] = []
     private(set) lazy var edits = EditOracle(in: self)
+    private(set) lazy var policies = PolicyOracle(in: self)
     /// Proposals of crashed peers that reach the log while their next process recovers its disk.
     private var heldCommands: [Int: [SimulatedVoters.Content]] = [:]
     var cutLinks: Set<Set<Int>> = []
@@ -228,6 +229,7 @@ final class World {
         if scenario.usesDrafts { edits.check(after: outcome.refusal == nil ? command : nil) }
         if outcome.refusal == nil {
             let changes = ChangeSet(effects)
+            if scenario.usesDrafts { policies.check(after: command, changing: changes.shards) }
             if case .forgetPeer(_, let acceptsLoss) = command {
                 // An index does not keep a peer in the cluster, because it is rebuilt from the data.
                 let lost = unrecoverableShards(among: changes.shards)

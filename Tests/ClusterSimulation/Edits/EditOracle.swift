@@ -68,14 +68,15 @@ final class EditOracle {
     }
 
     func findUnrest() -> [String] {
-        guard let draft = truth.editedDraft,
-            draft.writes.allSatisfy({ world.isSatisfiable($0.policy) })
-        else { return [] }
-        if truth.census(of: draft, offline: []).underReplicated > 0 {
-            return ["the draft lacks redundancy"]
+        let drafts = truth.allDrafts
+        guard drafts.flatMap(\.writes).allSatisfy({ world.isSatisfiable($0.policy) }) else {
+            return []
         }
-        let merges = DraftMerge.due(in: [draft], of: truth, at: truth.logTime)
-        return merges.isEmpty ? [] : ["a merge of the draft is pending"]
+        if drafts.contains(where: { truth.census(of: $0, offline: []).underReplicated > 0 }) {
+            return ["a draft lacks redundancy"]
+        }
+        let merges = DraftMerge.due(in: drafts, of: truth, at: truth.logTime)
+        return merges.isEmpty ? [] : ["a merge of a draft is pending"]
     }
 
     private func isCommit(_ upload: UploadID) -> Bool {

@@ -32,6 +32,8 @@ struct EditRequest {
     let change: FileChange
     /// The path must not exist.
     let isExclusive: Bool
+    /// An explicit option. Otherwise the request keeps the dataset's redundancy.
+    var redundancy: Redundancy?
 
     var changes: FileChanges { [path: change] }
 
@@ -44,6 +46,8 @@ struct EditRequest {
 final class EditedDataset {
     static let name = "edited"
     static let draft = "work"
+    /// Stand for the attributes and for the parts of a multipart upload.
+    static let internalDrafts = [".table", ".parts"]
     /// Few, so that requests conflict.
     static let pathCount = 6
 

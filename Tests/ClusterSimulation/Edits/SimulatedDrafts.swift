@@ -7,6 +7,7 @@ import ShardPlanner
 final class SimulatedDrafts: Adapter {
     private struct Entry {
         let request: EditRequest
+        let options: UploadOptions
         let payload: SealedUpload?
         /// Whether the request was accepted.
         let result = TaskScope.Pending<Bool>()
@@ -36,9 +37,11 @@ final class SimulatedDrafts: Adapter {
     /// - Returns: `false` if the request's condition does not hold.
     func write(_ request: EditRequest) async throws -> Bool {
         var isRejected = false
+        let options = try daemon.edits.options(
+            draft: EditedDataset.draft, requesting: request.redundancy)
         let result = try await attempt {
-            try await daemon.edits.withPayload(of: request) { payload in
-                let entry = Entry(request: request, payload: payload)
+            try await daemon.edits.withPayload(of: request, options) { payload in
+                let entry = Entry(request: request, options: options, payload: payload)
                 if queue == nil { tasks.spawn { try await self.serve() } }
                 queue = (queue ?? []) + [entry]
                 isRejected = try await !tasks.wait(for: entry.result).get()
@@ -49,11 +52,28 @@ final class SimulatedDrafts: Adapter {
         return !isRejected
     }
 
+    /// Adds an empty run to an internal draft.
+    func write(toInternalDraft name: String) async throws {
+        let run = dataset.dag(ofRun: [:])
+        let layer = SimulatedWriter(options: try daemon.edits.options(draft: name), in: daemon)
+        try await layer.abortingOnFailure {
+            try await layer.request(.open)
+            try await layer.append(run.node)
+            try await layer.seal()
+            let commit = DraftCommit(
+                upload: layer.upload, run: run.root, shardCount: 1, changeCount: 0, byteCount: 0)
+            try await layer.request(.finish(.catalog(.writeDraft(commit, after: nil))))
+        }
+        try await record(layer.upload)
+        world.count(.internalWrite)
+    }
+
     // MARK: Batches
 
     private func serve() async throws {
-        while let batch = queue, !batch.isEmpty {
-            queue = []
+        while let waiting = queue, let first = waiting.first {
+            let batch = waiting.filter { $0.options == first.options }
+            queue = waiting.filter { $0.options != first.options }
             let accepted = try await attempt { try await commit(batch) }
             try await writer?.abort()
             writer = nil
@@ -66,7 +86,7 @@ final class SimulatedDrafts: Adapter {
 
     /// - Returns: The numbers of the accepted requests.
     private func commit(_ batch: [Entry]) async throws -> [Int] {
-        let options = try daemon.edits.options(draft: EditedDataset.draft)
+        let options = batch[0].options
         var machine = DraftWriteMachine(options: options, crowdedWriteCount: Self.crowdedWriteCount)
         var (event, accepted) = (DraftWriteMachine.Event.start, [Int]())
         while true {
@@ -93,6 +113,7 @@ final class SimulatedDrafts: Adapter {
             case .wait(let delay): try await tasks.sleep(delay.inMilliseconds, "draft is full")
             case .acknowledge(let upload):
                 try await record(upload)
+                if options.request?.deferred != nil { world.count(.deferredPolicy) }
                 if accepted.count > 1 { world.count(.sharedBatch) }
                 return accepted
             case .respond: return accepted

@@ -1,6 +1,8 @@
 import Pinset
+import ShardPlanner
 
-/// Writes to the draft, commits it, edits its dataset directly and prunes it, through any peer.
+/// Writes to the draft, commits it, edits its dataset directly, changes its policy and prunes it,
+/// through any peer.
 final class SimulatedEditor {
     let tasks: TaskScope
     private(set) var isDone = false
@@ -23,7 +25,7 @@ final class SimulatedEditor {
 
     private func runJob() async throws {
         let peer = world.anyAddress()
-        switch world.random(0...19) {
+        switch world.random(0...21) {
         case 0:
             try await tasks.call(peer, "commit", timeout: 10_000) { try await $0.edits.commit() }
         case 1, 2:
@@ -31,6 +33,12 @@ final class SimulatedEditor {
             try await tasks.call(peer, "edit", timeout: 10_000) { try await $0.edits.edit(request) }
             world.edits.checkAcknowledged(request)
         case 3: prune(through: peer)
+        case 4: if world.random(0...2) == 0 { changePolicy(through: peer) }
+        case 5:
+            let name = EditedDataset.internalDrafts[world.random(0...1)]
+            try await tasks.call(peer, "write internally", timeout: 8000) {
+                try await $0.drafts.write(toInternalDraft: name)
+            }
         default:
             // Concurrent requests to one peer share a batch.
             let writes = (0..<world.random(1...3)).map { _ in
@@ -57,12 +65,29 @@ final class SimulatedEditor {
         if world.random(0...1) == 0 { peer.daemon?.compactor.isPurgeRequested = true }
     }
 
+    /// Like `dataset set`, or like `pin update` of the newest version.
+    private func changePolicy(through peer: SimulatedPeer) {
+        guard peer.isReady, let id = world.truth.editedDatasetID else { return }
+        var change = DatasetChange()
+        change.pin = PinChange(setting: anyRedundancy())
+        if world.random(0...1) == 0, let newest = world.truth.editedVersion {
+            peer.perform(.catalog(.updateClaims([newest.id], change.pin, mayRemove: true))) { _ in }
+        } else {
+            peer.perform(.catalog(.changeDataset(id, change))) { _ in }
+        }
+    }
+
+    private func anyRedundancy() -> Redundancy {
+        world.scenario.redundancies[world.random(0...world.scenario.redundancies.count - 1)]
+    }
+
     private func makeRequest() -> EditRequest {
         let (id, kind) = (world.random.next(), world.random(0...5))
         let file = Block(
             value: id, byteCount: kind < 3 ? Block.fullByteCount : Block.smallByteCount)
         return EditRequest(
             id: id, path: world.random(0...EditedDataset.pathCount - 1),
-            change: kind == 5 ? .remove : .put(file), isExclusive: world.random(0...3) == 0)
+            change: kind == 5 ? .remove : .put(file), isExclusive: world.random(0...3) == 0,
+            redundancy: world.random(0...24) == 0 ? anyRedundancy() : nil)
     }
 }

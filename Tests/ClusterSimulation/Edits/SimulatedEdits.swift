@@ -11,13 +11,21 @@ final class SimulatedEdits: Adapter {
 
     private var dataset: EditedDataset { world.edits.dataset }
 
-    func options(draft: String?) throws -> UploadOptions {
+    /// Like `UploadMaker`. Each peer has another default redundancy.
+    func options(draft: String?, requesting requested: Redundancy? = nil) throws -> UploadOptions {
+        let (state, defaults) = (peer.state, world.scenario.redundancies)
+        let current = state.editedDatasetID.flatMap(state.dataset).flatMap(state.redundancy)
         var options = UploadOptions(
-            name: EditedDataset.name, policy: try AllocationPolicy(world.scenario.redundancies[0]),
+            name: EditedDataset.name,
+            policy: try AllocationPolicy(
+                requested ?? current ?? defaults[peer.number % defaults.count]),
             shardLimitByteCount: Dataset.shardLimitByteCount, coordinator: peer.id)
         options.request = ClaimRequest()
         options.request?.draft = draft
-        return options
+        options.request?.isEdit = state.clusterVersion >= 4
+        options = state.bindingDataset(options)
+        guard draft != nil else { return options }
+        return state.deferringOptions(options, intent: AddIntent(requesting: requested))
     }
 
     func commit() async throws {
@@ -27,21 +35,22 @@ final class SimulatedEdits: Adapter {
     }
 
     func edit(_ request: EditRequest) async throws {
-        try await withPayload(of: request) { payload in
-            var editing = try options(draft: nil)
+        var editing = try options(draft: nil, requesting: request.redundancy)
+        try await withPayload(of: request, editing) { payload in
             editing.sources = payload.map { [$0.upload] } ?? []
             try await run(request, payload: payload, with: editing)
         }
     }
 
     /// Stores a large file in a sealed upload, which `body` absorbs or else fails.
-    func withPayload(of request: EditRequest, _ body: (SealedUpload?) async throws -> Void)
-        async throws
-    {
+    func withPayload(
+        of request: EditRequest, _ options: UploadOptions,
+        _ body: (SealedUpload?) async throws -> Void
+    ) async throws {
         guard let file = request.change.file, file.byteCount == Block.fullByteCount else {
             return try await body(nil)
         }
-        var storing = try options(draft: nil)
+        var storing = options
         storing.expectedByteCount = [file].fileByteCount
         let writer = SimulatedWriter(options: storing, in: daemon)
         try await writer.abortingOnFailure {
@@ -95,12 +104,14 @@ final class SimulatedEdits: Adapter {
     private func run(_ request: EditRequest?, payload: SealedUpload?, with options: UploadOptions)
         async throws
     {
-        var machine = EditMachine(options: options, seed: world.random.next())
+        var machine = EditMachine(
+            options: options, intent: AddIntent(requesting: request?.redundancy),
+            seed: world.random.next())
         while true {
             try await daemon.catchUp()
             switch try machine.next(in: peer.state) {
             case .noDraft: return
-            case .wait(let delay): try await tasks.sleep(delay.inMilliseconds, "too many layers")
+            case .wait(let delay): try await tasks.sleep(delay.inMilliseconds, "delay an edit")
             case .attempt(let basis):
                 let result = try await attempt { try await apply(request, payload, on: basis) }
                 guard case .failure(.refused(let refusal)) = result,
@@ -126,11 +137,12 @@ final class SimulatedEdits: Adapter {
         let kept = dag.blocks.filter(base.values.contains).byteCount
         let isStack =
             basis.mayStack
+            && (!basis.needsStrengthening || world.mistake == .editSkipsStrengthening)
             && basis.options.base.map {
                 peer.state.sharesLayers(of: $0, with: basis.options, keptByteCount: kept)
             } == true
         var plan = CommitMachine.Plan(upload: world.makeUploadID(), options: basis.options)
-        plan.intent = AddIntent(by: nil)
+        plan.intent = basis.intent
         world.edits.requests[plan.upload] = request.map { [$0] }
         let writer = SimulatedWriter(plan, in: daemon)
         try await writer.abortingOnFailure {
@@ -147,5 +159,14 @@ final class SimulatedEdits: Adapter {
                 sharesLayers: isStack, absorbed: payload.map { [$0] } ?? [])
             try await writer.request(.commit(content))
         }
+        if basis.needsStrengthening { world.count(.strengthenedEdit) }
+    }
+}
+
+extension AddIntent {
+    fileprivate init(requesting redundancy: Redundancy?) {
+        self.init(
+            isAdmin: true, setsReplicationMin: redundancy != nil,
+            setsReplicationMax: redundancy != nil)
     }
 }
