@@ -29,14 +29,17 @@ extension DatasetReader {
     /// Visits each distinct block below a CID, without reading leaves.
     ///
     /// - Parameters:
+    ///   - skipsUnlisted: Skips a block that no layer lists, instead of failing.
     ///   - entering: Returns `false` to skip a block and everything below it.
     ///   - visit: Receives the verified bytes of every block that is not a leaf.
     /// - Throws: `BlockReadError.notFound` for a block that no layer lists.
     package func walk(
-        _ root: CID, entering: (CID) throws -> Bool = { _ in true },
+        _ root: CID, skipsUnlisted: Bool = false, entering: (CID) throws -> Bool = { _ in true },
         visit: (IndexedBlock, _ bytes: ByteBuffer?) async throws -> Void
     ) async throws {
-        try await openForWalk().walk(root, shards: reader.shards, entering: entering, visit: visit)
+        try await openForWalk().walk(
+            root, shards: reader.shards, skipsUnlisted: skipsUnlisted, entering: entering,
+            visit: visit)
     }
 
     private func openForWalk() async throws -> IndexHandle {
