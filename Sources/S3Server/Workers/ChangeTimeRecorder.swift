@@ -39,10 +39,15 @@ struct ChangeTimeRecorder: BackgroundWorker {
             let dataset = try await store.driver.read { state in
                 state.version(.latest, of: id) == nil ? nil : state.dataset(id)
             }
-            if let dataset, let start = firstReads[id] {
-                try await advance(dataset, from: nil, to: start)
-            } else if let dataset {
-                try await catchUp(dataset)
+            do {
+                if let dataset, let start = firstReads[id] {
+                    try await advance(dataset, from: nil, to: start)
+                } else if let dataset {
+                    try await catchUp(dataset)
+                }
+            } catch let refused as CommandRefused {
+                // A dataset that was removed meanwhile needs no times.
+                guard case .catalog(.datasetGone) = refused.refusal else { throw refused }
             }
             store.firstReads.remove(id)
         }
@@ -108,9 +113,11 @@ struct ChangeTimeRecorder: BackgroundWorker {
 
     private func write(_ changes: DraftRequest.Changes, to dataset: Dataset) async throws {
         // A table needs no CID options, which a dataset from a CAR may lack.
-        var pin = PinParameters()
-        pin.name = dataset.name
-        let options = try await store.maker.options(for: pin, by: nil, owner: dataset.owner)
+        var parameters = AddParameters()
+        (parameters.format, parameters.pin.name) = (.car, dataset.name)
+        parameters.target = UploadTarget(path: DatasetPath())
+        parameters.target?.datasetID = dataset.id.rawValue
+        let options = try await store.maker.options(for: parameters, by: nil, owner: dataset.owner)
         let plain = EditDestination(options: options, intent: nil, quotaByteCount: nil)
         try await store.drafts.writer.write(
             DraftRequest(changes), to: AttributeTable.destination(beside: plain))
