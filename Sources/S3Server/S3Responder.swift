@@ -68,7 +68,8 @@ package struct S3Responder: HTTPResponder {
     }
 
     private func run(_ call: S3Call) async throws -> Response {
-        switch call.request.operation {
+        try await call.checkExpectedOwner()
+        return switch call.request.operation {
         case .listBuckets: try await call.listBuckets()
         case .createBucket: try await call.createBucket()
         case .deleteBucket: try await call.deleteBucket()

@@ -29,6 +29,16 @@ struct S3Call: Sendable {
         try await store.writableDataset(request.bucket, for: token)
     }
 
+    /// Applies `x-amz-expected-bucket-owner`, which is the ID or the name of an owner.
+    func checkExpectedOwner() async throws {
+        guard let expected = head["x-amz-expected-bucket-owner"],
+            let owner = try await store.find(request.bucket, for: token)?.owner, owner != expected,
+            try await !store.driver.read({ $0.ownerIDs(matching: expected).contains(owner) })
+        else { return }
+        throw S3Error(
+            .accessDenied, "the bucket's owner is not the one in x-amz-expected-bucket-owner")
+    }
+
     /// Passes on the content of the body, which is verified only when this returns.
     func receive(_ expected: BodyDescription, into take: FileImporter.Sink) async throws
         -> BodySummary

@@ -1,5 +1,6 @@
-"""Slow S3 clients neither lose their own transfers nor block those of others."""
+"""What protects an S3 client from other clients: slow transfers, and buckets of the same name."""
 import contextlib
+import re
 import select
 
 from catalog import mark
@@ -60,4 +61,15 @@ def slow_bodies_yield_their_memory_to_waiting_requests(bench):
         expect(response.status == 400 and b'RequestTimeout' in response.body, 'a slow body gets %s', response)
 
 
-CHECKS = [a_download_survives_the_replacement_of_its_object, slow_bodies_yield_their_memory_to_waiting_requests]
+def a_request_fails_unless_the_bucket_has_the_expected_owner(bench):
+    with bucket(bench) as (_, listener):
+        owner = re.search('<ID>(.*?)</ID>', listener.request('GET', '/').body.decode())[1]
+        for expected, status in ('another', 403), (owner, 200):
+            response = listener.request('PUT', '/bucket/key', [('x-amz-expected-bucket-owner', expected)], b'x')
+            expect(response.status == status, 'a write that expects the owner %s: %s', expected, response)
+
+
+CHECKS = [
+    a_download_survives_the_replacement_of_its_object, slow_bodies_yield_their_memory_to_waiting_requests,
+    a_request_fails_unless_the_bucket_has_the_expected_owner,
+]
