@@ -189,6 +189,7 @@ package final class LocalPeer: Sendable {
         }
         try await reconciler.resumeRecovery(isStateOfOthers: client != nil)
         try await revokedTokens.start()
+        try await capacity.restore(from: storage)
         try await join(at: place)
         try await versions.activateVersionAtStart()
         let resumable = try await check.openJournals()
