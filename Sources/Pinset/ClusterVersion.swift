@@ -48,6 +48,7 @@ extension PinsetState {
         let previous = clusterVersion
         clusterVersion = version
         if previous < 3, version >= 3 { migrateToVersion3() }
+        if previous < 4, version >= 4 { migrateDatasetsToVersion4() }
         effects.changes.settings = true
         return .done
     }

@@ -142,6 +142,11 @@ private struct StateBuilder {
         where !isStandalone(write.policy.redundancy, on: write.policy.userAllocations) {
             draft.writes[index].policy = try AllocationPolicy()
         }
+        for index in draft.writes.indices {
+            guard var deferred = draft.writes[index].deferred else { continue }
+            makeStandalone(&deferred)
+            draft.writes[index].deferred = deferred
+        }
     }
 
     private func makeStandalone(_ policy: inout DatasetPolicy) {
