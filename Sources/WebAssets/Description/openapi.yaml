@@ -37,6 +37,7 @@ paths:
         - {name: profile, in: query, schema: {enum: [unixfs-v0-2015, unixfs-v1-2025]}}
         - {name: name, in: query, description: 'The dataset that gets a new version. Omitted redundancy, allocations, shard size and metadata are those of its policy', schema: {type: string, maxLength: 255}}
         - {name: target, in: query, description: 'Put the upload at this path of the dataset instead of replacing the dataset. Below a path that ends in a slash, each top-level part keeps its name. CID options default to those of the dataset', schema: {type: string}}
+        - {name: dataset-id, in: query, description: 'With a target, the id of GET /edits/target. The upload edits that dataset even after a rename, and fails if it was removed', schema: {type: integer}}
         - &draft {name: draft, in: query, description: 'Write to this draft instead of creating a version. An upload also needs a target', schema: {type: string, maxLength: 64}}
         - &message {name: message, in: query, description: 'Describes the version, in at most 4096 bytes. Requires a name', schema: {type: string}}
         - &ifVersion {name: if-version, in: query, description: 'Fail with version-conflict unless this version is the newest; 0 requires that there is none', schema: {type: integer, minimum: 0}}
@@ -1041,6 +1042,23 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/DraftChanges'}}}
         4XX: *failure
         5XX: *unable
+  /drafts/unavailable:
+    get:
+      tags: [edits]
+      operationId: unavailableDraftFiles
+      summary: List the files of a draft that are, or would be, unreadable.
+      security: [{token: [read]}]
+      parameters:
+        - *editedName
+        - *owner
+        - *selectedDraft
+        - {name: without, in: query, description: 'Comma-separated IDs or names of peers to treat as failed', schema: {type: string}}
+      responses:
+        "200":
+          description: Lines as for /pins/{cid}/unavailable. An empty path means that a write's list of paths is unreadable.
+          content: {application/x-ndjson: {}}
+        4XX: *failure
+        5XX: *unable
   /drafts/commit:
     parameters: *edit
     post:
@@ -1050,6 +1068,7 @@ paths:
       security: [{token: [ingest]}]
       parameters:
         - *selectedDraft
+        - {name: skip-lost, in: query, description: 'Leave out the writes whose list of changes is lost', schema: {type: boolean, default: false}}
       responses: *edited
   /entries/{cid}:
     parameters: *cid
@@ -1741,6 +1760,7 @@ components:
         added: {type: integer, description: Files and symlinks. A directory that is moved without a draft counts as one.}
         replaced: {type: integer}
         removed: {type: integer}
+        skipped: {type: integer, description: The changes that skip-lost left out.}
         dry_run: {type: boolean}
     EditTarget:
       type: object
@@ -1749,6 +1769,7 @@ components:
         dataset: {type: string}
         path: {type: string}
         exists: {type: boolean, description: Whether the dataset exists.}
+        id: {type: integer, description: The ID of the dataset. Pass it as dataset-id.}
         version: {type: integer}
         root: {type: string}
         cid_options: {type: string, description: A query string.}
