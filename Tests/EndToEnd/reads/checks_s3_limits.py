@@ -2,11 +2,13 @@
 import contextlib
 import re
 import select
+import time
+from datetime import datetime
 
 from catalog import mark
 from client import Client
 from daemon import eventually, expect
-from forms import random_bytes
+from forms import Entry, add, random_bytes
 from s3_clients import listening
 from wire import Exchange
 
@@ -69,7 +71,29 @@ def a_request_fails_unless_the_bucket_has_the_expected_owner(bench):
             expect(response.status == status, 'a write that expects the owner %s: %s', expected, response)
 
 
+@mark('ci')
+def a_version_with_very_many_paths_gets_one_time_for_all_objects(bench):
+    def edit(path):
+        response = daemon.api.request('POST', path)
+        expect(response.status == 200, '%s: %s', path, response)
+
+    def modified():
+        return re.search(b'<LastModified>(.*?)<', listener.request('GET', '/bucket?prefix=old').body)[1]
+
+    with bucket(bench) as (daemon, listener):
+        for name, path in ('bucket', 'old'), ('source', 'd/f'):
+            added = add(daemon.api, [Entry(path, b'x')], name=name, wrap_with_directory=True, profile='unixfs-v1-2025')
+            expect(added.root, 'cannot add %s: %s', name, added)
+        before = modified()
+        for number in range(30):
+            edit(f'/edits/copy?name=source&from=source/d&to=d/c{number}')
+        eventually(lambda: time.time() > datetime.fromisoformat(before.decode()).timestamp() + 1, 'the clock stands')
+        edit('/edits/copy?name=bucket&from=source/d&to=tree')
+        eventually(lambda: modified() > before, 'the version is never recorded')
+
+
 CHECKS = [
     a_download_survives_the_replacement_of_its_object, slow_bodies_yield_their_memory_to_waiting_requests,
     a_request_fails_unless_the_bucket_has_the_expected_owner,
+    a_version_with_very_many_paths_gets_one_time_for_all_objects,
 ]
