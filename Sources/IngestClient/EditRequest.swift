@@ -6,6 +6,8 @@ package struct EditRequest: Sendable {
     package var owner: String?
     package var draft: String?
     package var isDryRun = false
+    /// See `EditParameters.skipsLost`.
+    package var skipsLost = false
     package var profile: ImportProfile?
     package var version = VersionParameters()
 
@@ -79,6 +81,7 @@ package struct EditRequest: Sendable {
         parameters.owner = owner
         parameters.draft = draft
         parameters.isDryRun = isDryRun
+        parameters.skipsLost = skipsLost && operation == .commit
         parameters.profile = profile
         parameters.version = version
         let key = "\(UInt64.random(in: 0...UInt64.max))-\(UInt64.random(in: 0...UInt64.max))"

@@ -13,6 +13,8 @@ public struct EditOptions: Sendable {
     public var ifVersion: Int?
     /// Only for `commit`: without a draft, return the newest version instead of failing.
     public var ifPending = false
+    /// Only for `commit`: leave out the writes that are lost together with their paths.
+    public var skipsLost = false
     /// The profile of a dataset that has no recorded CID options. Others must have this one.
     public var profile: ImportProfile?
     /// Only for `put`: the redundancy of the new data. `nil` uses the dataset's policy.
@@ -29,6 +31,7 @@ public struct EditOptions: Sendable {
     func request(notify: @escaping NoticeHandler) -> EditRequest {
         var request = EditRequest(retryDuration: retryDuration, notify: notify)
         request.draft = draft
+        request.skipsLost = skipsLost
         request.profile = profile
         request.version.message = message ?? ""
         request.version.expectedVersion = ifVersion
@@ -56,6 +59,8 @@ public struct EditResult: Sendable {
     public let addedCount: Int
     public let replacedCount: Int
     public let removedCount: Int
+    /// The changes that a commit with `skipsLost` has left out.
+    public let skippedCount: Int
     /// What `put` uploaded and what it skipped; `nil` for other calls.
     public let source: ImportedTree?
 
@@ -67,6 +72,7 @@ public struct EditResult: Sendable {
         addedCount = document.added
         replacedCount = document.replaced
         removedCount = document.removed
+        skippedCount = document.skipped ?? 0
         self.source = source
     }
 }

@@ -45,6 +45,7 @@ package struct DatasetPut: Sendable {
             try await client.editTarget(destination, isOwn: true, draft: draft)
         }
         var location = try target.location
+        let datasetID = target.id
         if !isArchive {
             let source = try PutSource(input)
             let path = try source.path(at: location.path)
@@ -57,7 +58,7 @@ package struct DatasetPut: Sendable {
             }
             try source.check(against: target, at: path)
         }
-        let parameters = try Self.parameters(options, location, draft, target, defaultProfile)
+        var parameters = try Self.parameters(options, location, draft, target, defaultProfile)
         var (input, context) = (input, context)
         input.preservesMode = parameters.overrides.preserveMode ?? false
         input.preservesMtime = parameters.overrides.preserveMtime ?? false
@@ -67,6 +68,8 @@ package struct DatasetPut: Sendable {
             context.base = .disabled
         }
         let request = [client.address, QueryString.encode(parameters.queryItems)]
+        // Not part of the identity: the dataset may have been created since the interrupted run.
+        parameters.target?.datasetID = datasetID
         self.target = target
         upload = SourceUpload(input, parameters, identity: request + identity, in: context)
     }
@@ -171,7 +174,7 @@ extension SourceUpload {
         response.dataset = status.dataset
         guard let target = parameters.target else { return }
         var edit = EditDocument(
-            dataset: parameters.pin.name, draft: target.draft,
+            dataset: status.dataset?.name ?? parameters.pin.name, draft: target.draft,
             changed: status.dataset?.created ?? true)
         // The completing request carried this root, and the service compared it with its own.
         edit.entry = entry.description

@@ -26,15 +26,24 @@ struct CommitCommand: AsyncParsableCommand {
     @Flag(help: "Succeed and print the newest version if there is no draft to commit.")
     var ifPending = false
 
+    @Flag(
+        help: "Commit although some writes are lost together with their paths; they are left out.")
+    var skipLost = false
+
     @OptionGroup var flags: RequestFlags
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
     func run() async throws {
-        let request = try flags.request(draft: draft)
+        var request = try flags.request(draft: draft)
+        request.skipsLost = skipLost
         try await service.withDatasetClient { client in
             do {
                 let edit = try await request.commit(name, requiresDraft: !ifPending, client)
                 try flags.edit.print(edit, isCommit: true, service)
+                if let count = edit.skipped {
+                    Console.shared.warn(
+                        "the version lacks \(count.counting("lost change")); repeat those writes")
+                }
             } catch let error as ClientError where error.errorCode == .draftNotFound {
                 throw CommandOutcome(
                     .refused, "\(error); if another writer may have committed it, use --if-pending")

@@ -1,4 +1,6 @@
 """ingest-cli warns about commands that would lose or hide data, and can repeat those that were interrupted."""
+import subprocess
+
 from cli.checks_client_datasets import documents, numbers, write
 from cli.checks_resume_client import CountingProxy
 from client import DONE, LOCAL, NO_SPACE, PARTIAL, REFUSED, VERIFICATION_FAILED, Client
@@ -156,8 +158,39 @@ def the_lost_files_of_a_draft_are_listed(bench):
         expect(client.run(*status)[0] == '', 'a removed file is listed')
 
 
+def a_commit_can_skip_a_lost_write(bench):
+    tree = write(bench.directory / 'tree', {name: random_bytes(name, 1000) for name in 'ab'})
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        client.run('put', '--draft', 'd', tree / 'a', 'set/a')
+        lost = list(daemon.shard_paths)
+        client.run('put', '--draft', 'd', tree / 'b', 'set/b')
+        daemon.stop()
+        for path in lost:
+            path.unlink()
+        client = Client(bench, daemon.start().api)
+        status = ['status', 'set', '--files', '--draft', 'd']
+        eventually(lambda: client.run(*status, status=(DONE, PARTIAL))[0] == './\n', 'the write is not lost')
+        expect_notice(client, '--skip-lost', 'commit', 'set', status=REFUSED)
+        expect_notice(client, '1 lost change', 'commit', '--skip-lost', 'set')
+        expect([line['name'] for line in documents(client, 'ls', 'set')] == ['b'], 'the version has other files')
+
+
+def a_put_follows_a_rename_while_it_reads_its_input(bench):
+    with bench.daemon() as daemon:
+        client = Client(bench, daemon.api)
+        client.run('put', write(bench.directory / 'tree', {'f': b'f'}), 'set')
+        command = client.start('put', '-q', '-', 'set/slow', stdin=subprocess.PIPE)
+        # More than a pipe holds, so the client has found its dataset by the end of the write.
+        command.process.stdin.write(bytes(3 << 20))
+        client.run('dataset', 'rename', 'set', 'renamed')
+        out = command.end()[0]
+        expect(out.startswith('renamed@2 '), 'the put reports %s', out)
+
+
 CHECKS = [
     empty_standard_input_is_reported_or_refused, writers_are_told_about_a_draft_that_overrides_them,
     mistaken_names_are_reported, a_comma_in_a_pattern_is_reported_and_grants_nothing,
     a_conditional_upload_survives_a_lost_response, a_conditional_add_of_several_paths_can_be_repeated,
-    a_mirror_keeps_what_was_written_at_the_destination, the_lost_files_of_a_draft_are_listed]
+    a_mirror_keeps_what_was_written_at_the_destination, the_lost_files_of_a_draft_are_listed,
+    a_commit_can_skip_a_lost_write, a_put_follows_a_rename_while_it_reads_its_input]
