@@ -168,7 +168,7 @@ struct EditAttempt {
         else { return }
         let isNode = { (cid: CID) in cid.codec == .dagPB }
         do {
-            try await held.walk(base.root, entering: isNode) { block, bytes in
+            try await held.walk(base.root, skipsUnlisted: true, entering: isNode) { block, bytes in
                 guard let bytes, lost.contains(block.location.shard) else { return }
                 try await builder.append(block.location.cid, Array(bytes.readableBytesView))
             }
