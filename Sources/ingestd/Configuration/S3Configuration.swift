@@ -30,7 +30,7 @@ struct S3Configuration: Sendable {
                 .s3Domains, given: invalid, allowed: "host names such as s3.example.org")
         }
         multipartExpiry = try values.duration(
-            .s3MultipartExpiry, in: .seconds(1)...(.seconds(31_536_000)))
+            .s3MultipartExpiry, in: .seconds(1)...(.seconds(100 * 31_536_000)))
     }
 }
 
