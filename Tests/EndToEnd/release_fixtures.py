@@ -15,29 +15,25 @@ import tarfile
 import tempfile
 import types
 
+import release_datasets
 import release_features
 from bench import Bench
+from calls import bearer, call, with_token
 from uploads.checks_resume import Resumable
-from client import Client
+from client import DONE, PARTIAL, Client
 from cluster import Cluster, copies, dataset, entries
-from daemon import expect
+from cluster_version import active_version
+from daemon import eventually, expect
 from forms import Entry, Form, add, random_bytes
 from release_features import LIFETIME
-from wire import API, query
+from s3_clients import listening
+from workers import is_idle
 
 FOLDER = pathlib.Path(__file__).with_name('earlier')
 ADMIN_TOKEN = 'admin-token-of-the-release-fixtures'
 SHARDING = {'shard_size': 5000, 'chunker': 'size-2000'}
 SENT_BYTES = 9000
 LISTINGS = ('/allocations', '/allocations?filter=unpinning', '/tokens')
-
-
-def bearer(token):
-    return [('Authorization', f'Bearer {token}')]
-
-
-def with_token(daemon, token):
-    return API(daemon.api.host, daemon.api.port, bearer(token))
 
 
 def as_holder_of(daemon, token):
@@ -55,10 +51,10 @@ def require_tokens(bench, daemons):
         daemon.environment |= {'INGESTD_API_TOKEN_FILE': str(path), 'INGESTD_PEER_HOST': f'host-{number}'}
 
 
-def call(api, method, path, **parameters):
-    answer = api.request(method, query(path, **parameters))
-    expect(answer.status < 300, '%s %s: %s', method, path, answer)
-    return answer
+def serve_s3(daemons):
+    """Gives daemons that have not started yet an S3 listener."""
+    for daemon in daemons:
+        daemon.environment |= listening()[0]
 
 
 def files_of(name):
@@ -107,7 +103,7 @@ def populate(daemons):
 
 
 def populate_completely(bench, daemons):
-    """Also creates what cluster version 2 adds, and an open upload with a base that belongs to a limited token."""
+    """Also creates what later cluster versions add, and an open upload with a base that belongs to a limited token."""
     manifest = populate(daemons)
     manifest['features'] = release_features.populate(bench, daemons)
     upload = Resumable(
@@ -116,14 +112,29 @@ def populate_completely(bench, daemons):
     answer = upload.patch(0, upload_of('version')[1][:SENT_BYTES])
     expect(answer.status == 204, 'cannot start the upload with a base: %s', answer)
     manifest['uploads']['version'] = {'path': upload.path, 'offset': upload.head()[0], 'token': 'uploader'}
-    manifest['listings'] = {path: daemons[0].api.get_lines(path) for path in (*LISTINGS, '/datasets')}
+    paths = [*LISTINGS, '/datasets']
+    if active_version(daemons[0]) >= 3:
+        add_datasets(bench, daemons, manifest)
+        paths += release_datasets.LISTINGS
+    manifest['listings'] = {path: daemons[0].api.get_lines(path) for path in paths}
     return manifest
+
+
+def add_datasets(bench, daemons, manifest):
+    """Creates what cluster version 3 adds, and updates the listings."""
+    manifest['datasets'] = release_datasets.populate(daemons)
+    # Background compaction would otherwise change the listed shards later. PARTIAL: drafts use some of them.
+    Client(bench, daemons[0].api).run('compact', status=(DONE, PARTIAL))
+    eventually(lambda: all(map(is_idle, daemons)), 'the background work does not finish')
+    manifest['listings'] = {path: daemons[0].api.get_lines(path) for path in LISTINGS}
 
 
 def differs(old, new):
     """Whether a value differs from the one that the release reported. An object may have new fields."""
     if isinstance(old, dict) and isinstance(new, dict):
         return any(differs(value, new.get(key)) for key, value in old.items())
+    if isinstance(old, list) and isinstance(new, list):
+        return len(old) != len(new) or any(map(differs, old, new))
     return old != new
 
 
@@ -141,13 +152,18 @@ def expect_listings(daemon, manifest):
 
 
 def expect_usable(bench, daemons, manifest):
-    """Compares the listings, uses the tokens, restores the removed root, resumes the uploads and reads all data."""
+    """Compares the listings, uses the tokens, finishes the uploads and drafts, undoes removals and reads all data."""
     for daemon in daemons:
         expect_listings(daemon, manifest)
         for name, status in (('uploader', 200), ('revoked', 401)):
             answer = with_token(daemon, manifest['tokens'][name]).get('/allocations')
             expect(answer.status == status, 'token %s: %s', name, answer)
     daemon = daemons[0]
+    if saved := manifest.get('datasets'):
+        for peer in daemons:
+            release_datasets.expect_contents(peer, saved)
+        release_datasets.expect_access(daemons[-1], saved)
+        release_datasets.expect_commits(bench, daemons[-1], saved, release_datasets.resume_put(daemon, saved))
     call(daemon.api, 'POST', '/pins/' + manifest['roots']['removed'])
     for name, root in manifest['roots'].items():
         for path, content in files_of(name).items():
@@ -197,6 +213,7 @@ def generate(bench, version):
     # The state keeps these addresses until each peer restarts. On 127.0.0.1, another check could own their ports.
     cluster = Cluster(bench, arguments=['--peer-listen', '127.0.10.1:0'])
     require_tokens(bench, [*cluster.peers, daemon])
+    serve_s3([*cluster.peers, daemon])
     manifest = populate_completely(bench, [daemon.start()])
     daemon.stop()
     pack(daemon.directory, manifest, FOLDER / f'{version}-standalone.tar.xz')

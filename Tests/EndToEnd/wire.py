@@ -274,7 +274,7 @@ class API:
         return answer
 
 
-def query(path, **parameters):
+def query(path, /, **parameters):
     """A path with parameters; underscores in their names stand for hyphens."""
     pairs = [(name.replace('_', '-'), str(value).lower() if isinstance(value, bool) else value)
              for name, value in parameters.items()]

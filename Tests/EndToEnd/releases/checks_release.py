@@ -7,22 +7,27 @@ import subprocess
 import urllib.parse
 
 import archives
+import release_datasets
+from calls import call
 from catalog import mark
 from durability.checks_damage import forget_state
 from cli.checks_mirror import mirror
+from datasets.checks_edits import put
 from durability.checks_restore import run
 from client import Client
 from cluster import Cluster, VotingCluster, copies, dataset, entries, expect_in_time
 from cluster_version import NEWEST_VERSION, active_version, expect_newest_version
 from daemon import CheckSkipped, eventually, expect
 from forms import add
-from release_fixtures import call, expect_listings, expect_usable, files_of, populate, require_tokens, unpack
+from release_fixtures import (
+    add_datasets, expect_listings, expect_usable, files_of, populate, require_tokens, serve_s3, unpack)
+from trees import read_tree
 
 HOLD_BACK = 'INGESTD_CLUSTER_MAX_VERSION'
 # The highest cluster version of each release.
-RELEASES = {'0.1.0': 1, '0.2.0': 2}
-# The format of the root records at each cluster version.
-RECORD_FORMATS = {1: 2, 2: 3, 3: 4}
+RELEASES = {'0.1.0': 1, '0.2.0': 2, '0.3.0': 3}
+# The formats of the root records at each cluster version. Format 5 describes a layer or a write to a draft.
+RECORD_FORMATS = {1: {2}, 2: {3}, 3: {4, 5}, 4: {4, 5}}
 
 
 def record_formats(daemons):
@@ -34,10 +39,15 @@ def record_formats(daemons):
         return record_formats(daemons)
 
 
+def has_records_of(version, daemons):
+    formats = record_formats(daemons)
+    return formats and formats <= RECORD_FORMATS[version]
+
+
 def expect_activated(daemons):
     for daemon in daemons:
         expect_newest_version(daemon)
-    eventually(lambda: record_formats(daemons) == {RECORD_FORMATS[NEWEST_VERSION]}, 'the root records are not upgraded')
+    eventually(lambda: has_records_of(NEWEST_VERSION, daemons), 'the root records are not upgraded')
 
 
 def migrated_versions(manifest):
@@ -56,6 +66,9 @@ def migrated_versions(manifest):
 def expect_migrated(daemon, manifest):
     """Every named pin of the release must be a version, numbered from 1 in the order of the adds."""
     expect_newest_version(daemon)
+    if 'datasets' in manifest:
+        # The release had versions already, and its listings have them.
+        return
     found = {}
     for entry in daemon.api.get_lines('/catalog') + daemon.api.get_lines('/catalog?removed=true'):
         path = f'/catalog/{urllib.parse.quote(entry["name"], safe="")}/versions?owner={entry["owner"]}'
@@ -82,14 +95,28 @@ def expect_upgraded(daemons, manifest):
         expect(after[field] == before[field], '%s changed from %s to %s', field, before[field], after[field])
 
 
+def discard_attributes(daemon, manifest):
+    """Their shards are in no listing, so they would keep the disks from agreeing with the listed pins."""
+    for name, owner in (('bucket', {}), ('layered', {'owner': 'lab'})) if 'datasets' in manifest else ():
+        call(daemon.api, 'DELETE', '/drafts', name=name, draft='.table-s3', **owner)
+
+
 def recorded_pins(daemon):
     """The pins without exact times: a version 1 record is written shortly before the commit that sets them."""
     return {root: pin | {'timestamp': None, 'expire_at': pin['expire_at'][:16]} for root, pin in daemon.pins().items()}
 
 
+def configure_for_fixture(bench, daemons):
+    require_tokens(bench, daemons)
+    serve_s3(daemons)
+    for daemon in daemons:
+        # The open multipart upload is as old as the fixture.
+        daemon.environment['INGESTD_S3_MULTIPART_EXPIRY'] = '876000h'
+
+
 def standalone_fixture(bench, release):
     daemon = bench.make_daemon()
-    require_tokens(bench, [daemon])
+    configure_for_fixture(bench, [daemon])
     return daemon, unpack(f'{release}-standalone', daemon.directory)
 
 
@@ -98,6 +125,7 @@ def a_released_standalone_directory_opens_verifies_and_resumes(bench):
         daemon, manifest = standalone_fixture(bench, release)
         expect_migrated(daemon.start(), manifest)
         expect_usable(bench, [daemon], manifest)
+        discard_attributes(daemon, manifest)
         daemon.expect_agreement()
         expect_upgraded([daemon], manifest)
         daemon.stop()
@@ -124,7 +152,19 @@ def restore_and_rebuild(bench, release):
     after = recorded_pins(daemon.start())
     expect(after == before, 'the pins are %s, expected %s', after, before)
     daemon.stop()
-    expect(record_formats([daemon]) == {RECORD_FORMATS[version]}, 'version %d wrote a new record format', version)
+    expect(has_records_of(version, [daemon]), 'version %d wrote a new record format', version)
+
+
+def released_records_rebuild_versions_drafts_and_attributes(bench):
+    daemon, manifest = standalone_fixture(bench, '0.3.0')
+    forget_state(daemon)
+    run(daemon, 'rebuild')
+    expect_newest_version(daemon.start())
+    release_datasets.expect_contents(daemon, manifest['datasets'])
+    # The rebuilt state has no open uploads.
+    release_datasets.expect_commits(bench, daemon, manifest['datasets'], resumed={})
+    daemon.stop()
+    run(daemon, 'state', 'check')
 
 
 def released_cluster_directories_open_verify_and_resume(bench):
@@ -135,13 +175,18 @@ def released_cluster_directories_keep_their_fragments_and_versions(bench):
     open_cluster_fixture(bench, '0.2.0')
 
 
+def released_cluster_directories_keep_their_drafts_attributes_and_owners(bench):
+    open_cluster_fixture(bench, '0.3.0')
+
+
 def open_cluster_fixture(bench, release):
     cluster = Cluster(bench)
-    require_tokens(bench, cluster.peers)
+    configure_for_fixture(bench, cluster.peers)
     manifest = unpack(f'{release}-cluster', cluster.directory)
     with cluster:
         expect_migrated(cluster.peers[0], manifest)
         expect_usable(bench, cluster.peers, manifest)
+        discard_attributes(cluster.peers[0], manifest)
         cluster.expect_agreement()
         expect_upgraded(cluster.peers, manifest)
         cluster.checked_states()
@@ -158,6 +203,15 @@ def released_version():
     release = subprocess.check_output([released_daemon(), '--version'], text=True).split()[-1]
     expect(release in RELEASES, 'INGEST_RELEASED_BIN has release %s, expected one of %s', release, list(RELEASES))
     return RELEASES[release]
+
+
+def configure_as_released(bench, daemons):
+    """Configures daemons that have not started yet to run the release, with tokens and, if it has that, with S3."""
+    require_tokens(bench, daemons)
+    if released_version() >= 3:
+        serve_s3(daemons)
+    for daemon in daemons:
+        daemon.program = released_daemon()
 
 
 def switch(daemon, program, hold_back=False):
@@ -181,10 +235,11 @@ def expect_release_refuses(daemon):
 def a_held_back_standalone_peer_can_be_downgraded(bench):
     released = released_daemon()
     daemon = bench.make_daemon()
-    require_tokens(bench, [daemon])
-    daemon.program = released
+    configure_as_released(bench, [daemon])
     switch(daemon.start(), bench.options.daemon, hold_back=True)
     manifest = populate([daemon.start()])
+    if released_version() >= 3:
+        add_datasets(bench, [daemon], manifest)
     switch(daemon, released)
     daemon.start()
     for path, saved in manifest['listings'].items():
@@ -199,13 +254,26 @@ def a_held_back_standalone_peer_can_be_downgraded(bench):
     expect_release_refuses(daemon)
 
 
+def edit_through_each(peers, stage):
+    """Performs the operations whose rules differ between cluster versions 3 and 4."""
+    for number, peer in enumerate(peers):
+        api, name = peer.api, f'{stage}-{number}'.replace(' ', '-')
+        put(api, {'first': b'first'}, name='edited', target='/')
+        put(api, {'drafted': name.encode()}, name='edited', target='/', draft='work', **copies(2))
+        call(api, 'POST', '/pins/edited', update=True, **copies(3))
+        call(api, 'POST', '/catalog/edited/rename', to=name)
+        root = call(api, 'POST', '/drafts/commit', name=name).json['root']
+        for reader in peers:
+            found = read_tree(reader.api, root)
+            expect(found == {'first': b'first', 'drafted': name.encode()}, '%s has %s', name, found)
+        call(api, 'DELETE', f'/catalog/{name}')
+
+
 @mark('full')
 def a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer(bench):
     released, current, version = released_daemon(), bench.options.daemon, released_version()
     cluster = VotingCluster(bench)
-    require_tokens(bench, cluster.peers)
-    for peer in cluster.peers:
-        peer.program = released
+    configure_as_released(bench, cluster.peers)
     first, second, third = cluster.peers
 
     def restart(peer, program, hold_back=False):
@@ -221,12 +289,16 @@ def a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer(bench):
         if version == 1:
             answer = first.api.request('POST', f'/pins/{root}?update=true&name=early')
             expect(answer.status >= 400 and b'p2' in answer.body, '%s: an update returned %s', stage, answer)
+        if version >= 3:
+            edit_through_each(cluster.peers, stage)
         expect_in_time(cluster.digest_disagreement)
-        expect(record_formats(cluster.peers) == {RECORD_FORMATS[version]}, '%s: a new record format was written', stage)
+        expect(has_records_of(version, cluster.peers), '%s: a new record format was written', stage)
 
     with cluster:
         cluster.expect_voters(3)
         manifest = populate(cluster.peers)
+        if version >= 3:
+            add_datasets(bench, cluster.peers, manifest)
         restart(first, current)
         expect_listings(first, manifest)
         restart(second, current)
@@ -305,5 +377,7 @@ def a_mirror_follows_a_rollback_from_and_to_the_release(bench):
 CHECKS = [
     a_released_standalone_directory_opens_verifies_and_resumes, a_released_standalone_directory_is_restored_and_rebuilt,
     released_cluster_directories_open_verify_and_resume, released_cluster_directories_keep_their_fragments_and_versions,
+    released_cluster_directories_keep_their_drafts_attributes_and_owners,
+    released_records_rebuild_versions_drafts_and_attributes,
     a_held_back_standalone_peer_can_be_downgraded, a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer,
     the_released_client_adds_lists_gets_prunes_and_mirrors, a_mirror_follows_a_rollback_from_and_to_the_release]

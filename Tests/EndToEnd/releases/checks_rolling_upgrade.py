@@ -1,16 +1,18 @@
-"""A rolling upgrade from an earlier release while clients upload, resume, read and remove."""
+"""A rolling upgrade from an earlier release while clients upload, resume, edit, read and remove."""
 import collections
 import contextlib
 import random
 import threading
 
+from calls import call
 from catalog import mark
-from releases.checks_release import expect_activated, released_daemon, switch
+from releases.checks_release import expect_activated, released_daemon, released_version, switch
 from uploads.checks_resume import Resumable
 from peers.checks_soak import Door
 from cluster import MIB, VotingCluster, copies, dataset, entries
 from daemon import CheckFailed, eventually, expect
-from forms import add, random_bytes
+from forms import Entry, add, random_bytes
+from trees import read_tree
 from wire import WireError
 
 OPTIONS = {'shard_size': MIB, **copies(2)}
@@ -27,10 +29,14 @@ class Load:
 
     def __init__(self, bench, cluster):
         self.pinned, self.removed, self.counts = {}, [], collections.Counter()
+        # The acknowledged files of the dataset `edited` and of its draft.
+        self.edited = {}
         self._cluster, self._faults, self._stop = cluster, [], threading.Event()
         # Odd while a peer is stopping or starting.
         self._phase = 0
         self._operations = {'uploads': self._keep, 'reads': self._read, 'removals': self._remove}
+        if released_version() >= 3:
+            self._operations['edits'] = self._edit
         self._threads = [
             threading.Thread(target=self._repeat, args=(kind, random.Random(bench.random.getrandbits(64))))
             for kind in ('uploads', *self._operations)]
@@ -85,6 +91,14 @@ class Load:
     def _keep(self, peer, generator):
         root, files = self._upload(peer, generator)
         self.pinned[root] = files
+
+    def _edit(self, peer, generator):
+        path, content = f'{generator.getrandbits(64):x}', generator.randbytes(1000)
+        draft = {'draft': 'work'} if len(self.edited) % 2 else {}
+        added = add(peer.api, [Entry(path, content)], name='edited', target='/', **draft, **OPTIONS)
+        if not added.root:
+            raise Unavailable(str(added))
+        self.edited[path] = content
 
     def _read(self, peer, generator):
         root = generator.choice(list(self.pinned))
@@ -144,6 +158,11 @@ def a_released_cluster_upgrades_peer_by_peer_under_load(bench):
             load.expect_progress()
         for upload in uploads:
             upload.finish(cluster.peers)
+        if load.edited:
+            api = cluster.peers[0].api
+            found = read_tree(api, call(api, 'POST', '/drafts/commit', name='edited').json['root'])
+            lost = [path for path, content in load.edited.items() if found.get(path) != content]
+            expect(not lost, 'acknowledged edits are lost: %s', lost)
         cluster.expect_agreement()
         pins = cluster.peers[0].pins()
         expect(not pins.keys() & load.removed, 'removed roots are pinned: %s', pins.keys() & load.removed)
