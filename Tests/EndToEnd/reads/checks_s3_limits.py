@@ -7,6 +7,7 @@ from datetime import datetime
 
 from catalog import mark
 from client import Client
+from cluster import Cluster
 from daemon import eventually, expect
 from forms import Entry, add, random_bytes
 from s3_clients import listening
@@ -31,17 +32,30 @@ def stored_bytes(daemon):
     return total
 
 
-def a_download_survives_the_replacement_of_its_object(bench):
+def replace_during_download(bench, daemons, listener):
     content = random_bytes('replaced', 96 * MIB)
+    expect(listener.request('PUT', '/bucket/key', body=content).status == 200, 'cannot put the object')
+    with Exchange(listener, 'GET', '/bucket/key') as download:
+        pieces = download.answer_pieces(download.answer_head())
+        first = next(pieces)
+        expect(listener.request('PUT', '/bucket/key', body=b'new').status == 200, 'cannot replace the object')
+        Client(bench, daemons[-1].api).run('commit', 'bucket')
+        expect(first + b''.join(pieces) == content, 'the download has other content')
+    eventually(lambda: sum(map(stored_bytes, daemons)) < MIB, 'the replaced object keeps its space')
+
+
+def a_download_survives_the_replacement_of_its_object(bench):
     with bucket(bench, INGESTD_DATA_MEMORY='128MiB') as (daemon, listener):
-        expect(listener.request('PUT', '/bucket/key', body=content).status == 200, 'cannot put the object')
-        with Exchange(listener, 'GET', '/bucket/key') as download:
-            pieces = download.answer_pieces(download.answer_head())
-            first = next(pieces)
-            expect(listener.request('PUT', '/bucket/key', body=b'new').status == 200, 'cannot replace the object')
-            Client(bench, daemon.api).run('commit', 'bucket')
-            expect(first + b''.join(pieces) == content, 'the download has other content')
-        eventually(lambda: stored_bytes(daemon) < MIB, 'the replaced object keeps its space')
+        replace_during_download(bench, [daemon], listener)
+
+
+@mark('ci')
+def other_peers_keep_a_replaced_object_for_its_download(bench):
+    cluster, (variables, listener) = Cluster(bench), listening()
+    cluster.peers[0].environment |= variables | {'INGESTD_DATA_MEMORY': '128MiB', 'INGESTD_CLUSTER_ERASURE': '2+1'}
+    with cluster:
+        eventually(lambda: listener.request('PUT', '/bucket').status == 200, 'cannot create the bucket')
+        replace_during_download(bench, cluster.peers, listener)
 
 
 @mark('ci')
@@ -94,6 +108,6 @@ def a_version_with_very_many_paths_gets_one_time_for_all_objects(bench):
 
 CHECKS = [
     a_download_survives_the_replacement_of_its_object, slow_bodies_yield_their_memory_to_waiting_requests,
-    a_request_fails_unless_the_bucket_has_the_expected_owner,
+    a_request_fails_unless_the_bucket_has_the_expected_owner, other_peers_keep_a_replaced_object_for_its_download,
     a_version_with_very_many_paths_gets_one_time_for_all_objects,
 ]
