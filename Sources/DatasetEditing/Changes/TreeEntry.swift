@@ -11,6 +11,8 @@ package struct TreeEntry: Equatable, Sendable {
     package var fileByteCount: UInt64
     /// The number of files below a directory, if known. It saves the editor a walk.
     package var fileCount: Int?
+    /// Its block is unreadable, so its kind and length are guesses.
+    var isLost = false
 
     package init(
         kind: EntryKind, cid: CID, cumulativeByteCount: UInt64, fileByteCount: UInt64 = 0,

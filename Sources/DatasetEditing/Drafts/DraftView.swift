@@ -9,7 +9,7 @@ package struct DraftView: Sendable {
     package let root: CID?
     /// Oldest first.
     package let runs: [CID]
-    package let reader: TreeReader
+    package private(set) var reader: TreeReader
     /// Changes that are newer than the runs and not stored yet.
     package private(set) var staged = ChangeBatch()
 
@@ -17,6 +17,13 @@ package struct DraftView: Sendable {
         self.root = root
         self.runs = runs
         self.reader = reader
+    }
+
+    /// The view in which writes are checked. See `TreeReader.toleratesLoss`.
+    package var toleratingLoss: DraftView {
+        var view = self
+        view.reader.toleratesLoss = true
+        return view
     }
 
     /// The combined changes of all runs, and the staged ones.

@@ -8,9 +8,14 @@ package protocol BlockSource: Sendable {
 
     /// The kind and size of what a directory links to. The default reads its block.
     func entry(_ link: DirectoryEntry) async throws -> TreeEntry
+
+    /// Whether a read has failed because the block has no intact copy left. The default is `false`.
+    func isLoss(_ error: any Error) -> Bool
 }
 
 extension BlockSource {
+    package func isLoss(_ error: any Error) -> Bool { false }
+
     package func entry(_ link: DirectoryEntry) async throws -> TreeEntry {
         TreeEntry(cid: link.cid, block: try await block(link.cid))
     }

@@ -25,6 +25,9 @@ package struct TreeReader: Sendable {
     let cache: TreeCache
     /// Applies to each walk that visits paths instead of CIDs.
     package var repeatLimit = RepeatLimit.standard
+    /// An entry whose block is lost counts as a file, so that it can be removed or replaced. A
+    /// listing must not do that, because the entry may be a directory.
+    package var toleratesLoss = false
 
     package init(_ source: any BlockSource, cache: TreeCache) {
         self.source = source
@@ -54,7 +57,11 @@ package struct TreeReader: Sendable {
         } else if let directory = cachedDirectory(link.cid) {
             entry = directory
         } else {
-            entry = try await source.entry(link)
+            do {
+                entry = try await source.entry(link)
+            } catch  where toleratesLoss && source.isLoss(error) {
+                (entry.isLost, entry.fileByteCount) = (true, link.tsize)
+            }
         }
         entry.cumulativeByteCount = link.tsize
         return entry
@@ -77,7 +84,8 @@ package struct TreeReader: Sendable {
 
     /// The root block of a directory; `nil` for anything else.
     func directory(of entry: TreeEntry?) async throws -> DirectoryNode? {
-        guard let entry, entry.isDirectory else { return nil }
+        // Reading a lost entry fails, instead of showing nothing below it.
+        guard let entry, entry.isDirectory || entry.isLost else { return nil }
         return try await directory(entry.cid, at: .init())
     }
 

@@ -41,6 +41,7 @@ final class DraftCheck {
     func run(linearizable: Bool) async throws -> DraftWriteMachine.Check {
         try await reader.read(address, linearizable: linearizable) { snapshot in
             var snapshot = snapshot
+            snapshot.view = snapshot.view.toleratingLoss
             results = []
             for request in requests {
                 do {

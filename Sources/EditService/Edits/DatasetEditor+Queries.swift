@@ -28,7 +28,8 @@ extension DatasetEditor {
             document.root = snapshot.root?.description
             document.version = snapshot.root == nil ? nil : snapshot.position.version
             if snapshot.root != nil || snapshot.draft != nil,
-                let found = try await snapshot.view.entry(at: EditPath(location.path))
+                let found = try await snapshot.view.toleratingLoss.entry(
+                    at: EditPath(location.path))
             {
                 document.entry = .init(type: .init(found.kind), cid: found.entry?.cid.description)
             }

@@ -236,7 +236,9 @@ package final class DatasetEditor: Sendable {
     // MARK: Reading
 
     func tree(_ blocks: OverlaidBlocks) -> TreeReader {
-        TreeReader(blocks, cache: drafts.reader.cache)
+        var tree = TreeReader(blocks, cache: drafts.reader.cache)
+        tree.toleratesLoss = true
+        return tree
     }
 
     private func tree(of payload: Payload) async throws -> TreeReader {

@@ -64,7 +64,8 @@ struct EditAttempt {
         let content = try await editor.reader.open(subject) {
             holders.flatMap($0.indexedLayers(of:))
         }
-        let blocks = OverlaidBlocks(edit.payload, over: [content, edit.source].compactMap(\.self))
+        var blocks = OverlaidBlocks(edit.payload, over: [content, edit.source].compactMap(\.self))
+        blocks.hasLostShards = try await !lostShards(of: basis.base?.upload).isEmpty
         return try await apply(reading: blocks) { _, _ in }
     }
 
@@ -86,7 +87,9 @@ struct EditAttempt {
 
     private func commit(with builder: LayerBuilder) async throws -> EditResult {
         let held = try await builder.heldReader(root: subject, including: absorbed)
-        let blocks = OverlaidBlocks(edit.payload, over: [held])
+        let lost = try await lostShards(of: basis.base?.upload)
+        var blocks = OverlaidBlocks(edit.payload, over: [held])
+        blocks.hasLostShards = !lost.isEmpty
         let nodes = NodeWriter(
             builder: builder, memory: blocks.memory, held: held,
             copiedShardByteLimit: isCommit ? 0 : Self.copiedShardByteLimit)
@@ -103,7 +106,7 @@ struct EditAttempt {
             sharesLayers = false
             _ = try await write(to: nodes, isFlat: true, reading: blocks)
         }
-        if sharesLayers { try await restoreLostNodes(from: held, in: builder) }
+        if sharesLayers { try await restoreNodes(of: lost, from: held, in: builder) }
         try await editor.drafts.writer.recordAttributes(
             ofRuns: runs, in: editor.tree(blocks), committedAs: result.root.cid,
             after: basis.version?.version?.number ?? 0, to: destination)
@@ -162,10 +165,10 @@ struct EditAttempt {
 
     /// Stores the base's nodes again that only an index still has. No edit would write them, so
     /// their lost shard would stay needed after all lost files have been replaced.
-    private func restoreLostNodes(from held: DatasetReader, in builder: LayerBuilder) async throws {
-        guard let base = basis.base, case let lost = try await lostShards(of: base.upload),
-            !lost.isEmpty
-        else { return }
+    private func restoreNodes(of lost: Set<CID>, from held: DatasetReader, in builder: LayerBuilder)
+        async throws
+    {
+        guard let base = basis.base, !lost.isEmpty else { return }
         let isNode = { (cid: CID) in cid.codec == .dagPB }
         do {
             try await held.walk(base.root, skipsUnlisted: true, entering: isNode) { block, bytes in
@@ -179,8 +182,9 @@ struct EditAttempt {
         }
     }
 
-    private func lostShards(of layout: UploadID) async throws -> Set<CID> {
-        try await editor.peer.driver.read { state in
+    private func lostShards(of layout: UploadID?) async throws -> Set<CID> {
+        guard let layout else { return [] }
+        return try await editor.peer.driver.read { state in
             state.unusableShards(ofLayout: layout, offline: []).filter { cid in
                 state.shard(cid).map { state.strength(of: $0) } == 0
             }

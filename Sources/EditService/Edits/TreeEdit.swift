@@ -34,6 +34,8 @@ struct TreeEdit: Sendable {
 struct OverlaidBlocks: BlockSource {
     let memory: [CID: [UInt8]]
     private let readers: [DatasetReader]
+    /// Some shards of the readers have no intact file, even on a peer that is down.
+    var hasLostShards = false
 
     init(_ payload: Payload, over readers: [DatasetReader]) {
         self.readers = readers
@@ -43,6 +45,8 @@ struct OverlaidBlocks: BlockSource {
         }
         memory = Dictionary(blocks.map { ($0.cid, $0.bytes) }) { first, _ in first }
     }
+
+    func isLoss(_ error: any Error) -> Bool { hasLostShards && DatasetEditor.isDamage(error) }
 
     func block(_ cid: CID) async throws -> [UInt8] {
         if let bytes = memory[cid] { return bytes }
