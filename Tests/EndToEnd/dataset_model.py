@@ -11,11 +11,16 @@ class Redundancy:
     description: dict
     tolerated_failures: int
 
+    @property
+    def parameters(self):
+        """As the API accepts it."""
+        return {name.replace('replicas', 'replication'): value for name, value in self.description.items()}
+
 
 DEFAULT = Redundancy(['--rmin', 2, '--rmax', 2], {'replicas_min': 2, 'replicas_max': 2}, 1)
-REDUNDANCIES = [
-    DEFAULT, Redundancy(['--rmin', 3, '--rmax', 3], {'replicas_min': 3, 'replicas_max': 3}, 2),
-    Redundancy(['--erasure', '2+1'], {'erasure': '2+1'}, 1)]
+THREE_REPLICAS = Redundancy(['--rmin', 3, '--rmax', 3], {'replicas_min': 3, 'replicas_max': 3}, 2)
+CODED = Redundancy(['--erasure', '2+1'], {'erasure': '2+1'}, 1)
+REDUNDANCIES = [DEFAULT, THREE_REPLICAS, CODED]
 
 
 @dataclasses.dataclass(eq=False)

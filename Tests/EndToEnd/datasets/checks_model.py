@@ -2,9 +2,7 @@
 
 The seed determines the operations, but neither their timing nor the placement of shards.
 """
-import io
 import random
-import tarfile
 
 import archives
 from catalog import mark
@@ -14,6 +12,7 @@ from cluster import Cluster, VotingCluster, expect_in_time
 from cluster_version import expect_newest_version
 from daemon import CheckFailed, expect
 from dataset_model import REDUNDANCIES, Model
+from trees import read_tree, synchronize
 from wire import WireError
 
 KIB = 1 << 10
@@ -90,8 +89,7 @@ class Comparison:
         return None
 
     def expect_content(self, root, peer):
-        with tarfile.open(fileobj=io.BytesIO(peer.read_back(root + '?format=tar'))) as archive:
-            files = {item.name.split('/', 1)[1]: archive.extractfile(item).read() for item in archive if item.isfile()}
+        files = read_tree(peer.api, root)
         expect(files == self._model.contents[root], '%s has wrong content on %s', root, peer.directory.name)
         for claim in self._model.live:
             for cid, block in claim.extra_blocks.items() if claim.root == root else ():
@@ -376,17 +374,6 @@ class User:
         options += redundancy.flags if redundancy else []
         root = self._client().add(*options, *arguments)
         return self._model.add(root, name, files, redundancy, expires), ' '.join(map(str, [root, *options, *arguments]))
-
-
-def synchronize(directory, files):
-    """Writes only the files that differ, so that the others keep their entries in the client's hash cache."""
-    directory.mkdir(exist_ok=True)
-    for path in list(directory.iterdir()):
-        if files.get(path.name) != path.read_bytes():
-            path.unlink()
-    for name, content in files.items():
-        if not (directory / name).exists():
-            (directory / name).write_bytes(content)
 
 
 @mark('full', reduced=True)

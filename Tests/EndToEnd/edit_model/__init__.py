@@ -1,0 +1,1 @@
+"""A model-based check of edits, drafts, S3 writes and policies on real peers."""

@@ -1,0 +1,133 @@
+"""What a dataset must contain after a sequence of acknowledged operations. Empty directories are not modelled.
+
+A tree is a dictionary from the path of each file to its content.
+"""
+import dataclasses
+import itertools
+
+from dataset_model import Redundancy
+
+
+@dataclasses.dataclass
+class Attributes:
+    etag: str
+    metadata: dict
+
+
+@dataclasses.dataclass
+class Change:
+    path: str
+    # None removes the path and everything below it.
+    content: bytes | None = None
+    # Only for an object that was written through S3.
+    attributes: Attributes | None = None
+    # The option of the request.
+    redundancy: Redundancy | None = None
+
+
+@dataclasses.dataclass
+class Version:
+    tree: dict
+    root: str
+    redundancy: Redundancy
+    tags: set = dataclasses.field(default_factory=set)
+    is_removed: bool = False
+
+
+@dataclasses.dataclass
+class Multipart:
+    key: str
+    id: str
+    metadata: dict
+    parts: list = dataclasses.field(default_factory=list)
+
+
+@dataclasses.dataclass(eq=False)
+class Dataset:
+    name: str
+    # Of its policy.
+    redundancy: Redundancy
+    # {number: version}
+    versions: dict = dataclasses.field(default_factory=dict)
+    last_number: int = 0
+    # {name: changes, oldest first}
+    drafts: dict = dataclasses.field(default_factory=dict)
+    # {(path, content): attributes} of the committed objects.
+    attributes: dict = dataclasses.field(default_factory=dict)
+    upload: Multipart | None = None
+
+    @property
+    def live(self):
+        return sorted(number for number, version in self.versions.items() if not version.is_removed)
+
+    @property
+    def newest(self):
+        return self.versions[self.live[-1]]
+
+    def view(self, draft=None):
+        """The tree of the newest version with a draft over it."""
+        return applied(self.drafts.get(draft, []), self.newest.tree if self.live else {})
+
+    def objects(self, number=None):
+        """{key: (content, attributes or None)} of the dataset's bucket, or of the bucket of one version."""
+        tree = self.versions[number].tree if number else self.view('s3')
+        written = {} if number else {change.path: change.attributes for change in self.drafts.get('s3', [])}
+        return {key: (data, written.get(key) or self.attributes.get((key, data))) for key, data in tree.items()}
+
+    def commit(self, draft, count=None):
+        """Takes the first `count` changes from a draft, or all. Returns the resulting tree and redundancy option."""
+        pending = self.drafts.pop(draft)
+        changes = pending[:count]
+        if rest := pending[len(changes):]:
+            self.drafts[draft] = rest
+        final = {change.path: change for change in changes}.values()
+        self.attributes |= {(change.path, change.content): change.attributes for change in final if change.attributes}
+        return applied(changes, self.view()), option_of(changes)
+
+    def set_policy(self, redundancy):
+        """Also overrides the options that drafts have deferred."""
+        self.redundancy = redundancy
+        for version in self.versions.values():
+            version.redundancy = redundancy
+        for change in itertools.chain.from_iterable(self.drafts.values()):
+            change.redundancy = None
+
+    def update(self, number, redundancy):
+        self.versions[number].redundancy = redundancy
+        if number == self.live[-1]:
+            self.redundancy = redundancy
+
+    def remove(self, numbers, is_permanent):
+        for number in numbers:
+            self.versions[number].is_removed = True
+            if is_permanent:
+                del self.versions[number]
+
+    def prunable(self, keep_last):
+        newest_with_files = [number for number in self.live if self.versions[number].tree][-1:]
+        return [n for n in self.live[:-keep_last] if not self.versions[n].tags and n not in newest_with_files]
+
+
+def option_of(changes):
+    """The last redundancy that the changes request, or None."""
+    return next((change.redundancy for change in reversed(changes) if change.redundancy), None)
+
+
+def below(tree, path):
+    """The files at and below a path, by the rest of their paths."""
+    return {name[len(path):]: content for name, content in tree.items() if name == path or name.startswith(path + '/')}
+
+
+def copied(tree, source, destination):
+    return [Change(destination + rest, content) for rest, content in below(tree, source).items()]
+
+
+def applied(changes, tree):
+    tree = dict(tree)
+    for change in changes:
+        if change.content is not None:
+            tree[change.path] = change.content
+        else:
+            for rest in below(tree, change.path):
+                del tree[change.path + rest]
+    return tree
