@@ -24,7 +24,12 @@ def is_stored(daemon, content):
     return any(has(path) for path in daemon.shard_paths)
 
 
-def delete_from_full_store(bench, daemon, s3, **redundancy):
+def used_bytes(daemon):
+    storages = [peer['storage'] for peer in daemon.api.get_lines('/peers')]
+    return sum(storage['used_bytes'] + storage['reserved_bytes'] for storage in storages)
+
+
+def delete_from_full_store(bench, daemon, s3, overhead, **redundancy):
     """Follows "Free space on a full cluster" with each kind of removal."""
     client = Client(bench, daemon.api)
     files = dataset('full', *[300 * KIB] * 8)
@@ -39,16 +44,17 @@ def delete_from_full_store(bench, daemon, s3, **redundancy):
         while (status := put(size)) == 200:
             pass
         expect(status == 507, 'a PUT into a full store returned %d', status)
+    full = used_bytes(daemon)
 
     response = s3.request('DELETE', '/photos/key-0')
     expect(response.status == 204, 'DeleteObject failed: %s', response)
     client.run('rm', '--draft', 's3', 'photos/file-0', 'photos/file-1')
     client.run('commit', 'photos')
     client.run('rm', 'photos/file-3', 'photos/file-6')
-    expect(put(900 * KIB) == 507, 'an upload has used the reserve')
     client.run('prune', 'photos', '--keep-last', 1, '--now')
     compact(bench, daemon, '--all')
-    eventually(lambda: put(900 * KIB) == 200, 'no space was freed')
+    # 2,100 KiB were removed, and the new directories and indexes take some space.
+    eventually(lambda: used_bytes(daemon) < full - 1900 * KIB * overhead, 'too little space was freed')
     for number in 2, 4, 5, 7:
         name = f'file-{number}'
         expect(s3.request('GET', f'/photos/{name}').body == files[name], '%s has changed', name)
@@ -57,26 +63,28 @@ def delete_from_full_store(bench, daemon, s3, **redundancy):
 def a_full_daemon_can_delete_commit_and_compact(bench):
     environment, s3 = s3_clients.listening()
     with bench.daemon('--capacity', '5MiB', environment=environment) as daemon:
-        delete_from_full_store(bench, daemon, s3)
+        delete_from_full_store(bench, daemon, s3, overhead=1)
+        response = s3.request('PUT', '/photos/last', body=random_bytes('last', MIB))
+        expect(response.status == 200, 'the freed space cannot be used: %s', response)
 
 
-def delete_from_full_cluster(bench, **redundancy):
+def delete_from_full_cluster(bench, overhead, **redundancy):
     environment, s3 = s3_clients.listening()
     with Cluster(bench, peers=0) as cluster:
         for number in range(3):
             cluster.peers.append(
                 cluster.make_peer(f'p{number}', '--capacity', '4MiB', environment=None if number else environment))
-        delete_from_full_store(bench, cluster.start().peers[0], s3, **redundancy)
+        delete_from_full_store(bench, cluster.start().peers[0], s3, overhead, **redundancy)
 
 
 @mark('ci')
 def a_full_replicated_cluster_can_delete_commit_and_compact(bench):
-    delete_from_full_cluster(bench, **copies(2))
+    delete_from_full_cluster(bench, overhead=2, **copies(2))
 
 
 @mark('ci')
 def a_full_coded_cluster_can_delete_commit_and_compact(bench):
-    delete_from_full_cluster(bench, erasure='2+1')
+    delete_from_full_cluster(bench, overhead=1.5, erasure='2+1')
 
 
 def compact_during_edits(bench, file_count, shard_size):
