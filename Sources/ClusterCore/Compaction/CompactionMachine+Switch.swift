@@ -13,7 +13,7 @@ extension CompactionMachine {
     /// The action that follows once the live blocks are copied.
     mutating func prepareSwitch(_ round: inout Round, in state: PinsetState) -> Action {
         if let next = round.unstaged { return .relocate(next) }
-        guard state.layouts(using: round.retiring) == round.layouts,
+        guard state.layouts(using: round.retiring) == round.layouts, round.isIntact(in: state),
             state.uploads(keeping: round.retiring, besides: round.replacements).isEmpty
         else { return catchUp(&round, in: state) }
         let stacks = Set(round.layouts.flatMap(\.stacks))
@@ -54,7 +54,8 @@ extension CompactionMachine {
             return start.map { upload.openedIndex < $0 } ?? false
         }
         round.catchUpCount += 1
-        guard round.catchUpCount <= Self.catchUpLimit, layouts.count == users.count, !mustYield
+        guard round.catchUpCount <= Self.catchUpLimit, layouts.count == users.count, !mustYield,
+            round.isIntact(in: state)
         else {
             totals.outdatedRoundCount += 1
             return fail(round)
@@ -94,6 +95,15 @@ extension CompactionMachine {
         }
         guard !layers.isEmpty else { return .switchLayouts(flat, retiring: round.retiring) }
         return .catalog(.switchLayers(layers, layouts: flat, retiring: round.retiring))
+    }
+}
+
+extension CompactionMachine.Round {
+    /// Whether every shard still has a user. The copies of another's blocks would be garbage.
+    fileprivate func isIntact(in state: PinsetState) -> Bool {
+        cids.allSatisfy { cid in
+            state.shard(cid)?.uses.contains { state.isLasting($0.upload) } == true
+        }
     }
 }
 

@@ -114,6 +114,19 @@ import Testing
         }
     }
 
+    @Test func aRoundGivesUpIfAnotherHasCompactedSomeOfItsShards() async throws {
+        try await StandalonePeer.run { host in
+            let dataset = StackedDataset(host: host)
+            let first = try await dataset.add("abcdefghijkl", storing: "abcdefghijkl")
+            try await dataset.add("dfghijklx", storing: "x")
+            try await dataset.delete(first)
+            let totals = try await Self.compact(on: host) { action in
+                if case .relocate = action { try await dataset.compact(all: false) }
+            }
+            #expect(totals.shardCount == 0 && totals.outdatedRoundCount == 1)
+        }
+    }
+
     @Test func theCommitOfADraftThatOverwroteAFileStartsABackgroundWalk() async throws {
         try await StandalonePeer.run { host in
             var destination = try host.destination()
