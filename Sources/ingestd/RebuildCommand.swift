@@ -100,7 +100,6 @@ struct RebuildCommand: AsyncParsableCommand {
             print("reassembled \(selection.reassembledCount) erasure-coded shards")
         }
         try setAside(files, unusedBy: rebuild.state, fragments: selection.fragments, in: directory)
-        try PendingRecovery.begin(in: directory)
         let former = try await save(rebuild.state, in: directory)
         for line in report.lines { print(line) }
         if let former { print("moved the previous state to \(former)") }
@@ -149,7 +148,7 @@ struct RebuildCommand: AsyncParsableCommand {
             scratch: MemoryScratch())
     }
 
-    /// Puts the new state in place at once, when all of it is on disk.
+    /// Puts the new state in place at once, when all of it is on disk, and begins a recovery.
     ///
     /// - Returns: The folder of the state that was there.
     static func save(_ state: PinsetState, in directory: String) async throws -> String? {
@@ -162,6 +161,7 @@ struct RebuildCommand: AsyncParsableCommand {
         try FileSystem.removeTree(directory + "/snapshots")
         try await SnapshotFiles(dataDirectory: directory).take(of: store)
         try store.close()
+        try PendingRecovery.begin(in: directory)
         let former = try setStateAside(in: directory)
         try FileSystem.rename(unfinished, to: path)
         // All shards are read soon.

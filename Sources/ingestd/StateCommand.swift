@@ -150,6 +150,7 @@ struct StateCommand: AsyncParsableCommand {
             }
             let former = try await RebuildCommand.save(state, in: directory)
             if let former { print("moved the previous state to \(former)") }
+            print(RecoveryReport.pendingNote)
             print("start: ingestd --data \(directory)")
         }
     }

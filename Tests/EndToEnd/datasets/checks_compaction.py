@@ -91,6 +91,7 @@ def versions_survive_restore_and_rebuild(bench):
             client.run('verify', '--all')
             expect_files(daemon, base, old)
             expect_files(daemon, root, new)
+        client.run('recovery', 'finish')
         receipt.write_text(client.run('receipt', 'get', root)[0])
         client.run('receipt', 'verify', receipt)
         daemon.unpin(base)

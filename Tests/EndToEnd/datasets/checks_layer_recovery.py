@@ -65,6 +65,8 @@ def a_rebuild_recovers_layered_versions_and_uncommitted_writes(bench):
         tree.expect_content(client, 'copy')
         client.run('draft', 'discard', 'unborn')
         client.run('dataset', 'rm', '--now', 'data')
+        expect(daemon.names('shards'), 'replaced shards were deleted before the recovery was finished')
+        client.run('recovery', 'finish')
         eventually(lambda: not daemon.names('shards') and not daemon.names('roots'), 'files are left')
 
 

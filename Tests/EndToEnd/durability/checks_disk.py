@@ -460,6 +460,8 @@ def each_synchronisation_that_is_left_out_loses_something(bench):
     program = debug_daemon(bench)
     points, ingest = run(program, bench.directory / 'without')
     lies = sorted({point.rsplit(' ', 1)[0] for point in points if point.startswith('synchronize ')})
+    # The clock reading is not acknowledged to a client.
+    lies = [lie for lie in lies if not lie.startswith('synchronize /clock')]
     # An early trial finds the loss of a shard's data, its name, a record's name and the offset of an upload.
     lies = bench.scaled(lies, reduced=[
         'synchronize /staging/ID/0', 'synchronize /shards', 'synchronize /roots', 'synchronize /uploads/ID.journal'])

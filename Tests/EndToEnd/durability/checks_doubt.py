@@ -97,7 +97,8 @@ def recover(cluster, backup):
 @mark('ci')
 def a_recovered_cluster_names_newer_versions_and_deletes_only_on_request(bench):
     backup = bench.directory / 'backup'
-    with VotingCluster(bench, peers=2, environment=PROMPT) as cluster:
+    # A recovery must not depend on the newest cluster version.
+    with VotingCluster(bench, peers=2, environment=PROMPT | {'INGESTD_CLUSTER_MAX_VERSION': '3'}) as cluster:
         first, second = cluster.peers
         unwanted = add_version(first, 'unwanted', name='', replication=2)
         add_version(first, 'first', replication=2)
@@ -116,7 +117,7 @@ def a_recovered_cluster_names_newer_versions_and_deletes_only_on_request(bench):
         add_version(first, 'second', replication=2)
         eventually(lambda: not [issue for issue in second.api.get_json('/health/report')['issues']
                                 if issue['code'] == 'unrecovered_data'], 'a version that is back is still missing')
-        expect_report(notes(second), 'a recovery is pending')
+        expect_report(notes(second), 'a recovery is pending', 'is not active yet')
         second.restart()
         cluster.expect_up()
         expect(brief in first.pins(), 'a pin expired during the recovery')

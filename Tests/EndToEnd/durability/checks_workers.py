@@ -91,6 +91,7 @@ def versions_survive_rebuild_and_restore_before_and_after_compaction(bench):
         run(daemon, 'state', 'check')
         daemon.start()
         expect([path.name for path in daemon.shard_paths] == stored, 'the shard files changed')
+        Client(bench, daemon.api).run('recovery', 'finish')
         return output
 
     def expect_versions():

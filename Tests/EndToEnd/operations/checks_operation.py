@@ -127,6 +127,7 @@ def a_state_is_written_out_and_read_back(bench):
             file.unlink()
         state('import', '--data', daemon.directory, path)
         daemon.start()
+        expect(daemon.api.request('POST', '/recovery/finish').json['finished'], 'an import begins no recovery')
         daemon.expect_reads(root, content)
         daemon.expect_agreement()
     text = path.read_text()
