@@ -45,7 +45,7 @@ package final class CompletenessWalk {
     /// - Throws: If an index or a node cannot be read.
     package func isComplete(_ root: CID, layers: [UploadID]) async throws -> Bool {
         let index = try await reader.environment.driver.read { [reader] in
-            reader.indexes.openForReuse(root, layers: $0.indexedLayers(layers), in: $0)
+            reader.indexes.open(root, layers: $0.indexedLayers(layers), for: .completeness, in: $0)
         }
         var prefixes: [UInt64] = []
         for layer in index.layerIDs {

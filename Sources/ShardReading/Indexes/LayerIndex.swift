@@ -24,6 +24,8 @@ struct IndexUse: Sendable {
 
     static let read = IndexUse(derivation: .allLayers)
     static let walk = IndexUse(derivation: .allLayers, downloads: true)
+    /// Not exact, because deriving an exact index walks the versions, which may be damaged.
+    static let completeness = IndexUse(derivation: .allLayers, downloads: true, provesPages: true)
     /// An upload does not store the blocks that it finds, so a wrong entry would lose data.
     static let reuse = IndexUse(
         derivation: .allLayers, isExact: true, downloads: true, provesPages: true)
