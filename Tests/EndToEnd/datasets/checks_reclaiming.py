@@ -11,6 +11,7 @@ from daemon import eventually, expect
 from datasets.checks_compaction import compact
 from datasets.checks_reuse import KIB, first_version, upload
 from forms import Entry, add, random_bytes
+from uploads.checks_space import small_disk
 
 MIB = 1 << 20
 
@@ -66,6 +67,14 @@ def a_full_daemon_can_delete_commit_and_compact(bench):
         delete_from_full_store(bench, daemon, s3, overhead=1)
         response = s3.request('PUT', '/photos/last', body=random_bytes('last', MIB))
         expect(response.status == 200, 'the freed space cannot be used: %s', response)
+
+
+@mark('full')
+def a_daemon_that_has_filled_its_disk_can_delete_commit_and_compact(bench):
+    environment, s3 = s3_clients.listening()
+    with small_disk(bench, 96 * MIB) as disk:
+        with bench.daemon('--headroom', '0', directory=disk / 'data', environment=environment) as daemon:
+            delete_from_full_store(bench, daemon, s3, overhead=1)
 
 
 def delete_from_full_cluster(bench, overhead, **redundancy):
@@ -128,6 +137,6 @@ def compaction_finishes_while_a_layered_dataset_is_edited(bench):
 
 
 CHECKS = [
-    a_full_daemon_can_delete_commit_and_compact, a_full_replicated_cluster_can_delete_commit_and_compact,
-    a_full_coded_cluster_can_delete_commit_and_compact, compaction_finishes_while_a_flat_dataset_is_edited,
-    compaction_finishes_while_a_layered_dataset_is_edited]
+    a_full_daemon_can_delete_commit_and_compact, a_daemon_that_has_filled_its_disk_can_delete_commit_and_compact,
+    a_full_replicated_cluster_can_delete_commit_and_compact, a_full_coded_cluster_can_delete_commit_and_compact,
+    compaction_finishes_while_a_flat_dataset_is_edited, compaction_finishes_while_a_layered_dataset_is_edited]
