@@ -343,14 +343,18 @@ def the_released_client_adds_lists_gets_prunes_and_mirrors(bench):
         first, tagged, old, _ = (add_version(client, bench.directory / 'tree', text) for text in ('a', 'b', 'c', 'a'))
         call(daemon.api, 'PUT', '/catalog/data/tags/paper', version=2)
         listing = client.run('versions', 'data')[0]
-        expect(re.findall(f'{first}|{tagged}|{old}', listing) == [first, old, tagged], 'the versions are:\n%s', listing)
+        # The client of release 0.2.0 lists and mirrors each root once.
+        has_numbers = released_version() >= 3
+        wanted = [first, old, tagged] + [first] * has_numbers
+        expect(re.findall(f'{first}|{tagged}|{old}', listing) == wanted, 'the versions are:\n%s', listing)
         expect('f' in client.run('ls', 'data')[0].split(), 'the file is not listed')
         client.run('get', 'data', '-o', bench.directory / 'copy')
         expect((bench.directory / 'copy/f').read_text() == 'a', 'get returned another version')
         client.run('receipt', 'get', 'data')
-        for action in ('copied', 'unchanged'):
+        copied = {first: 'updated' if has_numbers else 'copied', tagged: 'copied', old: 'copied'}
+        for actions in copied, dict.fromkeys(copied, 'unchanged'):
             found = mirror(client, *urls)
-            expect(found == dict.fromkeys((first, tagged, old), action), 'expected %s, got %s', action, found)
+            expect(found == actions, 'expected %s, got %s', actions, found)
         expect(roots_of(copy) == roots_of(daemon), 'the mirror has %s', roots_of(copy))
         client.run('prune', 'data', '--keep-last', 1)
         expect(roots_of(daemon) == [first, tagged], 'the versions after pruning are %s', roots_of(daemon))
