@@ -1,4 +1,5 @@
 """Space can be freed on a full store, and while a dataset is being edited."""
+
 import concurrent.futures
 import itertools
 import threading
@@ -22,6 +23,7 @@ def is_stored(daemon, content):
             return content[:KIB] in path.read_bytes()
         except FileNotFoundError:
             return False
+
     return any(has(path) for path in daemon.shard_paths)
 
 
@@ -82,7 +84,8 @@ def delete_from_full_cluster(bench, overhead, **redundancy):
     with Cluster(bench, peers=0) as cluster:
         for number in range(3):
             cluster.peers.append(
-                cluster.make_peer(f'p{number}', '--capacity', '4MiB', environment=None if number else environment))
+                cluster.make_peer(f'p{number}', '--capacity', '4MiB', environment=None if number else environment)
+            )
         delete_from_full_store(bench, cluster.start().peers[0], s3, overhead, **redundancy)
 
 
@@ -137,6 +140,10 @@ def compaction_finishes_while_a_layered_dataset_is_edited(bench):
 
 
 CHECKS = [
-    a_full_daemon_can_delete_commit_and_compact, a_daemon_that_has_filled_its_disk_can_delete_commit_and_compact,
-    a_full_replicated_cluster_can_delete_commit_and_compact, a_full_coded_cluster_can_delete_commit_and_compact,
-    compaction_finishes_while_a_flat_dataset_is_edited, compaction_finishes_while_a_layered_dataset_is_edited]
+    a_full_daemon_can_delete_commit_and_compact,
+    a_daemon_that_has_filled_its_disk_can_delete_commit_and_compact,
+    a_full_replicated_cluster_can_delete_commit_and_compact,
+    a_full_coded_cluster_can_delete_commit_and_compact,
+    compaction_finishes_while_a_flat_dataset_is_edited,
+    compaction_finishes_while_a_layered_dataset_is_edited,
+]
