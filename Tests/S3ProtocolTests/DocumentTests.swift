@@ -20,6 +20,18 @@ struct DocumentTests {
         #expect(error?.code == .keyTooLong)
     }
 
+    @Test func aDeletionRefusesManyDeepKeys() throws {
+        func delete(_ count: Int, depth: Int) throws -> Deletion {
+            let object = "<Object><Key>\(String(repeating: "a/", count: depth))f</Key></Object>"
+            let objects = String(repeating: object, count: count)
+            return try Deletion(document: Array("<Delete>\(objects)</Delete>".utf8))
+        }
+        #expect(try delete(1000, depth: 63).objects.count == 1000)
+        #expect(try delete(1, depth: 1024).objects.count == 1)
+        let error = #expect(throws: S3Error.self) { try delete(1000, depth: 64) }
+        #expect(error?.code == .invalidRequest)
+    }
+
     @Test func writtenTextIsReadBackUnchanged() throws {
         let text = "</Key>&amp;]]>\r\t\"ü"
         let document = XMLWriter.document("Root") { $0.add("Key", text) }
