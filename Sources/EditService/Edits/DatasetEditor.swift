@@ -6,6 +6,8 @@ import PeerRuntime
 import Pinset
 import ShardPlanner
 import ShardReading
+import Spill
+import Synchronization
 
 package struct EditOutcome: Sendable {
     package var document: EditDocument
@@ -32,6 +34,9 @@ package final class DatasetEditor: Sendable {
     let reader: BlockReader
     package let drafts: DraftServices
     private let locks = DatasetLocks()
+    /// By stack, the lost shards whose nodes it has copies of. That saves later edits the walk.
+    /// A lock, because edits of different datasets run concurrently.
+    let restoredShards = Mutex(RecentValues<UploadID, Set<CID>>(capacity: 256))
 
     package init(peer: CommitEnvironment, reader: BlockReader, drafts: DraftServices) {
         self.peer = peer

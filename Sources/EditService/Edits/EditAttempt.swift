@@ -7,6 +7,7 @@ import NIOCore
 import Pinset
 import ShardPlanner
 import ShardReading
+import Spill
 
 /// Applies an edit to one version, and stores and commits the result.
 struct EditAttempt {
@@ -169,12 +170,17 @@ struct EditAttempt {
         async throws
     {
         guard let base = basis.base, !lost.isEmpty else { return }
+        let restored = editor.restoredShards.withLock { $0.value(for: base.upload) } ?? []
         let isNode = { (cid: CID) in cid.codec == .dagPB }
         do {
-            try await held.walk(base.root, skipsUnlisted: true, entering: isNode) { block, bytes in
-                guard let bytes, lost.contains(block.location.shard) else { return }
-                try await builder.append(block.location.cid, Array(bytes.readableBytesView))
+            if !lost.isSubset(of: restored) {
+                try await held.walk(base.root, skipsUnlisted: true, entering: isNode) {
+                    block, bytes in
+                    guard let bytes, lost.contains(block.location.shard) else { return }
+                    try await builder.append(block.location.cid, Array(bytes.readableBytesView))
+                }
             }
+            editor.restoredShards.withLock { $0.insert(lost, for: builder.id.stackID) }
         } catch  where DatasetEditor.isDamage(error) {
             editor.peer.log.warning(
                 "cannot restore all lost directory nodes of a dataset",
