@@ -131,13 +131,13 @@ struct Setting: Sendable {
         name: "cluster.erasure", defaultValue: "",
         help: """
             Default erasure code for uploads through this peer, e.g. 4+2. It takes precedence over
-            cluster.copies.
+            cluster.copies. An existing dataset keeps its redundancy.
             """)
     static let copies = Setting(
         name: "cluster.copies", defaultValue: "1",
         help: """
             Default replicas per shard for uploads through this peer. With 1, losing a disk loses
-            data.
+            data. An existing dataset keeps its redundancy.
             """)
     static let maxVersion = Setting(
         name: "cluster.max-version", defaultValue: "",
@@ -164,7 +164,8 @@ struct Setting: Sendable {
     static let capacity = Setting(
         name: "storage.capacity", defaultValue: "",
         help: """
-            Maximum disk space for shards, e.g. 500GiB. Empty: the file system minus the headroom.
+            Maximum disk space for shards, e.g. 500GiB. Removals and compaction may exceed it by a
+            small reserve. Empty: the file system minus the headroom.
             """)
     static let headroom = Setting(
         name: "storage.headroom", defaultValue: "1GiB",
