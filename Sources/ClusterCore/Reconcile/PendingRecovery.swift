@@ -53,13 +53,10 @@ package final class PendingRecovery: Sendable {
     func survey(preservingIn unknown: UnknownFiles) async throws {
         guard var updated = content.withLock({ $0 }), !updated.isSurveyed else { return }
         try await unknown.preserveRecords()
-        let ids = storage.roots.uploads
-        let unused = try await driver.read { state in
-            ids.filter { !state.needsRecord($0) && state.upload($0)?.isOpen != false }
-        }
         var missing = Set(updated.missing)
-        for id in unused {
-            missing.formUnion(try await storage.roots.loadIfValid(id).map(Self.items) ?? [])
+        for id in storage.roots.uploads {
+            guard let file = try await storage.roots.loadIfValid(id) else { continue }
+            missing.formUnion(try await driver.read { $0.items(missingFrom: file, as: id) })
         }
         updated.missing = missing.sorted { ($0.name, $0.root ?? "") < ($1.name, $1.root ?? "") }
         updated.isSurveyed = true
@@ -67,16 +64,11 @@ package final class PendingRecovery: Sendable {
         content.withLock { [updated] in $0 = updated }
     }
 
-    /// Omits the roots that the state now stores.
+    /// Omits what the state has by now.
     func refresh() async throws {
         guard content.withLock({ $0?.missing.isEmpty == false }) else { return }
         try await driver.read { state in
-            self.content.withLock { content in
-                content?.missing.removeAll { item in
-                    // A root that cannot be parsed stays missing.
-                    item.root.flatMap { try? CID($0) }.flatMap(state.storedRoot) != nil
-                }
-            }
+            self.content.withLock { $0?.missing.removeAll(where: state.hasRecovered) }
         }
     }
 
@@ -86,17 +78,6 @@ package final class PendingRecovery: Sendable {
             try FileSystem.synchronizeDirectory(FileSystem.directory(of: path))
         }
         content.withLock { $0 = nil }
-    }
-
-    private static func items(in file: RootRecordFile) -> [RecoveryStatus.Item] {
-        if let layer = file.layer {
-            guard let saved = layer.write, !saved.draft.isInternal else { return [] }
-            return [.init(name: "\(saved.draft.id.name) of \(saved.dataset.name)", root: nil)]
-        }
-        guard file.sequenced?.pin.removedUntil == nil else { return [] }
-        let claims = file.sequenced?.pin.catalog?.claims.filter(\.isLive)
-        let names = claims?.map { $0.version == nil ? "" : $0.reference } ?? [file.options.name]
-        return names.map { .init(name: $0, root: file.commit.root.description) }
     }
 
     private static func path(in directory: String) -> String { directory + "/recovery" }

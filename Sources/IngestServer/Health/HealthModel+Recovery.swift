@@ -13,7 +13,7 @@ extension HealthModel {
         let statuses = affected.compactMap(\.disk.recovery)
         let items = Set(statuses.flatMap(\.missing))
         let count = statuses.map(\.missingCount).max() ?? 0
-        let total = count > items.count ? " (\(count) versions and drafts in all)" : ""
+        let total = count > items.count ? " (\(count) versions, tags and drafts in all)" : ""
         return [
             HealthIssue(
                 code: .unrecoveredData,

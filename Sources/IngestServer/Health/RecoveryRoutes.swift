@@ -18,11 +18,22 @@ struct RecoveryRoutes: Sendable {
         ]
     }
 
+    /// Lost shards count while set-aside files may have their blocks, as after a compaction.
+    private func obstacle(in model: HealthModel) async throws -> HealthReport.Issue? {
+        if let issue = model.recoveryIssues.first { return issue.document }
+        guard !model.recoveringPeers.isEmpty, !model.unknownFileNotes.isEmpty else { return nil }
+        var issue = try await monitor.report(refresh: false).issues.first {
+            $0.code == HealthIssue.Code.shardsLost.rawValue
+        }
+        issue?.remedy += ", or add --force"
+        return issue
+    }
+
     private func finish(_ parameters: RecoveryParameters) async throws -> FinishedRecovery {
         var observed = try await monitor.reachability(refresh: true)
         observed.disk = peer.reconciler.diskStatus
         let model = HealthModel(observed)
-        if !parameters.isForced, let issue = model.recoveryIssues.first?.document {
+        if !parameters.isForced, let issue = try await obstacle(in: model) {
             throw Problem(
                 .conflict, "the recovery was not finished: \(issue.message); \(issue.remedy)")
         }

@@ -1,8 +1,8 @@
 /// A recovery that the operator has not finished on a peer.
 package struct RecoveryStatus: Codable, Equatable, Sendable {
-    /// A version, pin or draft that has a root record on the peer's disk, but is not in the state.
+    /// A version, tag, pin or draft that has a root record on the peer's disk, but is not in the state.
     package struct Item: Codable, Hashable, Sendable {
-        /// `NAME@7`, `DRAFT of NAME`, or empty for a plain pin.
+        /// `NAME@7`, `NAME@TAG`, `DRAFT of NAME`, or empty for a plain pin.
         package var name: String
         /// `nil` for a draft.
         package var root: String?

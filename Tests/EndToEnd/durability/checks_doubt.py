@@ -7,9 +7,10 @@ from catalog import mark
 from client import PARTIAL, REFUSED, Client
 from cluster import Cluster, VotingCluster, dataset, entries
 from daemon import CheckSkipped, eventually, expect
+from datasets.checks_edits import put
 from durability.checks_damage import forget_state
 from durability.checks_restore import expect_report, run
-from forms import add
+from forms import add, random_bytes
 from release_fixtures import call, require_tokens, with_token
 
 PROMPT = {'INGESTD_TIMERS_HOUSEKEEPING': '200ms'}
@@ -128,6 +129,33 @@ def a_recovered_cluster_names_newer_versions_and_deletes_only_on_request(bench):
         expect(all(peer.names('unknown/shards') for peer in cluster.peers), 'unknown shards were deleted')
 
 
+@mark('ci')
+def a_recovery_names_newer_claims_on_known_roots_and_waits_for_compacted_ones(bench):
+    backup = bench.directory / 'backup'
+    with VotingCluster(bench, peers=1, environment=PROMPT) as cluster:
+        peer, = cluster.peers
+        cluster.gives_up_copies = True
+        add_version(peer, 'first')
+        put(peer.api, {name: random_bytes(name, 200_000) for name in 'abc'}, name='sparse', target='/')
+        client = Client(bench, peer.api)
+        client.run('rm', 'sparse/a')
+        client.run('prune', 'sparse', '--keep-last', '1', '--now')
+        run(peer, 'backup', backup)
+        client.run('compact', '--all')
+        client.run('dataset', 'tag', 'set@1', 'paper')
+        client.run('pin', 'add', '--name', 'copy', 'set@1')
+        cluster.expect_agreement()
+        recover(cluster, backup)
+
+        client = Client(bench, peer.api)
+        expect_report(client.run('recovery', 'finish', status=REFUSED)[1], 'set@paper', 'copy@1')
+        client.run('dataset', 'tag', 'set@1', 'paper')
+        client.run('pin', 'add', '--name', 'copy', 'set@1')
+        eventually(lambda: 'sparse' in client.run('recovery', 'finish', status=REFUSED)[1],
+                   'the compacted root does not hold the recovery back')
+        client.run('recovery', 'finish', '--force')
+
+
 def a_restore_revives_no_token_and_keeps_files_until_it_is_finished(bench):
     daemon, backup = bench.make_daemon(environment=PROMPT), bench.directory / 'backup'
     require_tokens(bench, [daemon])
@@ -173,5 +201,6 @@ def a_peer_that_was_removed_while_it_was_stopped_does_not_rejoin(bench):
 CHECKS = [
     a_start_with_a_slow_clock_loses_no_date, a_start_with_a_fast_clock_ends_neither_a_pin_nor_an_undo_window,
     a_recovered_cluster_names_newer_versions_and_deletes_only_on_request,
+    a_recovery_names_newer_claims_on_known_roots_and_waits_for_compacted_ones,
     a_restore_revives_no_token_and_keeps_files_until_it_is_finished,
     a_peer_that_was_removed_while_it_was_stopped_does_not_rejoin]
