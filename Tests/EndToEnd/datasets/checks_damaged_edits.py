@@ -8,10 +8,12 @@ from durability.checks_damage import scrub
 from forms import random_bytes
 
 
-def lose(client, daemon, content):
+def lose(client, daemon, *contents):
     for path in daemon.shard_paths:
-        if content[:100] in path.read_bytes():
+        if any(content[:100] in path.read_bytes() for content in contents):
             path.unlink()
+    # The first scrub may be one that began before the loss.
+    scrub(client, status=(DONE, VERIFICATION_FAILED))
     scrub(client, status=VERIFICATION_FAILED)
 
 
@@ -46,8 +48,7 @@ def a_draft_with_lost_data_is_committed(bench):
         # The daemon has the lists of changes in its cache.
         daemon.restart()
         client = Client(bench, daemon.api)
-        lose(client, daemon, damaged)
-        lose(client, daemon, b'with its run in one shard')
+        lose(client, daemon, damaged, b'with its run in one shard')
         error = client.run('commit', 'd', status=REFUSED)[1]
         expect('--skip-lost' in error, 'the error is %s', error)
         client.run('commit', 'd', '--skip-lost')
