@@ -18,10 +18,10 @@ struct RecoveryRoutes: Sendable {
         ]
     }
 
-    /// Lost shards count while set-aside files may have their blocks, as after a compaction.
+    /// Lost shards count because unlisted files may have their blocks, as after a compaction.
     private func obstacle(in model: HealthModel) async throws -> HealthReport.Issue? {
         if let issue = model.recoveryIssues.first { return issue.document }
-        guard !model.recoveringPeers.isEmpty, !model.unknownFileNotes.isEmpty else { return nil }
+        guard !model.recoveringPeers.isEmpty else { return nil }
         var issue = try await monitor.report(refresh: false).issues.first {
             $0.code == HealthIssue.Code.shardsLost.rawValue
         }
