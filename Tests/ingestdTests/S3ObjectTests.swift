@@ -160,8 +160,7 @@ struct S3ObjectTests {
             try await api.signed("PUT /data--1", as: "ingest")
             try await api.signed("PUT /data--1/a", "fake", as: "ingest")
             #expect(try await api.signed("GET /data--1/a").body.lossyText == "real")
-            #expect(
-                try await api.trySigned("GET /data--1/a", as: "read").s3Code == "InvalidRequest")
+            #expect(try await api.signed("GET /data--1/a", as: "read").body.lossyText == "real")
             #expect(try await api.signed("GET /").values(of: "Name") == ["data"])
             #expect(
                 try await api.trySigned("PUT /\(root)", as: "ingest").s3Code == "InvalidBucketName")

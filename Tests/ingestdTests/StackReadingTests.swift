@@ -126,7 +126,8 @@ import Testing
             #expect(dead.status == (isVisible ? 200 : 404))
             let lookup = try await team.send(
                 .post, "/bases/\(root)/lookup", bytes: Array(old.bytes.suffix(32)))
-            #expect(lookup.body == [isVisible ? 1 : 0])
+            // A restricted token reuses only the blocks that its base reaches.
+            #expect(lookup.body == [0])
         }
     }
 }
