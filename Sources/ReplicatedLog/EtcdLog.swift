@@ -43,6 +43,7 @@ package final class EtcdLog: ClusterLog {
     private let newestKnown: Mutex<LogIndex>
     /// As it was told last.
     private let known = Mutex<(history: LogHistory, generation: [UInt8])?>(nil)
+    private let lastApplied = Mutex<(index: LogIndex, requestID: RequestID)?>(nil)
     private let isClosed = Mutex(false)
 
     /// - Parameters:
@@ -233,6 +234,10 @@ package final class EtcdLog: ClusterLog {
 
     package func use(clusterVersion: Int) { head.use(clusterVersion: clusterVersion) }
 
+    package func expect(_ requestID: RequestID, at index: LogIndex) {
+        lastApplied.withLock { $0 = (index, requestID) }
+    }
+
     package var isDurable: Bool { true }
 
     package var newestKnownIndex: LogIndex { newestKnown.withLock { $0 } }
@@ -306,7 +311,8 @@ package final class EtcdLog: ClusterLog {
             feed?.close()
             let new = EtcdLogFeed(
                 client: client, keys: keys, head: head, limits: limits,
-                history: known.withLock { $0?.history }, after: index)
+                history: known.withLock { $0?.history }, after: index,
+                requestID: lastApplied.withLock { $0?.index == index ? $0?.requestID : nil })
             feed = new
             return new
         }

@@ -14,6 +14,8 @@ final class EtcdLogFeed: Sendable {
         var byteCount = 0
         /// The last entry that was read, or the place to begin after.
         var read: LogIndex
+        /// The request at `read`, if it is known.
+        var lastRequest: RequestID?
         var taken: LogIndex
         var end: LogError?
         var taker: OneShot<Void, LogError>?
@@ -28,18 +30,20 @@ final class EtcdLogFeed: Sendable {
     private let history: LogHistory?
     private let state: Mutex<State>
 
-    /// - Parameter history: What the log has to be, where that is known.
+    /// - Parameters:
+    ///   - history: What the log has to be, where that is known.
+    ///   - requestID: The request at `index`, where that is known.
     init(
         client: EtcdClient, keys: EtcdLogKeys, head: EtcdLogHead, limits: EtcdLog.Limits,
         history: LogHistory?,
-        after index: LogIndex
+        after index: LogIndex, requestID: RequestID?
     ) {
         self.history = history
         self.client = client
         self.keys = keys
         self.head = head
         self.limits = limits
-        state = Mutex(State(read: index, taken: index))
+        state = Mutex(State(read: index, lastRequest: requestID, taken: index))
         let task = Task { await self.run() }
         state.withLock { $0.task = task }
     }
@@ -116,15 +120,21 @@ final class EtcdLogFeed: Sendable {
         // How long the next commands are is only known from the last ones, so it begins with few.
         var count = Self.portionCounts.lowerBound
         while true {
-            let read = state.withLock { $0.read }
+            let (read, lastRequest) = state.withLock { ($0.read, $0.lastRequest) }
             var commands = EtcdRange(.beginning(keys.commands))
             (commands.order, commands.limit) = (.oldestFirst, count)
-            commands.minimumCreateRevision = read.rawValue + 1
+            // The last entry is read again, to notice a log that was rolled back and has grown since.
+            commands.minimumCreateRevision = read.rawValue + (lastRequest == nil ? 1 : 0)
             let portion = try await view(of: commands)
             guard portion.revision >= read.rawValue else {
                 throw LogError.setBack(to: LogIndex(rawValue: portion.revision), applied: read)
             }
             if portion.trimmed > read.rawValue { throw LogError.trimmed(after: read) }
+            if let lastRequest, portion.trimmed < read.rawValue {
+                guard let first = portion.commands.first, first.createRevision == read.rawValue,
+                    first.key == keys.command(lastRequest)
+                else { throw LogError.diverged(applied: read) }
+            }
             try await add(portion.commands)
             if !portion.hasMore { return portion.revision }
             let byteCount = portion.commands.reduce(0) { $0 + $1.value.count }
@@ -187,6 +197,7 @@ final class EtcdLogFeed: Sendable {
             state.entries += new
             state.byteCount += new.reduce(0) { $0 + $1.proposal.commandBytes.count }
             state.read = max(state.read, last.index)
+            if !new.isEmpty { state.lastRequest = last.proposal.requestID }
             return state.entries.isEmpty ? nil : state.taker.take()
         }
         taker?.resolve(.success(()))

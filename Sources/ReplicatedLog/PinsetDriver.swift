@@ -79,6 +79,9 @@ package actor PinsetDriver: ReplicatedState {
             try await checkHistory()
             while true {
                 log.use(clusterVersion: state.clusterVersion)
+                if let last = state.request(at: state.appliedIndex) {
+                    log.expect(last, at: state.appliedIndex)
+                }
                 if let entries = try await nextEntries(orSnapshot: fetchSnapshot != nil) {
                     try applyAndSave(entries)
                 } else if let fetchSnapshot {
@@ -145,6 +148,9 @@ package actor PinsetDriver: ReplicatedState {
     /// Goes on from another peer's state.
     private func adopt(_ snapshot: PinsetState) throws {
         guard snapshot.appliedIndex > state.appliedIndex else { return }
+        if snapshot.hasDiverged(from: state) {
+            throw LogError.diverged(applied: state.appliedIndex)
+        }
         try store.replace(with: snapshot)
         _ = published.update { exchange(&$0.state, with: snapshot) }
         logger.notice(

@@ -68,6 +68,10 @@ package protocol ClusterLog: Sendable {
     /// Reports the active cluster version, which tells the engine what all peers write.
     func use(clusterVersion: Int)
 
+    /// Reports the last command that this peer applied. `nextEntries` throws `diverged` if the log
+    /// has something else at its index.
+    func expect(_ requestID: RequestID, at index: LogIndex)
+
     /// Ends the engine: everyone who waits in it is released with `closed`.
     func close()
 }
@@ -77,6 +81,9 @@ extension ClusterLog {
 
     /// For engines that work alike at every version.
     package func use(clusterVersion: Int) {}
+
+    /// For engines that cannot be rolled back separately from the state.
+    package func expect(_ requestID: RequestID, at index: LogIndex) {}
 
     /// For engines of one peer.
     package func livePeers() async throws(LogError) -> [PeerID: LifeSign]? { nil }

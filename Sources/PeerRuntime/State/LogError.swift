@@ -14,6 +14,8 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
     case trimmed(after: LogIndex)
     /// The log has lost commands that this peer has applied.
     case setBack(to: LogIndex, applied: LogIndex)
+    /// The log has lost commands that this peer has applied, and has since reused their indexes.
+    case diverged(applied: LogIndex)
     /// The log is not the one the state on this disk was built from.
     case foreignHistory(found: LogHistory, expected: LogHistory)
 
@@ -21,7 +23,7 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
     package var isPassing: Bool {
         switch self {
         case .refused(_, .noQuorum), .unknownOutcome, .unavailable: true
-        case .refused, .closed, .trimmed, .setBack, .foreignHistory: false
+        case .refused, .closed, .trimmed, .setBack, .diverged, .foreignHistory: false
         }
     }
 
@@ -48,6 +50,12 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
             the log ends at index \(end), but this peer has applied index \(applied): etcd's \
             data was rolled back or restored from an older copy. Run ingestd recover \
             --force-new-cluster on the peer with the highest applied index
+            """
+        case .diverged(let applied):
+            """
+            the log does not contain the command that this peer applied at index \(applied): etcd's \
+            data was rolled back or restored from an older copy. Run ingestd recover \
+            --force-new-cluster on the peer whose state you want to keep
             """
         case .foreignHistory(let found, let expected):
             """
