@@ -54,6 +54,8 @@ extension ManagedEtcd {
     private func steer(by driver: any ReplicatedState, isLeaving: Bool) async throws {
         var isKnown = isLeaving
         var learners = LearnerMonitor()
+        var absences = AbsenceTracker(gracePeriod: gracePeriod)
+        let start = ContinuousClock.now
         var failureCount = 0
         func note(_ error: any Error) {
             failureCount += 1
@@ -68,8 +70,11 @@ extension ManagedEtcd {
                     try await announce()
                     isKnown = true
                 }
+                // Every peer keeps time, so that a new leader does not restart the grace period.
+                absences.observe(try await driver.read(.committed) { $0.members }, at: .now - start)
                 if let member = try await leadingMember(),
-                    let step = try await nextStep(by: driver, own: member, &learners)
+                    let step = try await nextStep(
+                        by: driver, own: member, lost: absences.expired, &learners)
                 {
                     if step.requiresWrite { isKnown = false }
                     try await Self.take(step, through: client, at: settings.clientURL)
@@ -122,13 +127,16 @@ extension ManagedEtcd {
     }
 
     private func nextStep(
-        by driver: any ReplicatedState, own: EtcdStatus, _ learners: inout LearnerMonitor
+        by driver: any ReplicatedState, own: EtcdStatus, lost: Set<PeerID>,
+        _ learners: inout LearnerMonitor
     ) async throws -> VoterStep? {
         let members = try await client.listMembers(at: settings.clientURL)
         await observe(members.first(where: \.isLearner), leader: own, &learners)
         let found = try await client.range(EtcdRange(.beginning(keys.voters)))
         // The keys first: who has one was a member before.
-        let records = try await driver.read(.linearizable) { $0.members }
+        let (records, version) = try await driver.read(.linearizable) {
+            ($0.members, $0.clusterVersion)
+        }
         var candidates: [VoterCandidate] = []
         for keyValue in found.keyValues {
             let name = String(decoding: keyValue.key.dropFirst(keys.voters.count), as: UTF8.self)
@@ -140,10 +148,11 @@ extension ManagedEtcd {
                 continue
             }
             let url = String(decoding: keyValue.value, as: UTF8.self)
-            candidates.append(
-                VoterCandidate(
-                    record, url: url, hasTimedOut: learners.timedOutURLs.contains(url),
-                    failureCount: learners.failureCount(of: url)))
+            var candidate = VoterCandidate(
+                record, url: url, clusterVersion: version, isLost: lost.contains(record.peer))
+            if learners.timedOutURLs.contains(url) { candidate.status = .down }
+            candidate.failureCount = learners.failureCount(of: url)
+            candidates.append(candidate)
         }
         var responses: [UInt64: Bool] = [:]
         while true {

@@ -21,6 +21,7 @@ package final class ManagedEtcd: Sendable {
     package let log: Logger
     let peerClient: PeerClient
     let cluster: String
+    let gracePeriod: Duration
     let process: ProcessNonce
     let file: Mutex<ClusterFile>
     /// The member's own word, when it last ended, that it was removed.
@@ -36,12 +37,15 @@ package final class ManagedEtcd: Sendable {
     ///   - namespace: Begins all keys, as for the log.
     ///   - cluster: The fingerprint of the secret.
     ///   - process: That of the log, which keeps this peer alive.
+    ///   - gracePeriod: How long a voter is down before it is replaced.
     package init(
         settings: EtcdSettings, file: ClusterFile, client: EtcdClient, namespace: String,
-        peerClient: PeerClient, cluster: String, process: ProcessNonce, timers: Timers = Timers(),
+        peerClient: PeerClient, cluster: String, process: ProcessNonce, gracePeriod: Duration,
+        timers: Timers = Timers(),
         log: Logger
     ) {
         self.timers = timers
+        self.gracePeriod = gracePeriod
         self.process = process
         self.settings = settings
         self.client = client

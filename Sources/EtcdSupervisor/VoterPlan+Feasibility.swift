@@ -1,5 +1,4 @@
 import EtcdClient
-import Pinset
 
 extension VoterPlan {
     package enum Decision: Equatable, Sendable {
@@ -36,16 +35,6 @@ extension VoterPlan {
             if responding * 2 > needed.count { return .take(step) }
         }
         return .wait
-    }
-}
-
-extension VoterCandidate {
-    package init(_ peer: PeerRecord, url: String, hasTimedOut: Bool = false, failureCount: Int = 0)
-    {
-        self.init(
-            peer: peer.peer, peerURL: url,
-            isUp: peer.status == .up && !peer.isDraining && !hasTimedOut, host: peer.host,
-            failureCount: failureCount)
     }
 }
 

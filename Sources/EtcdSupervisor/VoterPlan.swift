@@ -1,33 +1,4 @@
 import EtcdClient
-import Multiformats
-
-/// Who could have a vote: a peer that runs an etcd member of its own.
-package struct VoterCandidate: Equatable, Sendable {
-    package var peer: PeerID
-    /// Where its member talks to other members.
-    package var peerURL: String
-    /// It is there, and not about to leave.
-    package var isUp: Bool
-    /// `peer.host`, or else the host of `peerURL`.
-    package var host: String
-    /// Consecutive times that its learner timed out.
-    package var failureCount: Int
-
-    package init(
-        peer: PeerID, peerURL: String, isUp: Bool, host: String? = nil, failureCount: Int = 0
-    ) {
-        self.peer = peer
-        self.peerURL = peerURL
-        self.isUp = isUp
-        self.host = host ?? Self.host(of: peerURL)
-        self.failureCount = failureCount
-    }
-
-    private static func host(of url: String) -> String {
-        let address = url.trimmingPrefix("https://")
-        return String(address[..<(address.lastIndex(of: ":") ?? address.endIndex)])
-    }
-}
 
 /// One change of who votes. Each is repeated without harm, so whoever is killed in between leaves nothing
 /// that the next look does not see.
@@ -57,14 +28,21 @@ package enum VoterPlan {
         candidates >= 5 ? 5 : candidates >= 3 ? 3 : 1
     }
 
-    /// The target number of voters. Three replace five if only three can survive the loss of any
-    /// host, as with peers distributed 3, 1 and 1.
+    /// The target number of voters. With three or more hosts, a labeled host counts once. Three
+    /// voters replace five if only three can survive the loss of any host, or of any zone, as with a
+    /// distribution of 3, 1 and 1.
     ///
-    /// - Parameter hosts: The host of each candidate.
-    package static func wantedCount(hosts: [String]) -> Int {
-        let groups = Dictionary(grouping: hosts, by: { $0 })
-        let safeSeats = groups.values.reduce(0) { $0 + min($1.count, 2) }
-        return wantedCount(candidates: groups.count >= 3 ? safeSeats : hosts.count)
+    /// - Parameter sites: One for each candidate that is not demoted.
+    package static func wantedCount(sites: [VoterSite]) -> Int {
+        let hosts = Dictionary(grouping: sites, by: \.host)
+        guard hosts.count >= 3 else { return wantedCount(candidates: sites.count) }
+        var seatsByZone: [String?: Int] = [:]
+        for peers in hosts.values {
+            let seats = peers.contains(where: \.countsOnce) ? 1 : min(peers.count, 2)
+            seatsByZone[peers[0].zone, default: 0] += seats
+        }
+        let zoneLimit = seatsByZone.count >= 3 ? 2 : Int.max
+        return wantedCount(candidates: seatsByZone.values.reduce(0) { $0 + min($1, zoneLimit) })
     }
 
     /// The next change, or `nil` when all is as it should be or has to wait for somebody.
@@ -80,74 +58,100 @@ package enum VoterPlan {
         members: [EtcdMember], candidates: [VoterCandidate], own: UInt64,
         passing passed: Set<UInt64> = []
     ) -> VoterStep? {
-        let ordered = candidates.sorted { $0.peer < $1.peer }
-        func candidate(of member: EtcdMember) -> VoterCandidate? {
-            let there = ordered.filter { member.peerURLs.contains($0.peerURL) }
-            // A peer may have come in the place of another one, which is down for good. One that only says so takes no
-            // vote from whoever is there.
-            let up = there.filter(\.isUp)
-            let found = up.first { $0.peer.description == member.name } ?? up.first ?? there.first
-            guard let found, member.name.isEmpty || member.name == found.peer.description else {
-                return nil
-            }
-            return found
+        let roster = VoterRoster(members: members, candidates: candidates, own: own, passed: passed)
+        return roster.handOver ?? roster.removal ?? roster.learnerStep ?? roster.resizing
+            ?? roster.move
+    }
+}
+
+/// The steps that may apply to a roster, in the order of their priority.
+extension VoterRoster {
+    fileprivate var handOver: VoterStep? {
+        guard members.contains(where: { $0.id == own && isLeaving($0) }) else { return nil }
+        let heirs = removable(voters).filter { candidate(of: $0) != nil }
+        // One that is drained decides no worse.
+        return (heirs.first { candidate(of: $0)?.isUp == true } ?? heirs.first).map {
+            .handOver($0)
         }
-        func isLeaving(_ member: EtcdMember) -> Bool {
-            // One whose address has changed is a candidate by its name.
-            member.id == own && !ordered.contains { $0.peer.description == member.name }
-        }
-        let voters = members.filter { !$0.isLearner && !isLeaving($0) }
-        if members.contains(where: isLeaving) {
-            let heirs = voters.filter { !passed.contains($0.id) && candidate(of: $0) != nil }
-            // One that is drained decides no worse.
-            let heir = heirs.first { candidate(of: $0)?.isUp == true } ?? heirs.first
-            if let heir { return .handOver(heir) }
-        }
+    }
+
+    fileprivate var removal: VoterStep? {
+        let others = removable(members)
         // Who was removed from the cluster, or has moved, votes no longer.
-        let stray = members.first {
-            $0.id != own && !passed.contains($0.id) && candidate(of: $0) == nil
+        let stray = others.first { candidate(of: $0) == nil }
+        // A demoted voter stays until its successor votes, unless it is in that one's way.
+        let demoted = others.first {
+            isLeaving($0)
+                && ($0.isLearner || voters.count >= wanted || candidate(of: $0)?.isDown == true)
         }
-        if let stray { return .remove(stray) }
-        let wanted = wantedCount(hosts: ordered.map(\.host))
-        let free = ordered.filter { candidate in
-            // Whoever decides is a member, also where its address is no longer the one it votes under.
-            candidate.isUp
-                && !members.contains {
-                    $0.peerURLs.contains(candidate.peerURL)
-                        || $0.id == own && $0.name == candidate.peer.description
-                }
+        return (stray ?? demoted ?? replaceableVoter).map { .remove($0) }
+    }
+
+    /// etcd adds no member while a voter is down, so a lost voter is removed before its successor is
+    /// added. That never raises the number of live voters that quorum needs.
+    private var replaceableVoter: EtcdMember? {
+        guard !seated.contains(where: { $0.status == .down }) else { return nil }
+        let spares = free.filter { $0.failureCount == 0 }
+        return removable(voters).first { member in
+            guard let lost = candidate(of: member), lost.status == .lost else { return false }
+            return spares.contains { spread.allows(replacing: lost, with: $0) }
         }
-        let seated = voters.compactMap(candidate(of:))
-        let spread = VoterSpread(seated)
-        // A vote moves by adding a voter and then removing one, and only while all are up.
-        let mayMove = voters.count == wanted && seated.count(where: \.isUp) == wanted
-        if let learner = members.first(where: \.isLearner) {
-            if mayMove, let new = candidate(of: learner), new.isUp, spread.isImproved(by: new) {
-                return .promote(learner)
-            }
-            guard candidate(of: learner)?.isUp == true, voters.count < wanted else {
-                // It would be in the way of others: there is one learner at a time.
-                return .remove(learner)
-            }
-            // An even number of voters is left at once: who makes it odd again must be there.
-            let becomesOdd = voters.count.isMultiple(of: 2)
-            return becomesOdd || !free.isEmpty ? .promote(learner) : nil
+    }
+
+    fileprivate var learnerStep: VoterStep? {
+        guard let learner else { return nil }
+        guard let new = candidate(of: learner), new.isUp else { return .remove(learner) }
+        if mayMoveVote(to: new) { return .promote(learner) }
+        // It would be in the way of others: there is one learner at a time.
+        guard voters.count < wanted else { return .remove(learner) }
+        // An even number of voters is left at once: who makes it odd again must be there.
+        return voters.count.isMultiple(of: 2) || !free.isEmpty ? .promote(learner) : nil
+    }
+
+    fileprivate var resizing: VoterStep? {
+        guard learner == nil, voters.count != wanted else { return nil }
+        return voters.count < wanted
+            ? newcomer.map { .addLearner($0) } : surplusVoter.map { .remove($0) }
+    }
+
+    private var newcomer: VoterCandidate? {
+        if voters.count.isMultiple(of: 2) { return spread.best(of: free) }
+        // An odd number grows by two. The less reliable candidate goes first, so that its
+        // failure does not leave an even number.
+        guard let first = addition(to: seated), let second = addition(to: seated + [first]) else {
+            return nil
         }
-        if voters.count < wanted, let next = spread.best(of: free) {
-            if voters.count.isMultiple(of: 2) { return .addLearner(next) }
-            // An odd number grows by two. The less reliable candidate goes first, so that its
-            // failure does not leave an even number.
-            let rest = free.filter { $0 != next }
-            guard let second = VoterSpread(seated + [next]).best(of: rest) else { return nil }
-            return .addLearner(second.failureCount > next.failureCount ? second : next)
+        return second.failureCount > first.failureCount ? second : first
+    }
+
+    /// The best further voter. A host that counts once gets no second vote.
+    private func addition(to voters: [VoterCandidate]) -> VoterCandidate? {
+        let spread = VoterSpread(voters)
+        return spread.best(
+            of: free.filter {
+                !voters.contains($0)
+                    && (hostCount < 3 || !$0.site.countsOnce || spread.crowding(of: $0).host == 0)
+            })
+    }
+
+    private var surplusVoter: EtcdMember? {
+        let others = removable(voters)
+        func crowding(_ member: EtcdMember) -> (Int, Int) {
+            candidate(of: member).map(spread.crowding) ?? (0, 0)
         }
-        if voters.count > wanted {
-            let others = voters.filter { $0.id != own && !passed.contains($0.id) }
-            let down = others.first { candidate(of: $0)?.isUp == false }
-            let crowded = others.last { candidate(of: $0).map(spread.isOnBusiestHost) ?? false }
-            return (down ?? crowded ?? others.last).map(VoterStep.remove)
-        }
-        guard mayMove else { return nil }
-        return spread.best(of: free.filter(spread.isImproved)).map(VoterStep.addLearner)
+        return others.first { candidate(of: $0)?.isUp == false }
+            ?? others.reversed().max { crowding($0) < crowding($1) }
+    }
+
+    fileprivate var move: VoterStep? {
+        guard learner == nil else { return nil }
+        return spread.best(of: free.filter(mayMoveVote)).map { .addLearner($0) }
+    }
+
+    /// A vote moves by adding a voter and then removing one, and only while all are up.
+    private func mayMoveVote(to new: VoterCandidate) -> Bool {
+        voters.count == wanted && seated.count(where: \.isUp) == wanted
+            && voters.filter { $0.id != own }.compactMap(candidate(of:))
+                .contains { spread.isImproved(replacing: $0, with: new) }
     }
 }

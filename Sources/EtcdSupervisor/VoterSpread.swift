@@ -1,28 +1,41 @@
-/// The distribution of votes over hosts.
+/// The distribution of votes over hosts and zones.
 struct VoterSpread {
-    private let votesByHost: [String: Int]
+    private let voters: [VoterCandidate]
 
     init(_ voters: [VoterCandidate]) {
-        votesByHost = Dictionary(grouping: voters, by: \.host).mapValues(\.count)
+        self.voters = voters
     }
 
-    /// The candidate to add next: fewest failed attempts, then fewest votes on its host.
+    /// The number of other voters on a candidate's host and in its zone. Hosts are compared first.
+    func crowding(of candidate: VoterCandidate) -> (host: Int, zone: Int) {
+        let others = voters.filter { $0.peer != candidate.peer }.map(\.site)
+        return (
+            others.count { $0.host == candidate.site.host },
+            others.count { $0.zone == candidate.site.zone }
+        )
+    }
+
+    /// The candidate to add next: fewest failed attempts, then least crowded.
     func best(of candidates: [VoterCandidate]) -> VoterCandidate? {
         candidates.min { rank($0) < rank($1) }
     }
 
-    /// Whether moving a vote from the busiest host to `candidate` evens out the distribution.
-    func isImproved(by candidate: VoterCandidate) -> Bool {
-        votesByHost[candidate.host, default: 0] + 1 < mostVotes
+    /// Whether moving the vote of `voter` to `candidate` evens out the distribution.
+    func isImproved(replacing voter: VoterCandidate, with candidate: VoterCandidate) -> Bool {
+        removing(voter).crowding(of: candidate) < crowding(of: voter)
     }
 
-    func isOnBusiestHost(_ voter: VoterCandidate) -> Bool {
-        votesByHost[voter.host] == mostVotes
+    /// Whether `candidate` can take the vote of `voter` without concentrating votes on a host.
+    func allows(replacing voter: VoterCandidate, with candidate: VoterCandidate) -> Bool {
+        removing(voter).crowding(of: candidate).host <= crowding(of: voter).host
     }
 
-    private var mostVotes: Int { votesByHost.values.max() ?? 0 }
+    private func removing(_ voter: VoterCandidate) -> VoterSpread {
+        VoterSpread(voters.filter { $0.peer != voter.peer })
+    }
 
-    private func rank(_ candidate: VoterCandidate) -> (Int, Int) {
-        (candidate.failureCount, votesByHost[candidate.host, default: 0])
+    private func rank(_ candidate: VoterCandidate) -> (Int, Int, Int) {
+        let (host, zone) = crowding(of: candidate)
+        return (candidate.failureCount, host, zone)
     }
 }

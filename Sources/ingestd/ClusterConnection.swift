@@ -54,7 +54,7 @@ struct ClusterConnection: Sendable {
                 quotaByteCount: settings.etcdQuotaByteCount, credentials: credentials),
             file: file, client: etcd, namespace: "ingestd-" + settings.secret.fingerprint,
             peerClient: peers, cluster: settings.secret.fingerprint, process: process,
-            timers: configuration.timers, log: log)
+            gracePeriod: settings.gracePeriod, timers: configuration.timers, log: log)
     }
 
     /// A member that lost power says nothing more.

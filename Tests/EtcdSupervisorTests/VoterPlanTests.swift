@@ -1,10 +1,12 @@
 import EtcdClient
 import Multiformats
+import PeerRuntime
 import SeededRandom
 import Testing
 
 @testable import EtcdSupervisor
 @testable import LogTestSupport
+@testable import Pinset
 
 /// Who votes, one step after the other, over an etcd that is a list.
 @Suite(.serialized) struct VoterPlanTests {
@@ -33,7 +35,8 @@ import Testing
         mutating func join(_ number: UInt8) throws {
             candidates.append(
                 VoterCandidate(
-                    peer: try Sample.peer(number), peerURL: "https://peer\(number)", isUp: true))
+                    peer: try Sample.peer(number), peerURL: "https://peer\(number)",
+                    site: VoterSite(host: "peer\(number)")))
         }
 
         mutating func leave(_ number: Int) throws {
@@ -44,7 +47,7 @@ import Testing
         mutating func setUp(_ number: Int, _ isUp: Bool) throws {
             let peer = try Sample.peer(UInt8(number))
             for index in candidates.indices where candidates[index].peer == peer {
-                candidates[index].isUp = isUp
+                candidates[index].status = isUp ? .up : .down
             }
         }
 
@@ -77,6 +80,13 @@ import Testing
                 #expect(members.contains { $0.id == own }, "who decides removed itself")
             }
             return counts
+        }
+
+        /// The candidates that have a member.
+        var voterIndexes: [Int] {
+            candidates.indices.filter {
+                members.flatMap(\.peerURLs).contains(candidates[$0].peerURL)
+            }
         }
 
         var voterCount: Int { members.count { !$0.isLearner } }
@@ -128,13 +138,13 @@ import Testing
             return
         }
         let index = try #require(world.candidates.firstIndex(of: candidate))
-        world.candidates[index].isUp = false
+        world.candidates[index].status = .down
         _ = try world.settle()
         #expect(world.voterCount == 3)
         #expect(!world.members.contains { $0.peerURLs == [candidate.peerURL] })
     }
 
-    @Test func aVoterThatIsDownKeepsItsVoteUntilItIsRemoved() throws {
+    @Test func aVoterThatIsDownKeepsItsVoteDuringTheGracePeriod() throws {
         var world = try World(peers: 4)
         _ = try world.settle()
         let voter = world.members[1].name
@@ -178,7 +188,7 @@ import Testing
         #expect(heir(passing: [heirs[0].id]) == .handOver(heirs[1]))
         for index in world.candidates.indices
         where heirs[0].peerURLs.contains(world.candidates[index].peerURL) {
-            world.candidates[index].isUp = false
+            world.candidates[index].status = .down
         }
         #expect(heir(passing: []) == .handOver(heirs[1]))
         #expect(heir(passing: [heirs[1].id]) == .handOver(heirs[0]))
@@ -191,7 +201,7 @@ import Testing
         let leaving = try #require(world.members.first { $0.id == 2 })
         world.candidates.removeAll { leaving.peerURLs.contains($0.peerURL) }
         let dead = try #require(world.candidates.last)
-        world.candidates[1].isUp = false
+        world.candidates[1].status = .down
         #expect(world.next == .remove(leaving))
         let other = VoterPlan.next(
             members: world.members, candidates: world.candidates, own: 1, passing: [2])
@@ -199,29 +209,159 @@ import Testing
         #expect(other == member.map(VoterStep.remove))
     }
 
-    private func makeWorld(hosts: String) throws -> World {
+    /// Each character is the host or the zone of one peer. The first peer leads.
+    private func makeWorld(hosts: String, zones: String = "", labeled: Bool = true) throws -> World
+    {
         var world = try World(peers: hosts.count)
-        for (index, host) in hosts.enumerated() { world.candidates[index].host = String(host) }
+        for (index, host) in hosts.enumerated() {
+            world.candidates[index].site = VoterSite(
+                host: String(host), zone: zones.dropFirst(index).first.map(String.init),
+                countsOnce: labeled)
+        }
         return world
     }
 
     private func voterHosts(_ world: World) -> String {
-        let urls = world.members.flatMap(\.peerURLs)
-        return world.candidates.filter { urls.contains($0.peerURL) }.map(\.host).sorted().joined()
+        world.voterIndexes.map { world.candidates[$0].site.host }.sorted().joined()
     }
 
-    @Test(arguments: [("aabc", "abc"), ("aaabc", "abc"), ("aaaabbc", "aabbc"), ("aaaa", "aaa")])
-    func votersSpreadOverHosts(hosts: String, expected: String) throws {
+    private func voterZones(_ world: World) -> String {
+        world.voterIndexes.compactMap { world.candidates[$0].site.zone }.sorted().joined()
+    }
+
+    @Test(arguments: [
+        ("aabc", "abc"), ("aaabc", "abc"), ("aabbcc", "abc"), ("aabbccddee", "abcde"),
+        ("aaaa", "aaa"), ("aaaaa", "aaaaa"), ("aaabb", "aaabb"),
+    ])
+    func aLabeledHostCountsOnceAmongThreeOrMore(hosts: String, expected: String) throws {
         var world = try makeWorld(hosts: hosts)
         _ = try world.settle()
         #expect(voterHosts(world) == expected)
+    }
+
+    @Test func peersWithoutLabelsCountSeparatelyUntilTheyGetLabels() throws {
+        var world = try makeWorld(hosts: "aaaabbc", labeled: false)
+        _ = try world.settle()
+        #expect(voterHosts(world) == "aabbc")
+        for index in world.candidates.indices { world.candidates[index].site.countsOnce = true }
+        #expect(try world.settle() == [4, 3])
+        #expect(voterHosts(world) == "abc")
+    }
+
+    @Test func hostsThatAreDownDoNotGiveTheOthersASecondVote() throws {
+        var world = try makeWorld(hosts: "aaabcde")
+        for number in [6, 7] { try world.setUp(number, false) }
+        _ = try world.settle()
+        #expect(voterHosts(world) == "abc")
+    }
+
+    @Test(arguments: [
+        ("abcd", "xxyz", "xyz"), ("abcde", "xxxyz", "xyz"), ("abcdefg", "xxxxyyz", "xxyyz"),
+    ])
+    func votersSpreadOverZones(hosts: String, zones: String, expected: String) throws {
+        var world = try makeWorld(hosts: hosts, zones: zones)
+        _ = try world.settle()
+        #expect(voterZones(world) == expected)
+    }
+
+    @Test func aVoteMovesToANewZone() throws {
+        var world = try makeWorld(hosts: "abc", zones: "xxy")
+        _ = try world.settle()
+        try world.join(4)
+        world.candidates[3].site.zone = "z"
+        #expect(try world.settle() == [3, 4, 3])
+        #expect(voterZones(world) == "xyz")
+    }
+
+    @Test func aLostVoterIsReplacedByAnotherPeerOfItsHost() throws {
+        var world = try makeWorld(hosts: "aabbcc")
+        _ = try world.settle()
+        let lost = try #require(world.voterIndexes.last)
+        world.candidates[lost].status = .lost
+        #expect(try world.settle() == [2, 2, 3])
+        #expect(voterHosts(world) == "abc" && !world.voterIndexes.contains(lost))
+        world.candidates[lost].status = .up
+        #expect(world.next == nil)
+    }
+
+    @Test func aLostHostKeepsItsVoteIfTheOtherHostsAlreadyVote() throws {
+        var world = try makeWorld(hosts: "aabbcc")
+        _ = try world.settle()
+        for index in [4, 5] { world.candidates[index].status = .lost }
+        #expect(world.next == nil)
+    }
+
+    @Test func aLostVoterIsNotRemovedForACandidateWhoseLearnerFailed() throws {
+        var world = try World(peers: 4)
+        world.candidates[3].failureCount = 1
+        _ = try world.settle()
+        world.candidates[2].status = .lost
+        #expect(world.next == nil)
+    }
+
+    @Test func aLostVoterIsRemovedOnlyIfTheRestRespond() throws {
+        var world = try World(peers: 4)
+        _ = try world.settle()
+        world.candidates[world.voterIndexes[2]].status = .lost
+        let step = try #require(world.next)
+        for responds in [true, false] {
+            var responses = Dictionary(
+                uniqueKeysWithValues: world.members.map { ($0.id, responds) })
+            responses[world.own] = true
+            let decision = VoterPlan.decide(
+                members: world.members, candidates: world.candidates, own: world.own,
+                responses: responses)
+            #expect(decision == (responds ? .take(step) : .wait))
+        }
+    }
+
+    @Test func twoVotersAreReplacedOnlyOnceBothAreLost() throws {
+        var world = try World(peers: 7)
+        _ = try world.settle()
+        let dead = Array(world.voterIndexes.suffix(2))
+        world.candidates[dead[0]].status = .lost
+        world.candidates[dead[1]].status = .down
+        #expect(world.next == nil)
+        world.candidates[dead[1]].status = .lost
+        #expect(try world.settle() == [4, 3, 3, 4, 4, 5])
+    }
+
+    @Test(arguments: 0..<3)
+    func aDemotedVoterLeavesAfterItsSuccessorVotes(position: Int) throws {
+        var world = try makeWorld(hosts: "aabbcc")
+        _ = try world.settle()
+        let demoted = world.voterIndexes[position]
+        world.candidates[demoted].isDemoted = true
+        #expect(try world.settle().min() == 3)
+        #expect(voterHosts(world) == "abc" && !world.voterIndexes.contains(demoted))
+    }
+
+    @Test func aDemotedVoterWaitsForASuccessorThatIsDown() throws {
+        var world = try World(peers: 4)
+        try world.setUp(4, false)
+        _ = try world.settle()
+        world.candidates[2].isDemoted = true
+        #expect(world.next == nil)
+        try world.setUp(4, true)
+        #expect(try world.settle() == [3, 4, 3])
+    }
+
+    @Test func demotingAllButOnePeerLeavesOneVoter() throws {
+        var world = try makeWorld(hosts: "aaa")
+        _ = try world.settle()
+        for index in [0, 1] { world.candidates[index].isDemoted = true }
+        _ = try world.settle()
+        #expect(world.voterIndexes == [2])
+        try world.leave(3)
+        _ = try world.settle()
+        #expect(world.voterIndexes.count == 1)
     }
 
     @Test func aVoteMovesToANewHostOnlyWhileAllVotersAreUp() throws {
         var world = try makeWorld(hosts: "aab")
         _ = try world.settle()
         try world.join(4)
-        world.candidates[3].host = "c"
+        world.candidates[3].site.host = "c"
         try world.setUp(3, false)
         #expect(world.next == nil)
         try world.setUp(3, true)
@@ -235,9 +375,9 @@ import Testing
             var world = try makeWorld(hosts: "0")
             for number in 2...8 {
                 try world.join(UInt8(number))
-                world.candidates[number - 1].host = String(random.next() % 4)
+                world.candidates[number - 1].site.host = String(random.next() % 4)
                 _ = try world.settle()
-                guard Set(world.candidates.map(\.host)).count >= 3 else { continue }
+                guard Set(world.candidates.map(\.site.host)).count >= 3 else { continue }
                 for votes in Dictionary(grouping: voterHosts(world), by: { $0 }).values {
                     #expect(votes.count * 2 < world.voterCount)
                 }
@@ -245,10 +385,17 @@ import Testing
         }
     }
 
-    @Test func theHostDefaultsToTheAdvertisedOne() throws {
-        let candidate = VoterCandidate(
-            peer: try Sample.peer(1), peerURL: "https://10.0.0.1:9098", isUp: true)
-        #expect(candidate.host == "10.0.0.1")
+    @Test func labelsCountFromClusterVersion4AndTheHostDefaultsToTheAdvertisedOne() throws {
+        var peer = PeerRecord(
+            PeerJoin(
+                peer: try Sample.peer(1), name: "", addresses: ["10.0.0.1:9096"], zone: "x",
+                storageID: .random(), capacityByteCount: 1))
+        #expect(
+            VoterSite(peer, clusterVersion: 4)
+                == VoterSite(host: "10.0.0.1", zone: "x", countsOnce: false))
+        peer.host = "a"
+        #expect(VoterSite(peer, clusterVersion: 4) == VoterSite(host: "a", zone: "x"))
+        #expect(VoterSite(peer, clusterVersion: 3) == VoterSite(host: "a", countsOnce: false))
     }
 
     @Test(arguments: [1, 2])

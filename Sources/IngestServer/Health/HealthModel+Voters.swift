@@ -54,7 +54,7 @@ extension HealthModel {
     }
 
     private func shortage(among voters: [PeerID: Bool]) -> HealthIssue? {
-        let expected = VoterPlan.wantedCount(hosts: observed.members.map(Self.host))
+        let expected = VoterPlan.wantedCount(sites: observed.members.map(site))
         guard voters.count < expected else { return nil }
         let failed = voters.filter { !$0.value || offline.contains($0.key) }.keys.sorted()
         let tolerated = max(0, (voters.count - 1) / 2 - failed.count)
@@ -98,15 +98,10 @@ extension HealthModel {
     }
 
     private var hosts: [String: [PeerRecord]] {
-        Dictionary(grouping: observed.members, by: Self.host)
+        Dictionary(grouping: observed.members) { site(of: $0).host }
     }
 
-    /// A member's `peer.host`, or its advertised host if that is not set.
-    private static func host(of member: PeerRecord) -> String {
-        if let host = member.host { return host }
-        guard let address = member.addresses.first, let colon = address.lastIndex(of: ":") else {
-            return member.peer.description
-        }
-        return String(address[..<colon])
+    private func site(of member: PeerRecord) -> VoterSite {
+        VoterSite(member, clusterVersion: observed.clusterVersion)
     }
 }
