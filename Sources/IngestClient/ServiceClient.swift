@@ -118,9 +118,9 @@ package final class ServiceClient: Sendable {
         return try decoded(try await call(request).bytes)
     }
 
-    /// Whether a peer can be stopped without anything becoming unreadable or unwritable.
-    package func safeToStop(_ id: String) async throws -> SafeToStop {
-        try await get(APIPath.safeToStop(escaped(id)))
+    /// Whether peers can be stopped together without anything becoming unreadable or unwritable.
+    package func safeToStop(_ ids: [String]) async throws -> SafeToStop {
+        try await get(APIPath.safeToStop(escaped(ids.joined(separator: ","))))
     }
 
     /// What operators can turn on, and whether it is.

@@ -90,48 +90,6 @@ struct PeersCommand: AsyncParsableCommand {
         }
     }
 
-    struct SafeToStop: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "safe-to-stop",
-            abstract: "Check whether a peer can be stopped safely.",
-            discussion: """
-                Exits with 3 if stopping it would lose quorum, interrupt an upload or make a root or \
-                a draft unreadable.
-
-                Examples:
-                  ingest-cli peers safe-to-stop peer1 && systemctl stop ingestd
-                """)
-
-        @OptionGroup var member: Member
-
-        func run() async throws {
-            let found = try await member.service.withClient { client in
-                try await client.safeToStop(client.peerID(member.peer))
-            }
-            if member.service.isJSON {
-                try Console.shared.printLine(JSONBody.encode(found))
-            } else {
-                let roots = found.unreadableRoots.count
-                try Console.shared.printLine(
-                    found.keepsQuorum
-                        ? "enough voters remain"
-                        : "too few voters would remain: writes would fail")
-                try Console.shared.printLine("uploads in progress: \(found.openUploads)")
-                try Console.shared.printLine("roots that would be unreadable: \(roots)")
-                for root in found.unreadableRoots.prefix(100) {
-                    let named = NamedRoot(cid: root, name: found.rootNames?[root] ?? "")
-                    try Console.shared.printLine("  \(named)")
-                }
-                for draft in (found.unreadableDrafts ?? []).prefix(100) {
-                    try Console.shared.printLine("draft that would be unreadable: \(draft)")
-                }
-            }
-            guard found.isSafe else {
-                throw CommandOutcome(.partial, "\(member.peer) is not safe to stop")
-            }
-        }
-    }
-
     /// The peer that a command is about.
     struct Member: ParsableArguments {
         @Argument(help: "Peer name, ID, or at least the last 8 characters of the ID.")

@@ -159,11 +159,33 @@ package struct SafeToStop: Equatable, Sendable, Codable {
     package var rootNames: [String: String]?
     /// As `DRAFT of DATASET`; absent in responses of older daemons.
     package var unreadableDrafts: [String]?
+    /// Absent in responses of older daemons.
+    package var refusedUploads: [RefusedUploads]?
+
+    /// A policy whose new uploads can be placed now, but not without the peers.
+    package struct RefusedUploads: Equatable, Sendable, Codable {
+        package var redundancy: String
+        /// Whether it is the responding peer's default.
+        package var isDefault: Bool
+        package var datasets: [String]
+
+        private enum CodingKeys: String, CodingKey {
+            case redundancy, datasets
+            case isDefault = "default"
+        }
+
+        package init(redundancy: String, isDefault: Bool, datasets: [String]) {
+            self.redundancy = redundancy
+            self.isDefault = isDefault
+            self.datasets = datasets
+        }
+    }
 
     package enum CodingKeys: String, CodingKey {
         case isSafe = "safe"
         case unreadableRoots = "unreadable_roots"
         case unreadableDrafts = "unreadable_drafts"
+        case refusedUploads = "refused_uploads"
         case openUploads = "open_uploads"
         case keepsQuorum = "keeps_quorum"
         case rootNames = "root_names"

@@ -100,6 +100,9 @@ struct HealthMonitor: Sendable {
         try await voterProbe.value(refresh: refresh)
     }
 
+    /// The policy of uploads to this peer that specify none.
+    func defaultPolicy() throws -> AllocationPolicy { try AllocationPolicy(defaultRedundancy()) }
+
     private func defaultRedundancy() throws -> Redundancy {
         guard let code = defaultErasure else {
             return .replicas(min: defaultReplicas, max: defaultReplicas)
@@ -109,7 +112,7 @@ struct HealthMonitor: Sendable {
     }
 
     private func observeState() async throws -> HealthObservations {
-        let policy = try AllocationPolicy(defaultRedundancy())
+        let policy = try defaultPolicy()
         let (lag, jump) = (clock.lagMilliseconds, clock.recentJumpMilliseconds)
         return try await driver.read { [id = localID] state in
             var observed = HealthObservations(observer: id, members: state.members)
@@ -126,12 +129,7 @@ struct HealthMonitor: Sendable {
             observed.clockJumpMilliseconds = jump
             observed.correctedDateCount = state.countOfVersions(originallyAfter: now)
             if state.hasPins(expiringBy: now) { observed.deletionLagMilliseconds = lag }
-            var planner = state.planner
-            do {
-                _ = try planner.place(.random(), number: 0, fileByteCount: 1 << 20, policy: policy)
-            } catch {
-                observed.placementFailure = "\(error)"
-            }
+            observed.placementFailure = state.planner.refusal(of: policy)?.description
             return observed
         }
     }

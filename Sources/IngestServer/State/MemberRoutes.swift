@@ -36,9 +36,7 @@ struct MemberRoutes: Sendable {
             Route(.delete, "/peers/{id}/drain", scopes: [.admin]) {
                 try await setDraining($0.argument, false)
             },
-            Route(.get, "/peers/{id}/safe-to-stop", scopes: [.read]) {
-                try .json(await safeToStop($0.argument))
-            },
+            SafeToStopRoute(driver: driver, monitor: monitor).route,
         ]
     }
 
@@ -69,13 +67,13 @@ struct MemberRoutes: Sendable {
     }
 
     private func setDraining(_ text: String, _ isDraining: Bool) async throws -> Response {
-        let member = try await member(text)
+        let member = try await driver.member(text)
         try await driver.perform(isDraining ? .drainPeer(member) : .undrainPeer(member))
         return Response(status: .noContent)
     }
 
     private func removePeer(_ text: String, _ query: [QueryItem]) async throws -> Response {
-        let member = try await member(text)
+        let member = try await driver.member(text)
         guard member != localID else {
             throw Problem(
                 .conflict, "peer \(member) cannot remove itself; send the request to another peer")
@@ -139,45 +137,6 @@ struct MemberRoutes: Sendable {
             \(isUp ? "drain it" : "start it again or drain it,") and run `ingest-cli status --wait 1h`, or \
             discard its replicas with `ingest-cli peers rm --accept-loss` (accept-loss=true)
             """
-    }
-
-    private func safeToStop(_ text: String) async throws -> SafeToStop {
-        let member = try await member(text)
-        async let listed = monitor.voters(refresh: true)
-        let offline = try await monitor.reachability(refresh: true).offline
-        let (unreadable, drafts, uploads) = try await driver.read { state in
-            (
-                state.names(ofRoots: state.roots(unreadableWithout: member, offline: offline)),
-                state.drafts(unreadableWithout: member, offline: offline).map(state.label(of:)),
-                // Background jobs start again by themselves.
-                state.allOpenUploads.map(\.options).count {
-                    $0.coordinator == member && $0.purpose != .index && $0.purpose != .compaction
-                }
-            )
-        }
-        let observed = try await listed
-        let voters = observed.members ?? [:]
-        let others = voters.filter { $0.value && $0.key != member }.count
-        let keepsQuorum = observed == .unmanaged || others > voters.count / 2
-        var result = SafeToStop(
-            isSafe: unreadable.isEmpty && drafts.isEmpty && uploads == 0 && keepsQuorum,
-            unreadableRoots: unreadable.keys.sorted().map(\.description), openUploads: uploads,
-            keepsQuorum: keepsQuorum,
-            votersDown: voters.filter { !$0.value }.map(\.key.description).sorted())
-        result.unreadableDrafts = drafts
-        result.rootNames = Dictionary(
-            uniqueKeysWithValues: unreadable.map { ($0.key.description, $0.value) })
-        return result
-    }
-
-    private func member(_ text: String) async throws -> PeerID {
-        let id = try PeerID(text)
-        let isKnown = try await driver.read { $0.peer(id) != nil }
-        guard isKnown else {
-            throw Problem(
-                .peerNotFound, "peer \(id) is not a member; GET /peers lists the members")
-        }
-        return id
     }
 
     /// Whoever knows the secret joins by itself; what is sent is judged all the same.

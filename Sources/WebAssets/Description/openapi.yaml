@@ -1443,16 +1443,16 @@ paths:
       security: [{token: [admin]}]
       responses: {"204": *done, 4XX: *failure, 5XX: *unable}
   /peers/{id}/safe-to-stop:
-    parameters: *peer
+    parameters: &peers [{name: id, in: path, required: true, description: 'One peer ID, or several separated by commas', schema: {type: string, examples: [12D3KooWJWoaqZhDaoEFshF7Rh1bpY9ohihFhzcW6d69Lr2NASuq]}}]
     get:
       tags: [peers]
       operationId: safeToStop
-      summary: Check whether a peer can be stopped without affecting reads, uploads or quorum.
+      summary: Check whether peers can be stopped together without affecting reads, uploads or quorum.
       security: [{token: [read]}]
       responses:
         "200":
-          description: Whether stopping the peer is safe, and what would be affected.
-          content: {application/json: {schema: {type: object, required: [safe, unreadable_roots, root_names, unreadable_drafts, open_uploads, keeps_quorum, voters_down]}}}
+          description: Whether stopping the peers is safe, and what would be affected. `refused_uploads` lists each `redundancy` that could no longer be placed, whether it is the `default`, and its `datasets`.
+          content: {application/json: {schema: {type: object, required: [safe, unreadable_roots, root_names, unreadable_drafts, refused_uploads, open_uploads, keeps_quorum, voters_down]}}}
         4XX: *failure
         5XX: *unable
 

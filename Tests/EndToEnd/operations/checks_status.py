@@ -66,7 +66,8 @@ def fragments_and_tolerated_failures_are_reported_everywhere(bench):
                   'ingestd_tolerated_failures{domain="host"}': 1, 'ingestd_tolerated_failures{domain="zone"}': 0}
         samples = metrics(first)
         expect(wanted.items() <= samples.items(), 'the metrics are %s', {name: samples.get(name) for name in wanted})
-        client.run('peers', 'safe-to-stop', 'p1')
+        report, _ = client.run('peers', 'safe-to-stop', 'p1', status=PARTIAL)
+        expect_words(report, 'would be unreadable: 0', 'would be refused: erasure 2+1', 'dataset set')
 
         cluster.peers[2].kill()
         expect_words(client.run('status', 'set')[0], 'degraded', '0 host failures')

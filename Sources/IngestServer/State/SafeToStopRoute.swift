@@ -1,0 +1,64 @@
+import Hummingbird
+import IngestAPI
+import Multiformats
+import PeerRuntime
+import Pinset
+import ShardPlanner
+
+/// Reports what stopping some peers together would do to reads, uploads and quorum.
+struct SafeToStopRoute: Sendable {
+    let driver: any ReplicatedState
+    let monitor: HealthMonitor
+
+    var route: Route {
+        Route(.get, "/peers/{id}/safe-to-stop", scopes: [.read]) {
+            try .json(await assess(Set(driver.members(listedIn: $0.argument))))
+        }
+    }
+
+    private func assess(_ stopped: Set<PeerID>) async throws -> SafeToStop {
+        async let listed = monitor.voters(refresh: true)
+        let offline = try await monitor.reachability(refresh: true).offline
+        let policy = try monitor.defaultPolicy()
+        var result = try await driver.read {
+            Self.effects(of: stopped, offline: offline, defaultPolicy: policy, in: $0)
+        }
+        let observed = try await listed
+        let voters = observed.members ?? [:]
+        let remaining = voters.count { $0.value && !stopped.contains($0.key) }
+        result.keepsQuorum = observed == .unmanaged || remaining > voters.count / 2
+        result.votersDown = voters.filter { !$0.value }.map(\.key.description).sorted()
+        result.isSafe = result.isSafe && result.keepsQuorum
+        return result
+    }
+
+    /// Everything but the voters.
+    private static func effects(
+        of stopped: Set<PeerID>, offline: Set<PeerID>, defaultPolicy: AllocationPolicy,
+        in state: PinsetState
+    ) -> SafeToStop {
+        let absent = offline.union(stopped)
+        let roots = Set(stopped.flatMap { state.roots(unreadableWithout: $0, offline: absent) })
+        let drafts = Set(stopped.flatMap { state.drafts(unreadableWithout: $0, offline: absent) })
+        // Background jobs start again by themselves.
+        let uploads = state.allOpenUploads.map(\.options).count {
+            stopped.contains($0.coordinator) && $0.purpose != .index && $0.purpose != .compaction
+        }
+        let refused = state.uploads(
+            refusedWithout: stopped, offline: offline, default: defaultPolicy)
+        var result = SafeToStop(
+            isSafe: roots.isEmpty && drafts.isEmpty && uploads == 0 && refused.isEmpty,
+            unreadableRoots: roots.sorted().map(\.description), openUploads: uploads,
+            keepsQuorum: true, votersDown: [])
+        result.unreadableDrafts = drafts.sorted().map(state.label(of:))
+        result.rootNames = Dictionary(
+            uniqueKeysWithValues: state.names(ofRoots: roots).map { ($0.key.description, $0.value) }
+        )
+        result.refusedUploads = refused.map {
+            SafeToStop.RefusedUploads(
+                redundancy: $0.policy.redundancy.description, isDefault: $0.isDefault,
+                datasets: $0.datasets)
+        }
+        return result
+    }
+}
