@@ -12,6 +12,8 @@ struct IndexUse: Sendable {
     /// Which layers are scanned if their stored index is missing or unreadable.
     enum Derivation {
         case never, smallLayers, allLayers
+        /// Only those that have no stored index, and a flat layout exactly.
+        case unindexedLayers
     }
 
     var derivation: Derivation
@@ -24,8 +26,11 @@ struct IndexUse: Sendable {
 
     static let read = IndexUse(derivation: .allLayers)
     static let walk = IndexUse(derivation: .allLayers, downloads: true)
-    /// Not exact, because deriving an exact index walks the versions, which may be damaged.
-    static let completeness = IndexUse(derivation: .allLayers, downloads: true, provesPages: true)
+    /// A block counts only if the layer's stored index lists it or will list it, because compaction
+    /// keeps no other. A later index of a shared layer has every block that its stacks reach, so the
+    /// derived one need not be exact, which would walk versions that may be damaged.
+    static let completeness = IndexUse(
+        derivation: .unindexedLayers, downloads: true, provesPages: true)
     /// An upload does not store the blocks that it finds, so a wrong entry would lose data.
     static let reuse = IndexUse(
         derivation: .allLayers, isExact: true, downloads: true, provesPages: true)
@@ -61,6 +66,10 @@ final class LayerIndex: Sendable {
 
     init(_ layer: IndexedLayer, for use: IndexUse, in pinset: PinsetState, catalog: IndexCatalog) {
         let summary = pinset.layer(layer.id)
+        var use = use
+        if use.derivation == .unindexedLayers, pinset.holder(layer.id)?.isFlat == true {
+            use.isExact = true
+        }
         self.layer = layer
         self.use = use
         self.catalog = catalog
@@ -85,7 +94,12 @@ final class LayerIndex: Sendable {
 
     private var local: DerivedIndex? { state.withLock { $0.local } }
     private var mayDerive: Bool {
-        use.derivation == .allLayers || use.derivation == .smallLayers && isSmall
+        switch use.derivation {
+        case .never: false
+        case .smallLayers: isSmall
+        case .allLayers: true
+        case .unindexedLayers: stored == nil
+        }
     }
 
     var isSearchable: Bool { stored != nil || mayDerive || local != nil }

@@ -25,7 +25,8 @@ struct StackedDataset {
 
     /// Adds a version, whose layer has its directory and the `stored` files.
     @discardableResult
-    func add(_ files: String, storing stored: String) async throws -> CID {
+    func add(_ files: String, storing stored: String, sharesLayers: Bool = true) async throws -> CID
+    {
         let links = try files.map {
             DagPBLink(cid: try Self.file($0).cid, name: Array($0.utf8), tsize: 1000)
         }
@@ -49,7 +50,7 @@ struct StackedDataset {
             root: root, contentByteCount: 1000 * files.count, storedByteCount: layer.storedByteCount
         )
         content.reusedByteCount = 1000 * files.count { !stored.contains($0) }
-        if options.base != nil { content.composition = Composition(sharesLayers: true) }
+        if options.base != nil { content.composition = Composition(sharesLayers: sharesLayers) }
         try await layer.writer.commit(content)
         return root
     }
