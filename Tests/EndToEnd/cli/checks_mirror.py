@@ -3,6 +3,7 @@ import json
 
 from archives import archive_of_records
 from bench import Bench
+from calls import call, with_token
 from catalog import mark
 from cli.checks_client import expect_same_tree
 from cli.checks_client_download import MeteredProxy
@@ -12,7 +13,7 @@ from client import LOCAL, PARTIAL, Client
 from cluster import Cluster
 from daemon import eventually, expect
 from forms import Entry, add, random_bytes
-from release_fixtures import call, require_tokens, with_token
+from release_fixtures import require_tokens
 
 MIB = 1 << 20
 

@@ -3,6 +3,7 @@ import glob
 import json
 import shutil
 
+from calls import call, with_token
 from catalog import mark
 from client import PARTIAL, REFUSED, Client
 from cluster import Cluster, VotingCluster, dataset, entries
@@ -11,7 +12,7 @@ from datasets.checks_edits import put
 from durability.checks_damage import forget_state
 from durability.checks_restore import expect_report, run
 from forms import add, random_bytes
-from release_fixtures import call, require_tokens, with_token
+from release_fixtures import require_tokens
 
 PROMPT = {'INGESTD_TIMERS_HOUSEKEEPING': '200ms'}
 

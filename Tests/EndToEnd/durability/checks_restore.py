@@ -3,10 +3,11 @@ import datetime
 import subprocess
 import time
 
+from calls import call, with_token
 from durability.checks_damage import forget_state
 from daemon import eventually, expect
 from forms import Entry, add
-from release_fixtures import call, expect_usable, populate, require_tokens, with_token
+from release_fixtures import expect_usable, populate, require_tokens
 
 
 def run(daemon, *words, status=0):

@@ -6,6 +6,7 @@ import ssl
 import threading
 
 import archives
+from calls import bearer, call
 from catalog import mark
 from peers.checks_cluster import make_certificate
 from durability.checks_restore import expect_report
@@ -13,7 +14,7 @@ from client import NO_SPACE, REFUSED, Client
 from cluster import MIB, Cluster, dataset, entries
 from daemon import eventually, expect
 from forms import add, random_bytes
-from release_fixtures import ADMIN_TOKEN, bearer, call, require_tokens
+from release_fixtures import ADMIN_TOKEN, require_tokens
 from wire import API
 
 CHUNK = 50_000
