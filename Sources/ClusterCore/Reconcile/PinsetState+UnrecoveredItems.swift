@@ -11,9 +11,7 @@ extension PinsetState {
         // Otherwise the state has seen the upload end, and has deleted its result since.
         guard needsRecord(id) || upload(id)?.isOpen != false else { return [] }
         if let layer = file.layer {
-            guard !needsRecord(id), let saved = layer.write, !saved.draft.isInternal else {
-                return []
-            }
+            guard !needsRecord(id), let saved = layer.write else { return [] }
             return [.init(name: "\(saved.draft.id.name) of \(saved.dataset.name)", root: nil)]
         }
         guard file.sequenced?.pin.removedUntil == nil else { return [] }
