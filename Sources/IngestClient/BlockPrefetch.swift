@@ -15,8 +15,10 @@ package final class BlockPrefetch {
     /// The block of the last call, if that call threw.
     private var failed: CID?
 
-    package init(_ client: ServiceClient, in dataset: CID?) {
-        requests = Lookahead { try await client.loadVerifiedBlock($0, in: dataset) }
+    package init(_ client: ServiceClient, in dataset: CID?, isStrict: Bool = false) {
+        requests = Lookahead {
+            try await client.loadVerifiedBlock($0, in: dataset, isStrict: isStrict)
+        }
     }
 
     /// - Parameter soon: What will be wanted after it.
@@ -69,11 +71,13 @@ package final class BlockPrefetch {
 
 extension ServiceClient {
     /// One block, verified.
-    package func loadVerifiedBlock(_ cid: CID, in dataset: CID? = nil, from peer: String? = nil)
+    package func loadVerifiedBlock(
+        _ cid: CID, in dataset: CID? = nil, from peer: String? = nil, isStrict: Bool = false
+    )
         async throws -> [UInt8]
     {
         if let data = cid.identityData { return data }
-        let block = try await loadBlock(cid, in: dataset, from: peer)
+        let block = try await loadBlock(cid, in: dataset, from: peer, isStrict: isStrict)
         guard try block.withUnsafeBytes({ try BlockVerifier().verify(cid, $0) }) else {
             throw VerificationError.wrongBytes(cid)
         }

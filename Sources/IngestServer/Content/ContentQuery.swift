@@ -23,6 +23,8 @@ struct ContentQuery: Sendable {
     private(set) var source: PeerID?
     /// A pinned root whose index lists the content; an addition that saves a search.
     private(set) var root: CID?
+    /// Only the shards of the pinned root are read; an addition for verifying that root.
+    private(set) var isStrict = false
     /// If not empty, the client accepts only these IPLD types. Blocks are never converted.
     private(set) var requiredTypes: [String] = []
     /// The query that selects the same response without an `Accept` header, if the request's does not.
@@ -144,6 +146,7 @@ struct ContentQuery: Sendable {
         case "download": isDownload = value == "true"
         case "owner": owner = item.value
         case "root": root = try CID(value)
+        case "strict": isStrict = value == "true"
         case "from": source = try PeerID(value)
         default: break  // gateways ignore what they do not know
         }

@@ -53,8 +53,11 @@ struct ContentRoute: Sendable {
     private func respond(
         to request: Request, _ root: CID, _ below: [[UInt8]], _ query: ContentQuery
     ) async throws -> Response {
-        let dataset = try await reader.open(
-            query.root ?? root, startingAt: root, from: query.source)
+        let pinned = query.root ?? root
+        let dataset =
+            query.isStrict && query.source == nil
+            ? try await reader.openStrictly(pinned, startingAt: root)
+            : try await reader.open(pinned, startingAt: root, from: query.source)
         let resolution = try await dataset.resolve(below, below: root)
         guard !resolution.endsInsideBlock || query.format == .archive else {
             throw Problem(

@@ -1,6 +1,7 @@
 import Multiformats
 import NIOCore
 import Pinset
+import ShardPlanner
 
 extension BlockReader {
     /// Begins a read that finds blocks only in the given layers, which the caller keeps alive.
@@ -15,6 +16,18 @@ extension BlockReader {
         _ root: CID, layers: @escaping @Sendable (PinsetState) -> [IndexedLayer]
     ) async throws -> DatasetReader {
         try await DatasetReader(self, root: root, layers: layers)
+    }
+
+    /// Begins a read that uses only the layouts of a pinned root, although others may have its
+    /// blocks. The caller requests only `start` and the blocks below it.
+    package func openStrictly(_ root: CID, startingAt start: CID) async throws -> DatasetReader {
+        // Layers also list deleted blocks, so the confined read decides on access.
+        if restrictedToken != nil { _ = try await open(root, startingAt: start).block(start) }
+        return try await open(root) { [restrictedToken] state in
+            let layouts = state.root(root, seenBy: restrictedToken)?.uploads ?? []
+            var seen: Set<UploadID> = []
+            return layouts.flatMap(state.indexedLayers(of:)).filter { seen.insert($0.id).inserted }
+        }
     }
 }
 

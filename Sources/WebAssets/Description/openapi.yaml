@@ -372,6 +372,7 @@ paths:
         - {name: car-dups, in: query, schema: {enum: ['y', 'n'], default: 'n'}}
         - {name: car-order, in: query, schema: {enum: [dfs, unk], default: dfs}}
         - {name: car-version, in: query, schema: {enum: ['1'], default: '1'}}
+        - {name: strict, in: query, description: 'If true, read only the shards of the pinned root, even if another root has the same blocks (an ingestd extension). The from parameter overrides it', schema: {type: boolean}}
         - {name: from, in: query, description: 'Read only the replicas on the peer with this ID, to verify them (an ingestd extension)', schema: {type: string}}
         - {name: filename, in: query, schema: {type: string}}
         - {name: download, in: query, description: 'If true, browsers save the file instead of displaying it', schema: {type: boolean}}

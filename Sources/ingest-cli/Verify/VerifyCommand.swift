@@ -123,11 +123,21 @@ struct VerifyCommand: AsyncParsableCommand {
             if !report.faults.isEmpty { try await audit.run(&report) }
             return report
         }
-        let meter = ProgressMeter()
+        let report = try await download(root, table, blocks)
+        guard report.isIntact, table.health == "unavailable" else { return report }
+        // Other roots may have supplied blocks, which are lost when those roots are removed.
+        blocks.isStrict = true
+        return try await download(root, table, blocks)
+    }
+
+    private func download(_ root: CID, _ table: ShardTable, _ blocks: Blocks) async throws
+        -> VerifyReport
+    {
+        let (client, meter) = (blocks.client, ProgressMeter())
         let total = table.shards.reduce(0) { $0 + Int(clamping: $1.payloadBytes) }
         return try await ProgressBar(isWanted: progress).showing(meter, totalByteCount: total) {
             do {
-                return try await readAll(root, client, meter)
+                return try await readAll(root, blocks, meter)
             } catch  where Self.isAboutContent(error) {
                 Console.shared.printError(
                     "ingest-cli: the download failed verification; checking each block individually"
@@ -199,9 +209,10 @@ struct VerifyCommand: AsyncParsableCommand {
     // MARK: The usual way: one stream
 
     private func readAll(
-        _ root: CID, _ client: ServiceClient, _ meter: ProgressMeter
+        _ root: CID, _ source: Blocks, _ meter: ProgressMeter
     ) async throws -> VerifyReport {
-        var archive = try await VerifiedArchive(root, from: client, meter: meter)
+        var archive = try await VerifiedArchive(
+            root, isStrict: source.isStrict, from: source.client, meter: meter)
         var completeness = try CARImport(
             roots: [root], scratch: ImportWorkshop.makeScratch(),
             seed: UInt64.random(in: 0...UInt64.max))
@@ -226,6 +237,8 @@ struct VerifyCommand: AsyncParsableCommand {
         let root: CID
         /// The ID of the peer whose copies are read; `nil` when any will do.
         var peer: String?
+        /// Whether a walk of the DAG reads only the root's own shards.
+        var isStrict = false
     }
 
     // MARK: A sample
@@ -276,7 +289,7 @@ struct VerifyCommand: AsyncParsableCommand {
         -> VerifyReport
     {
         var report = VerifyReport(root: root.description, isJSON: service.isJSON)
-        var audit = TreeAudit(.verifyAll, of: root, source.client)
+        var audit = TreeAudit(.verifyAll, of: root, isStrict: source.isStrict, source.client)
         do {
             try await audit.run(&report)
         } catch let error as DAGReadError {
