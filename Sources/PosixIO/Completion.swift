@@ -9,7 +9,11 @@ extension WorkerPool {
         _ body: @escaping @Sendable () throws -> Value
     ) -> Completion<Value> {
         let completion = Completion<Value>()
-        submit { completion.resolve(Result { try body() }) }
+        queue.submit(
+            JobQueue.Job(
+                // Only a cancelled `runUnlessCancelled` resolves a job before it starts.
+                run: { if !completion.isDone { completion.resolve(Result { try body() }) } },
+                abort: { completion.resolve(.failure($0)) }))
         return completion
     }
 
@@ -18,5 +22,14 @@ extension WorkerPool {
         _ body: @escaping @Sendable () throws -> Value
     ) async throws -> Value {
         try await start(body).value()
+    }
+
+    /// Like `run`, but throws as soon as the task is cancelled. The job then continues or never
+    /// starts, so it must own all memory that it uses and need no cleanup.
+    package func runUnlessCancelled<Value: Sendable>(
+        _ body: @escaping @Sendable () throws -> Value
+    ) async throws -> Value {
+        try Task.checkCancellation()
+        return try await start(body).value(ifCancelled: CancellationError())
     }
 }

@@ -9,7 +9,7 @@ package final class Directory: Sendable {
     package let file: FileDescriptor
 
     package init(_ path: String) throws(IOError) {
-        let number = repeatingInterrupted { open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) }
+        let number = DiskSeam.call(.lookUp, path) { open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) }
         guard number >= 0 else { throw IOError.current("open directory", path) }
         file = FileDescriptor(owning: number, path: path)
     }
@@ -35,7 +35,9 @@ package final class Directory: Sendable {
     ) throws(IOError) -> FileStatus? {
         var status = stat()
         let flags = followingLinks ? 0 : AT_SYMLINK_NOFOLLOW
-        let result = withPath(name) { fstatat(file.number, $0, &status, flags) }
+        let result = DiskSeam.call(.lookUp, file.path) {
+            withPath(name) { fstatat(file.number, $0, &status, flags) }
+        }
         guard result == 0 else {
             let error = IOError.current("examine", display(name))
             if error.isNotFound { return nil }

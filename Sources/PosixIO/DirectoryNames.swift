@@ -7,7 +7,7 @@ package final class DirectoryNames {
 
     init(_ directory: FileDescriptor) throws(IOError) {
         // readdir moves the descriptor's position and closedir closes it, so it gets its own.
-        let number = repeatingInterrupted {
+        let number = DiskSeam.call(.lookUp, directory.path) {
             openat(directory.number, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         }
         guard number >= 0 else { throw IOError.current("open directory", directory.path) }
@@ -24,12 +24,16 @@ package final class DirectoryNames {
     /// - Returns: `nil` at the end.
     package func next() throws(IOError) -> [UInt8]? {
         while true {
-            errno = 0
-            guard let entry = readdir(stream) else { break }
+            var entry: UnsafeMutablePointer<dirent>?
+            let result = DiskSeam.call(.lookUp, path) { () -> Int in
+                errno = 0
+                entry = readdir(stream)
+                return entry == nil && errno != 0 ? -1 : 0
+            }
+            guard result == 0 else { throw IOError.current("list", path) }
+            guard let entry else { return nil }
             let name = withUnsafeBytes(of: &entry.pointee.d_name) { Array($0.prefix { $0 != 0 }) }
             if name != Array(".".utf8), name != Array("..".utf8) { return name }
         }
-        guard errno == 0 else { throw IOError.current("list", path) }
-        return nil
     }
 }

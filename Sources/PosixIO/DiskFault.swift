@@ -146,7 +146,7 @@
             }
         }
 
-        private static let needsSpace: Set<DiskSeam.Change> = [
+        static let needsSpace: Set<DiskSeam.Change> = [
             .create, .write, .preallocate, .makeDirectory, .begin, .link,
         ]
 

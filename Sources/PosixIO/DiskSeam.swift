@@ -1,11 +1,10 @@
-#if DEBUG
-    import Glibc
-#endif
+import Glibc
 
 /// Where everything passes that changes a disk, but for SQLite's own files, whose transactions do.
 ///
 /// In a debug build, the environment can make one of these changes fail or the process end at it
-/// (`DiskFault`), to see that nothing is lost then. In other builds this is nothing.
+/// (`DiskFault`), to see that nothing is lost then, or break a whole disk (`InjectedFaults`).
+/// In every build, the pool of a disk learns here whether its system calls return.
 @usableFromInline
 package enum DiskSeam {
     package enum Change: String, Sendable {
@@ -14,6 +13,50 @@ package enum DiskSeam {
         case removeDirectory = "remove-directory"
         /// A transaction of SQLite.
         case begin, commit
+    }
+
+    /// What a system call does.
+    enum Access {
+        /// Opens, lists or examines.
+        case lookUp
+        case read
+        case close
+        case change(Change)
+
+        var change: Change? { if case .change(let change) = self { change } else { nil } }
+    }
+
+    /// Makes a system call that changes nothing, and repeats it if a signal interrupts it.
+    ///
+    /// - Parameter body: Returns -1 and sets `errno` if it fails.
+    static func call<Result: FixedWidthInteger & SignedInteger>(
+        _ access: Access, _ path: String, _ body: () -> Result
+    ) -> Result {
+        watch(path) {
+            #if DEBUG
+                if let code = InjectedFaults.apply(to: access, path) {
+                    errno = code
+                    return -1
+                }
+            #endif
+            return repeatingInterrupted(body)
+        }
+    }
+
+    /// Reports a system call to the current thread's disk, and preserves its `errno`.
+    private static func watch<Result, Failure>(
+        _ path: @autoclosure () -> String, _ body: () throws(Failure) -> Result
+    ) throws(Failure) -> Result {
+        guard let thread = WorkerThread.current, let disk = thread.queue.disk else {
+            return try body()
+        }
+        disk.beginCall(on: path(), thread: thread.number)
+        defer {
+            let code = errno
+            disk.endCall(thread: thread.number)
+            errno = code
+        }
+        return try body()
     }
 
     /// Performs a change.
@@ -30,16 +73,21 @@ package enum DiskSeam {
         former: @autoclosure () -> String? = nil, number: Int32 = -1, range: Range<Int> = 0..<0,
         file: DebugText, line: DebugNumber, _ body: () throws(IOError) -> Result
     ) throws(IOError) -> Result {
-        #if DEBUG
-            guard let fault = DiskFault.shared else { return try body() }
-            return try fault.perform(
-                DiskFault.Event(
-                    change: change, path: path(), former: former(), number: number, range: range,
-                    site: "\(file.text):\(line.number)"),
-                body)
-        #else
-            return try body()
-        #endif
+        try watch(path()) { () throws(IOError) -> Result in
+            #if DEBUG
+                if let code = InjectedFaults.apply(to: .change(change), path()) {
+                    throw IOError(change.rawValue, path(), .system(code))
+                }
+                guard let fault = DiskFault.shared else { return try body() }
+                return try fault.perform(
+                    DiskFault.Event(
+                        change: change, path: path(), former: former(), number: number,
+                        range: range, site: "\(file.text):\(line.number)"),
+                    body)
+            #else
+                return try body()
+            #endif
+        }
     }
 
     /// Passes one of SQLite's transactions, before and after it is durable.

@@ -25,6 +25,8 @@ package final class FileDescriptor: Sendable {
     package let number: Int32
     /// The name it was opened by, for messages.
     package let path: String
+    /// The pool of the file's disk, if that opened it. Closing a file can block like any other call.
+    private let closer: JobQueue?
 
     /// Opens a file.
     ///
@@ -50,7 +52,7 @@ package final class FileDescriptor: Sendable {
         // Which of these makes a file, only the file system knows.
         number =
             flags & O_CREAT == 0
-            ? open()
+            ? DiskSeam.call(.lookUp, path, open)
             : try DiskSeam.perform(.create, path, file: file, line: line) { () throws(IOError) in
                 open()
             }
@@ -58,6 +60,7 @@ package final class FileDescriptor: Sendable {
         guard number >= 0 else {
             throw IOError.current(access == .create ? "create" : "open", path)
         }
+        closer = Self.retainCloser(of: path)
         // Set after opening: open(2) with O_DIRECT may leave a file behind where it fails.
         if isDirect { setDirect(true) }
     }
@@ -66,6 +69,13 @@ package final class FileDescriptor: Sendable {
     package init(owning number: Int32, path: String) {
         self.number = number
         self.path = path
+        closer = Self.retainCloser(of: path)
+    }
+
+    private static func retainCloser(of path: String) -> JobQueue? {
+        let queue = WorkerThread.current(serving: path)?.queue
+        queue?.retain()
+        return queue
     }
 
     /// Makes a file without a name, which is gone when it is closed.
@@ -92,14 +102,28 @@ package final class FileDescriptor: Sendable {
     ///
     /// - Parameter isDirect: As when a file is opened by its name.
     package func reopen(isDirect: Bool) throws(IOError) -> FileDescriptor {
-        let again = repeatingInterrupted { open("/proc/self/fd/\(number)", O_RDONLY | O_CLOEXEC) }
+        let again = DiskSeam.call(.lookUp, path) {
+            open("/proc/self/fd/\(number)", O_RDONLY | O_CLOEXEC)
+        }
         guard again >= 0 else { throw IOError.current("reopen", path) }
         let file = FileDescriptor(owning: again, path: path)
         if isDirect { file.setDirect(true) }
         return file
     }
 
-    deinit { if number >= 0 { close(number) } }
+    deinit {
+        guard number >= 0 else { return }
+        let job = JobQueue.Job(run: { [number, path, closer] in
+            // Linux releases the number even if the call fails, so it must not be repeated.
+            _ = DiskSeam.call(.close, path) { max(0, close(number)) }
+            closer?.release()
+        })
+        if let closer, WorkerThread.current?.queue !== closer {
+            closer.submit(job)
+        } else {
+            job.run()
+        }
+    }
 
     /// Whether reads and writes go past the page cache.
     package var isDirect: Bool { fcntl(number, F_GETFL) & cshims_o_direct() != 0 }
@@ -160,7 +184,9 @@ extension FileDescriptor: PositionedReader {
         var done = 0
         while done < bytes.count {
             let rest = UnsafeMutableRawBufferPointer(rebasing: bytes[done...])
-            let count = cshims_read_cached(number, rest.baseAddress, rest.count, offset + done)
+            let count = DiskSeam.call(.read, path) {
+                cshims_read_cached(number, rest.baseAddress, rest.count, offset + done)
+            }
             guard count > 0 else { return false }
             done += count
         }
@@ -174,14 +200,18 @@ extension FileDescriptor: PositionedReader {
     package func readSome(
         into bytes: UnsafeMutableRawBufferPointer, at offset: Int
     ) throws(IOError) -> Int {
-        let count = fallingBackToPageCache { pread(number, bytes.baseAddress, bytes.count, offset) }
+        let count = DiskSeam.call(.read, path) {
+            fallingBackToPageCache { pread(number, bytes.baseAddress, bytes.count, offset) }
+        }
         guard count >= 0 else { throw IOError.current("read", path) }
         return count
     }
 
     /// Reads on from where the last such read ended; 0 at the end of the file.
     package func readSome(into bytes: UnsafeMutableRawBufferPointer) throws(IOError) -> Int {
-        let count = repeatingInterrupted { Glibc.read(number, bytes.baseAddress, bytes.count) }
+        let count = DiskSeam.call(.read, path) {
+            Glibc.read(number, bytes.baseAddress, bytes.count)
+        }
         guard count >= 0 else { throw IOError.current("read", path) }
         return count
     }
@@ -331,7 +361,9 @@ extension FileDescriptor {
 
     private func loadSystemStatus() throws(IOError) -> stat {
         var status = stat()
-        guard fstat(number, &status) == 0 else { throw IOError.current("examine", path) }
+        guard DiskSeam.call(.lookUp, path, { fstat(number, &status) }) == 0 else {
+            throw IOError.current("examine", path)
+        }
         return status
     }
 

@@ -58,7 +58,10 @@ package enum FileSystem {
         _ path: String, followingLinks: Bool = true
     ) throws(IOError) -> FileStatus? {
         var status = stat()
-        guard (followingLinks ? stat(path, &status) : lstat(path, &status)) == 0 else {
+        let result = DiskSeam.call(.lookUp, path) {
+            followingLinks ? stat(path, &status) : lstat(path, &status)
+        }
+        guard result == 0 else {
             let error = IOError.current("examine", path)
             if error.isNotFound { return nil }
             throw error
@@ -70,12 +73,14 @@ package enum FileSystem {
     ///
     /// - Parameter isDurable: What is made survives a power cut; otherwise only once the directory
     ///   around it is synchronised.
+    /// - Parameter createsParents: Pass `false` on a disk that may be unmounted.
     package static func makeDirectory(
         _ path: String, permissions: mode_t = 0o755, isDurable: Bool = true,
+        createsParents: Bool = true,
         file: DebugText = #fileID, line: DebugNumber = #line
     ) throws(IOError) {
         let parent = directory(of: path)
-        if try loadStatus(parent) == nil, parent != path {
+        if createsParents, try loadStatus(parent) == nil, parent != path {
             try makeDirectory(
                 parent, permissions: permissions, isDurable: isDurable, file: file, line: line)
         }
@@ -90,10 +95,12 @@ package enum FileSystem {
     /// Makes a directory unless it exists, and makes the names in it durable: a process that was killed may
     /// have given some that a power cut would take back.
     package static func takeOverDirectory(
-        _ path: String, permissions: mode_t = 0o755, file: DebugText = #fileID,
+        _ path: String, permissions: mode_t = 0o755, createsParents: Bool = true,
+        file: DebugText = #fileID,
         line: DebugNumber = #line
     ) throws(IOError) {
-        try makeDirectory(path, permissions: permissions, file: file, line: line)
+        try makeDirectory(
+            path, permissions: permissions, createsParents: createsParents, file: file, line: line)
         try synchronizeDirectory(path, file: file, line: line)
     }
 
@@ -102,7 +109,7 @@ package enum FileSystem {
     ) throws(IOError) -> Bool {
         // Most are there already, and asking changes nothing.
         var status = stat()
-        if stat(path, &status) == 0 {
+        if DiskSeam.call(.lookUp, path, { stat(path, &status) }) == 0 {
             errno = EEXIST
             return false
         }
@@ -188,7 +195,7 @@ package enum FileSystem {
     package static func synchronizeDirectory(
         _ path: String, file: DebugText = #fileID, line: DebugNumber = #line
     ) throws(IOError) {
-        let number = repeatingInterrupted { open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) }
+        let number = DiskSeam.call(.lookUp, path) { open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) }
         guard number >= 0 else { throw IOError.current("open directory", path) }
         try FileDescriptor(owning: number, path: path).synchronize(file: file, line: line)
     }
@@ -201,7 +208,9 @@ package enum FileSystem {
     /// Space of the file system that holds `path`.
     package static func loadSpace(_ path: String) throws(IOError) -> FileSystemSpace {
         var space = statvfs()
-        guard statvfs(path, &space) == 0 else { throw IOError.current("measure", path) }
+        guard DiskSeam.call(.lookUp, path, { statvfs(path, &space) }) == 0 else {
+            throw IOError.current("measure", path)
+        }
         let blockByteCount = Int(space.f_frsize)
         return FileSystemSpace(
             totalByteCount: Int(space.f_blocks) * blockByteCount,
@@ -270,6 +279,13 @@ package enum FileSystem {
             throw error
         }
         try synchronizeDirectory(directory(of: path), file: file, line: line)
+    }
+
+    /// Whether `path` is `directory` or below it, judging by their spelling.
+    static func isPath(_ path: String, within directory: String) -> Bool {
+        guard path.utf8.starts(with: directory.utf8) else { return false }
+        let next = path.utf8.dropFirst(directory.utf8.count).first
+        return next == nil || next == UInt8(ascii: "/")
     }
 
     /// The part before the last slash, `.` if there is none.

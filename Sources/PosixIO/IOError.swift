@@ -15,10 +15,18 @@ package struct IOError: Error, Equatable, Sendable, CustomStringConvertible {
     package let path: String
     package let cause: Cause
 
+    /// A device error is counted for the current thread's disk here, because many callers fall back
+    /// to another replica without rethrowing it.
     package init(_ operation: String, _ path: String, _ cause: Cause) {
         self.operation = operation
         self.path = path
         self.cause = cause
+        if isDeviceError { WorkerThread.current(serving: path)?.queue.disk?.record(self, at: .now) }
+    }
+
+    /// A file does not contain the bytes that were just written to it.
+    package static func mismatch(_ path: String) -> IOError {
+        IOError("read back", path, .system(EIO))
     }
 
     /// Reads `errno`; to be called right after the failed call.
@@ -46,6 +54,14 @@ package struct IOError: Error, Equatable, Sendable, CustomStringConvertible {
         if case .endOfFile = cause { return true }
         // The last three are what Linux makes of a sector that a disk cannot read, where no page cache is between.
         return [EIO, EBADMSG, EUCLEAN, ENODATA, EILSEQ, EREMOTEIO].contains(code)
+    }
+
+    package var isReadOnly: Bool { code == EROFS }
+
+    /// The device or its file system has failed, as opposed to the content of one file.
+    private var isDeviceError: Bool {
+        guard let code else { return false }
+        return isDamage || [EROFS, ENODEV, ENOTCONN, ESTALE, ESHUTDOWN].contains(code)
     }
 
     package var isAlreadyThere: Bool { code == EEXIST || code == ENOTEMPTY }

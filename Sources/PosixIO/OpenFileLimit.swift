@@ -2,6 +2,8 @@ import Glibc
 
 /// How many files and connections this process may have open.
 package enum OpenFileLimit {
+    package static var current: Int { sysconf(Int32(_SC_OPEN_MAX)) }
+
     /// Raises it to what the system allows. Where that is not possible, it stays.
     package static func raise() {
         var limit = rlimit()
