@@ -9,17 +9,21 @@ package struct StagingArea: Sendable {
     private let pool: SegmentPool
     private let workers: WorkerPool
     private let scratch: any ScratchSpace
+    /// Whether a missing directory is created again. That of a disk may be unmounted.
+    private let createsParents: Bool
     private var suffix = ""
 
     /// - Parameter workers: Perform writes; a worker never waits for another.
     init(
-        dataDirectory: String, pool: SegmentPool, workers: WorkerPool, scratch: any ScratchSpace
+        dataDirectory: String, pool: SegmentPool, workers: WorkerPool, scratch: any ScratchSpace,
+        createsParents: Bool = true
     ) throws {
         directory = dataDirectory + "/staging"
         self.pool = pool
         self.workers = workers
         self.scratch = scratch
-        try FileSystem.makeDirectory(directory)
+        self.createsParents = createsParents
+        try FileSystem.makeDirectory(directory, createsParents: createsParents)
     }
 
     /// The area for a coordinator's own fragments, which are staged beside their spooled shards.
@@ -37,7 +41,7 @@ package struct StagingArea: Sendable {
     package func makeWriter(upload: String, number: Int) async throws -> ShardWriter {
         let (folder, path) = (folder(upload), path(upload, number))
         let file = try await workers.run {
-            try FileSystem.makeDirectory(folder, isDurable: false)
+            try FileSystem.makeDirectory(folder, isDurable: false, createsParents: createsParents)
             return try FileDescriptor(path, for: .create, isDirect: true)
         }
         return try await ShardWriter(
@@ -56,7 +60,8 @@ package struct StagingArea: Sendable {
         let path = path(upload, number)
         guard try FileSystem.loadStatus(path) == nil else { return }
         let unfinished = path + FileSystem.unfinishedSuffix
-        try FileSystem.makeDirectory(folder(upload), isDurable: false)
+        try FileSystem.makeDirectory(
+            folder(upload), isDurable: false, createsParents: createsParents)
         try FileSystem.removeFile(unfinished)
         try copy(whole, to: unfinished, byteCount: byteCount)
         try FileSystem.rename(unfinished, to: path)

@@ -58,7 +58,7 @@ package final class ReceivedShards: Sendable {
         directory = dataDirectory + "/received"
         self.store = store
         self.workers = workers
-        try FileSystem.takeOverDirectory(directory)
+        try FileSystem.takeOverDirectory(directory, createsParents: false)
         for name in try Directory(directory).loadNames() {
             let text = String(decoding: name, as: UTF8.self)
             guard let place = Place(parsing: text) else {

@@ -4,9 +4,6 @@ import Synchronization
 
 /// The way from a CID to its block, for reads that may outlive what they read.
 extension ShardStore {
-    /// Files kept open for readers.
-    private static let openFileLimit = 128
-
     /// Begins a read of several blocks of a DAG: as long as the lease lives, those that could be read when it
     /// was made can be read with it, also those of shards that are dropped meanwhile.
     package func beginReading(of root: CID) -> ReadLease {
@@ -113,13 +110,13 @@ extension ShardStore {
         }
         if let known { return known }
         guard let copy else { return nil }
-        let path = directory + "/" + ShardFileName(copy: copy, serial: serial).text
+        let path = path(of: copy, serial: serial)
         let file: ShardFile
         do {
             file = try ShardFile(path: path, copy: copy, serial: serial)
         } catch let error as IOError where error.isNotFound {
             // Removed or renamed between the look-up and the opening.
-            if state.withLock({ $0.copies[serial] }) == copy { throw error }
+            if isCurrent(copy, serial: serial) { throw error }
             return try self.file(serial)
         }
         let kept = state.withLock { state -> ShardFile? in
@@ -128,9 +125,7 @@ extension ShardStore {
             guard state.copies[serial] == copy else { return nil }
             state.open[serial] = file
             state.recency.append(serial)
-            if state.recency.count > Self.openFileLimit {
-                state.open[state.recency.removeFirst()] = nil
-            }
+            if state.recency.count > limits.openFileCount { state.close(state.recency[0]) }
             return file
         }
         return try kept ?? self.file(serial)

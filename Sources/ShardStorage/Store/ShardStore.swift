@@ -15,9 +15,12 @@ package final class ShardStore: Sendable {
     package let dataDirectory: String
     package let directory: String
     private let catalogueDirectory: String
-    let state = Mutex(ShardStoreState())
-    /// Held while copies are made readable.
-    private let publishing = Mutex<Void>(())
+    /// Whether the files are on a disk that may be unmounted or hang, not in the data directory.
+    let isDisk: Bool
+    let limits: ShardStoreLimits
+    let state = ShardStoreLock()
+    /// Orders the workers that change or test the names of one shard's files.
+    let naming = KeyedLock<CID>()
     let catalogueBox = Mutex<BlockCatalogue?>(nil)
     /// Told when a read has ended that a removal waits for.
     let whenReadsEnd = AsyncStream.makeStream(
@@ -26,15 +29,45 @@ package final class ShardStore: Sendable {
     /// - Parameters:
     ///   - dataDirectory: Exists and is locked by this process.
     ///   - workers: Perform writes; a worker never waits for another.
-    package init(
+    package convenience init(
         dataDirectory: String, pool: SegmentPool, workers: WorkerPool, scratch: any ScratchSpace
     ) throws {
-        self.dataDirectory = dataDirectory
-        directory = dataDirectory + "/shards"
-        catalogueDirectory = dataDirectory + "/catalogue"
+        try self.init(
+            root: dataDirectory, catalogueDirectory: dataDirectory + "/catalogue", isDisk: false,
+            limits: ShardStoreLimits(), pool: pool, workers: workers, scratch: scratch)
+    }
+
+    /// Opens the store of a disk. Call it on `workers`, after checking the disk's label.
+    ///
+    /// - Parameters:
+    ///   - disk: The disk's directory, which is never created. It becomes `dataDirectory`.
+    ///   - catalogueDirectory: Created if needed. It must not be reused after another daemon has
+    ///     written to the disk, because its entries refer to files by serial.
+    ///   - diskCount: The number of disks that share the process's memory and descriptors.
+    ///   - pool: Shared by all stores.
+    package convenience init(
+        disk: String, catalogueDirectory: String, diskCount: Int, pool: SegmentPool,
+        workers: WorkerPool, scratch: any ScratchSpace
+    ) throws {
+        try self.init(
+            root: disk, catalogueDirectory: catalogueDirectory, isDisk: true,
+            limits: ShardStoreLimits(diskCount: diskCount), pool: pool, workers: workers,
+            scratch: scratch)
+    }
+
+    private init(
+        root: String, catalogueDirectory: String, isDisk: Bool, limits: ShardStoreLimits,
+        pool: SegmentPool, workers: WorkerPool, scratch: any ScratchSpace
+    ) throws {
+        dataDirectory = root
+        directory = root + "/shards"
+        self.catalogueDirectory = catalogueDirectory
+        self.isDisk = isDisk
+        self.limits = limits
         staging = try StagingArea(
-            dataDirectory: dataDirectory, pool: pool, workers: workers, scratch: scratch)
-        try FileSystem.takeOverDirectory(directory)
+            dataDirectory: root, pool: pool, workers: workers, scratch: scratch,
+            createsParents: !isDisk)
+        try FileSystem.takeOverDirectory(directory, createsParents: false)
         try FileSystem.makeDirectory(catalogueDirectory)
         try readDirectory()
     }
@@ -63,12 +96,11 @@ package final class ShardStore: Sendable {
     private func renumber(_ names: [ShardFileName]) throws {
         try FileSystem.removeTree(catalogueDirectory)
         try FileSystem.makeDirectory(catalogueDirectory)
-        try state.withLock { state in
-            for name in names {
-                let new = ShardFileName(copy: name.copy, serial: state.nextSerial)
-                try FileSystem.rename(directory + "/" + name.text, to: directory + "/" + new.text)
-                state.insert(new.copy, serial: new.serial)
-            }
+        for name in names {
+            let serial = state.withLock { $0.reserveSerial() }
+            try FileSystem.rename(
+                directory + "/" + name.text, to: path(of: name.copy, serial: serial))
+            state.withLock { $0.insert(name.copy, serial: serial) }
         }
         try FileSystem.synchronizeDirectory(directory)
     }
@@ -99,7 +131,7 @@ package final class ShardStore: Sendable {
             return state.readable
         }
         let (catalogue, missing) = try BlockCatalogue.open(
-            directory: catalogueDirectory, liveSerials: serials)
+            directory: catalogueDirectory, liveSerials: serials, limits: limits.catalogue)
         state.withLock { $0.nextSerial = max($0.nextSerial, catalogue.nextSerial) }
         catalogueBox.withLock { $0 = catalogue }
         var damage: [ShardFileError] = []
@@ -189,13 +221,13 @@ package final class ShardStore: Sendable {
         -> ShardInspection?
     {
         guard let serial = state.withLock({ $0.copies[copy] }) else { return nil }
-        let path = directory + "/" + ShardFileName(copy: copy, serial: serial).text
+        let path = path(of: copy, serial: serial)
         do {
             return try ShardInspection(
                 ShardFile(path: path, copy: copy, serial: serial), description)
         } catch let error as IOError where error.isNotFound {
             // Removed or renamed between the look-up and the opening.
-            guard state.withLock({ $0.copies[copy] }) == serial else {
+            guard isCurrent(copy, serial: serial) else {
                 return try inspect(copy, description)
             }
             throw ShardFileError.gone(path: path)
@@ -226,9 +258,16 @@ package final class ShardStore: Sendable {
     }
 
     package func path(of copy: ShardCopyID) -> String? {
-        state.withLock { $0.copies[copy] }.map {
-            directory + "/" + ShardFileName(copy: copy, serial: $0).text
-        }
+        state.withLock { $0.copies[copy] }.map { path(of: copy, serial: $0) }
+    }
+
+    func path(of copy: ShardCopyID, serial: UInt32) -> String {
+        directory + "/" + ShardFileName(copy: copy, serial: serial).text
+    }
+
+    /// Whether a file should still have this name, after any rename in progress.
+    func isCurrent(_ copy: ShardCopyID, serial: UInt32) -> Bool {
+        naming.withLock(copy.shard) { state.withLock { $0.copies[serial] == copy } }
     }
 
     /// Gives a staged shard its final name and claims it: it stays until `release`. Where the copy is here
@@ -241,16 +280,7 @@ package final class ShardStore: Sendable {
     package func install(_ staged: StagedShard, generation: Int) throws -> Bool {
         let copy = ShardCopyID(shard: staged.cid, generation: generation)
         if !staged.isDurable { try Self.synchronizeSpool(staged) }
-        // The rename happens under the lock: whoever looks for the copy finds its file.
-        let isNew = try state.withLock { state in
-            let known = state.copies[copy]
-            let serial = known ?? state.nextSerial
-            let name = ShardFileName(copy: copy, serial: serial).text
-            try FileSystem.rename(staged.path, to: directory + "/" + name)
-            if known == nil { state.insert(copy, serial: serial) } else { state.replaced(serial) }
-            state.claim(copy)
-            return known == nil
-        }
+        let isNew = try naming.withLock(copy.shard) { try rename(staged.path, to: copy) }
         do {
             try FileSystem.synchronizeDirectory(directory)
         } catch {
@@ -261,19 +291,43 @@ package final class ShardStore: Sendable {
         return isNew
     }
 
+    /// Renames a staged file and claims the copy. Call it under `naming`.
+    ///
+    /// - Returns: Whether the copy is new.
+    private func rename(_ staged: String, to copy: ShardCopyID) throws -> Bool {
+        let (serial, isNew) = state.withLock { state in
+            guard let known = state.copies[copy] else { return (state.reserveSerial(), true) }
+            // Prevents its removal during the rename.
+            state.claim(copy)
+            return (known, false)
+        }
+        defer { if !isNew { state.withLock { _ = $0.unclaim(copy) } } }
+        try FileSystem.rename(staged, to: path(of: copy, serial: serial))
+        state.withLock { state in
+            if isNew { state.insert(copy, serial: serial) } else { state.replaced(serial) }
+            state.claim(copy)
+        }
+        return isNew
+    }
+
     private static func synchronizeSpool(_ staged: StagedShard) throws {
         try FileDescriptor(staged.path, for: .read).synchronizeData()
     }
 
     /// Gives the file of a claimed copy its former name again: its upload goes on from there.
     private func takeBack(_ copy: ShardCopyID, isNew: Bool, to staged: StagedShard) throws {
-        let shared = try state.withLock { state -> String? in
-            guard let serial = state.copies[copy] else { return nil }
-            let name = directory + "/" + ShardFileName(copy: copy, serial: serial).text
-            // Others may know of the copy: another upload of the same shard, or the state.
-            guard isNew, state.claims[copy] == 1 else { return name }
-            try FileSystem.rename(name, to: staged.path)
-            _ = state.forget(copy)
+        let shared = try naming.withLock(copy.shard) { () -> String? in
+            let (serial, isExclusive) = state.withLock { state in
+                // Others may know of the copy: another upload of the same shard, or the state.
+                let isExclusive = isNew && state.claims[copy] == 1
+                if isExclusive { state.leaving.insert(copy) }
+                return (state.copies[copy], isExclusive)
+            }
+            defer { state.withLock { _ = $0.leaving.remove(copy) } }
+            guard let serial else { return nil }
+            guard isExclusive else { return path(of: copy, serial: serial) }
+            try FileSystem.rename(path(of: copy, serial: serial), to: staged.path)
+            state.withLock { _ = $0.forget(copy) }
             return nil
         }
         // Not a link: whoever goes on with the upload may write to it.
@@ -292,30 +346,9 @@ package final class ShardStore: Sendable {
         _ copy: ShardCopyID, generation: Int, keepsFormer: Bool = false
     ) throws -> ShardCopyID {
         let renewed = ShardCopyID(shard: copy.shard, generation: generation)
-        try state.withLock { state in
-            if state.copies[renewed] == nil, let serial = state.copies[copy],
-                !state.damaged.contains(serial)
-            {
-                let isShared = keepsFormer || state.claims[copy, default: 0] > 1
-                let newSerial = isShared ? state.nextSerial : serial
-                let oldName = ShardFileName(copy: copy, serial: serial).text
-                let newName = ShardFileName(copy: renewed, serial: newSerial).text
-                if isShared {
-                    try FileSystem.link(directory + "/" + oldName, as: directory + "/" + newName)
-                    state.insert(renewed, serial: newSerial)
-                } else {
-                    try FileSystem.rename(directory + "/" + oldName, to: directory + "/" + newName)
-                    state.copies.remove(serial)
-                    state.copies.insert(renewed, serial: serial)
-                    state.hidden[serial] = nil
-                    state.close(serial)
-                }
-            }
-            // Whoever signs for a copy must have it.
-            guard let serial = state.copies[renewed], !state.damaged.contains(serial) else {
-                throw ShardStoreError.gone(renewed)
-            }
-            state.claim(renewed)
+        try naming.withLock(copy.shard) {
+            guard try claimIfIntact(renewed) || addName(renewed, to: copy, keepsFormer: keepsFormer)
+            else { throw ShardStoreError.gone(renewed) }
         }
         do {
             try FileSystem.synchronizeDirectory(directory)
@@ -327,10 +360,59 @@ package final class ShardStore: Sendable {
         return renewed
     }
 
+    /// - Returns: `false` if the copy is not here.
+    /// - Throws: If it may be damaged, because a receipt must not be signed for it.
+    private func claimIfIntact(_ copy: ShardCopyID) throws -> Bool {
+        try state.withLock { state in
+            guard let serial = state.copies[copy] else { return false }
+            guard !state.damaged.contains(serial) else { throw ShardStoreError.gone(copy) }
+            state.claim(copy)
+            return true
+        }
+    }
+
+    /// Links or renames the file of a claimed copy, and claims the result. Call it under `naming`.
+    ///
+    /// - Returns: `false` if `copy` is not here or may be damaged.
+    private func addName(_ renewed: ShardCopyID, to copy: ShardCopyID, keepsFormer: Bool) throws
+        -> Bool
+    {
+        let serials = state.withLock { state -> (old: UInt32, new: UInt32)? in
+            guard let serial = state.copies[copy], !state.damaged.contains(serial) else {
+                return nil
+            }
+            if keepsFormer || state.claims[copy, default: 0] > 1 {
+                return (serial, state.reserveSerial())
+            }
+            state.leaving.insert(copy)
+            return (serial, serial)
+        }
+        guard let (old, new) = serials else { return false }
+        defer { state.withLock { _ = $0.leaving.remove(copy) } }
+        let (oldPath, newPath) = (path(of: copy, serial: old), path(of: renewed, serial: new))
+        if old == new {
+            try FileSystem.rename(oldPath, to: newPath)
+        } else {
+            try FileSystem.link(oldPath, as: newPath)
+        }
+        state.withLock { state in
+            if old == new {
+                state.copies.remove(old)
+                state.copies.insert(renewed, serial: old)
+                state.hidden[old] = nil
+                state.close(old)
+            } else {
+                state.insert(renewed, serial: new)
+            }
+            state.claim(renewed)
+        }
+        return true
+    }
+
     /// Claims the newest copy of a shard that is here.
     package func claimNewest(of shard: CID) -> ShardCopyID? {
         state.withLock { state in
-            let newest = state.copies.copies(of: shard).last
+            let newest = state.copies.copies(of: shard).last { !state.leaving.contains($0) }
             if let newest { state.claim(newest) }
             return newest
         }
@@ -384,19 +466,17 @@ package final class ShardStore: Sendable {
     @discardableResult
     package func makeReadable(_ copies: [ShardCopyID]) throws -> [ShardFileError] {
         var damage: [ShardFileError] = []
-        // One at a time: whoever finds a copy readable relies on the catalogue having it already.
-        try publishing.withLock { _ in
-            let serials = state.withLock { state in
-                copies.compactMap { state.copies[$0] }.filter { !state.readable.contains($0) }
-            }
-            for serial in serials {
-                do {
-                    try addToCatalogue(serial)
-                    state.withLock { $0.markReadable(serial) }
-                } catch let error as ShardFileError {
-                    note(serial, unusable: error)
-                    damage.append(error)
-                }
+        let serials = state.withLock { state in
+            copies.compactMap { state.copies[$0] }.filter { !state.readable.contains($0) }
+        }
+        for serial in serials {
+            do {
+                // Concurrent calls may add the same copy, which the catalogue ignores.
+                try addToCatalogue(serial)
+                state.withLock { $0.markReadable(serial) }
+            } catch let error as ShardFileError {
+                note(serial, unusable: error)
+                damage.append(error)
             }
         }
         try catalogueBox.withLock { $0 }?.mergeIfNeeded()
@@ -501,12 +581,10 @@ package final class ShardStore: Sendable {
     /// Knows a copy again that could not be removed. When its file is gone, and that only is not durable, it is no
     /// copy any more; a start finds what a power cut brings back.
     private func putBack(_ forgotten: ForgottenCopy) {
-        let name = ShardFileName(copy: forgotten.copy, serial: forgotten.serial).text
-        state.withLock { state in
-            guard state.copies[forgotten.copy] == nil,
-                case .some(.some) = try? FileSystem.loadStatus(directory + "/" + name)
-            else { return }
-            state.remember(forgotten)
+        let path = path(of: forgotten.copy, serial: forgotten.serial)
+        naming.withLock(forgotten.copy.shard) {
+            guard case .some(.some) = try? FileSystem.loadStatus(path) else { return }
+            state.withLock { if $0.copies[forgotten.copy] == nil { $0.remember(forgotten) } }
         }
     }
 

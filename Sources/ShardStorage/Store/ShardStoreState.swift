@@ -1,10 +1,30 @@
 import AsyncSupport
 import Multiformats
+import Synchronization
+
+/// The lock of a `ShardStoreState`. Event loops take it, so no system call is made under it.
+final class ShardStoreLock: Sendable {
+    private let state = Mutex(ShardStoreState())
+
+    func withLock<Result>(_ body: (inout ShardStoreState) throws -> Result) rethrows -> Result {
+        var closed: [ShardFile] = []
+        defer { withExtendedLifetime(closed) {} }
+        return try state.withLock { state in
+            defer { closed = exchange(&state.closed, with: []) }
+            return try body(&state)
+        }
+    }
+}
 
 /// What `ShardStore` knows of the copies on disk, of who holds on to them, and of who reads.
 struct ShardStoreState {
     var copies = CopyTable()
     var open: [UInt32: ShardFile] = [:]
+    /// Files that left `open` and are released once the lock is.
+    fileprivate var closed: [ShardFile] = []
+    /// Copies whose files are losing their names, so that they cannot be claimed.
+    var leaving: Set<ShardCopyID> = []
+    var listings = ShardListingSchedule()
     /// Serials of open files, least recently used first.
     var recency: [UInt32] = []
     /// Copies whose upload does not know yet whether they are held: nobody removes them.
@@ -38,6 +58,11 @@ struct ShardStoreState {
         copies.insert(copy, serial: serial, lastClaim: lastClaim)
         unreadable.insert(serial)
         nextSerial = max(nextSerial, serial + 1)
+    }
+
+    mutating func reserveSerial() -> UInt32 {
+        defer { nextSerial += 1 }
+        return nextSerial
     }
 
     mutating func markReadable(_ serial: UInt32) {
@@ -75,7 +100,7 @@ struct ShardStoreState {
 
     /// Whoever reads the copy next opens its file again.
     mutating func close(_ serial: UInt32) {
-        open[serial] = nil
+        if let file = open.removeValue(forKey: serial) { closed.append(file) }
         recency.removeAll { $0 == serial }
     }
 
@@ -95,11 +120,9 @@ struct ShardStoreState {
         unusable.remove(serial)
         damaged.remove(serial)
         condemned.remove(serial)
-        recency.removeAll { $0 == serial }
         if lastHit == serial { lastHit = nil }
-        return ForgottenCopy(
-            copy: copy, serial: serial, open: open.removeValue(forKey: serial),
-            lastClaim: lastClaim)
+        defer { close(serial) }
+        return ForgottenCopy(copy: copy, serial: serial, open: open[serial], lastClaim: lastClaim)
     }
 }
 
