@@ -13,7 +13,7 @@ extension Command {
     package var requiredVersion: Int {
         switch self {
         case .activateVersion(let version, _): max(2, version)
-        case .restoreDates: 4
+        case .restoreDates, .disk: 4
         case .confirmLayout: 3
         case .catalog(let command): command.requiredVersion
         case .openUpload(_, let options) where options.request != nil || !options.sources.isEmpty:
@@ -42,7 +42,7 @@ extension PinsetState {
         guard version <= ClusterVersion.newest else {
             throw .badArgument("cluster version \(version) is not supported")
         }
-        guard members == sortedPeers else {
+        guard members == self.members.map(\.peer) else {
             throw .badArgument("the membership changed before version \(version) was activated")
         }
         let previous = clusterVersion

@@ -17,6 +17,9 @@ package enum Command: Equatable, Sendable {
     /// Ends a membership. Refused while the peer holds shards, unless their loss is accepted.
     case forgetPeer(PeerID, acceptingLoss: Bool)
 
+    /// Adds, changes or removes a disk of a member.
+    indirect case disk(DiskCommand)
+
     // Uploads
 
     case openUpload(UploadID, UploadOptions)

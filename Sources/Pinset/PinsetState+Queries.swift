@@ -37,13 +37,10 @@ package struct UploadProgress: Equatable, Sendable {
 }
 
 extension PinsetState {
-    /// All members, by peer ID.
-    package var members: [PeerRecord] { sortedPeers.compactMap { peers[$0] } }
-
     /// The peer that does for all what one has to do: the first by ID that is up.
-    package var firstPeerUp: PeerID? { sortedPeers.first { peers[$0]?.isUp == true } }
+    package var firstPeerUp: PeerID? { sortedPeers.first { member($0)?.isUp == true } }
 
-    /// A member; `nil` for a stranger.
+    /// A member or a disk; `nil` for a stranger.
     package func peer(_ peer: PeerID) -> PeerRecord? { peers[peer] }
 
     /// An upload, open or ended and still remembered.
@@ -177,11 +174,12 @@ extension PinsetState {
 
     private func roots(on peer: PeerID, unreadableWithout offline: Set<PeerID>) -> [CID] {
         roots(in: groups(on: peer, unreadableWithout: offline))
-            .filter { !hasOtherLayout($0, readableWithout: offline) }.sorted()
+            .filter { !hasOtherLayout($0, readableWithout: withDisks(offline)) }.sorted()
     }
 
     func groups(on peer: PeerID, unreadableWithout offline: Set<PeerID>) -> [PlacementGroup] {
-        placements.groups { $0.kind == .data && $0.holders.contains(peer) }
+        let (own, offline) = (withDisks([peer]), withDisks(offline))
+        return placements.groups { $0.kind == .data && !own.isDisjoint(with: $0.holders) }
             .filter { strength(of: sample(of: $0), offline: offline) == 0 }
     }
 
@@ -206,9 +204,10 @@ extension PinsetState {
 
     /// Whether an upload that another peer takes has space reserved on this one.
     package func isPromisedToOthers(_ peer: PeerID) -> Bool {
-        openUploads.contains { id in
-            uploads[id]?.options.coordinator != peer
-                && manifests[id]?.reservations.contains { $0.peers.contains(peer) } ?? false
+        let own = withDisks([peer])
+        return openUploads.contains { id in
+            uploads[id].map { !own.contains($0.options.coordinator) } == true
+                && manifests[id]?.reservations.contains { !own.isDisjoint(with: $0.peers) } ?? false
         }
     }
 

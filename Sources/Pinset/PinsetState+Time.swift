@@ -19,7 +19,7 @@ extension PinsetState {
         } else {
             overwriteDates(after: time)
         }
-        for member in members {
+        for member in allRecords {
             guard case .down(let since) = member.status, since > time else { continue }
             updatePeer(member.peer) { $0.status = .down(since: time) }
         }

@@ -19,7 +19,8 @@ package struct PinsetState: Sendable {
     package internal(set) var clusterVersion = ClusterVersion.first
     /// The placement rules in force.
     package var rulesVersion: Int {
-        clusterVersion >= 3 ? AllocationRules.newest : AllocationRules.first
+        if failureDomain == .disk { return AllocationRules.sharingHosts }
+        return clusterVersion >= 3 ? AllocationRules.newest : AllocationRules.first
     }
     package internal(set) var modes: Set<ClusterMode> = []
 
@@ -200,6 +201,7 @@ package struct PinsetState: Sendable {
             case .addToken(let token): return try addToken(token)
             case .removeToken(let digest): return try removeToken(digest: digest)
             case .catalog(let command): return try perform(command)
+            case .disk(let command): return try perform(command)
             }
         } catch {
             return .refused(error)

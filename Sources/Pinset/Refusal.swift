@@ -36,6 +36,7 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
     case notSoleOwner(CID)
     case tooFewEligiblePeers(found: Int, required: Int)
     case tooFewHosts(found: Int, required: Int)
+    case tooFewDisks(found: Int, required: Int)
     case baseUnavailable(UploadID)
     case shardNotReusable(CID)
     case compactionOutdated
@@ -72,6 +73,9 @@ package enum Refusal: Error, Equatable, Sendable, CustomStringConvertible {
         case .tooFewHosts(let found, let required):
             "\(required) fragments need \(required) distinct hosts, found \(found); add peers on "
                 + "other hosts, extend the allocations, or use a smaller erasure code or replicas"
+        case .tooFewDisks(let found, let required):
+            "\(required) fragments need \(required) disks, found \(found); add disks, extend the "
+                + "allocations, or use a smaller erasure code or replicas"
         case .baseUnavailable:
             "the base was removed or compacted before the upload started; retry the upload"
         case .shardNotReusable(let shard):

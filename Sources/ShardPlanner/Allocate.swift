@@ -7,6 +7,8 @@ package enum AllocationRules {
     package static let first = 1
     /// Minimizes `Crowding`.
     package static let newest = 2
+    /// The same in the failure domain `disk`, where the fragments of a shard may share a host.
+    package static let sharingHosts = 3
 }
 
 /// Picks the peers that hold one shard.
@@ -15,9 +17,9 @@ package enum AllocationRules {
 /// other goes to the host with the fewest copies, then to the zone with the fewest, then to the
 /// peer that is least full with the shard; ties go by rendezvous hash. The order of `peers` does
 /// not matter, and there is no floating point, so all machines decide alike. Fragments follow the
-/// same rules, except that a host never gets a second one.
+/// same rules, except that a host gets a second one only under `sharingHosts`.
 ///
-/// - Parameter peers: Every member, each once.
+/// - Parameter peers: Every holder, each once.
 /// - Returns: At least `replicationMin` and at most `replicationMax` peers, kept ones included;
 ///   for -1 all peers that are up, not draining and allowed.
 /// - Throws: `tooFewPeersWithRoom` when fewer than `replicationMin` can take the shard; for -1
@@ -36,12 +38,14 @@ package func allocate(
 ///
 /// - Throws: `tooLittleRoom` or, when there are too few peers, `tooFewPeersWithRoom`.
 package func checkRoom(
-    for byteCount: Int, policy: AllocationPolicy, among peers: [PeerCapacity]
+    for byteCount: Int, policy: AllocationPolicy, among peers: [PeerCapacity],
+    rulesVersion: Int = AllocationRules.newest
 ) throws(AllocationError) {
     precondition(byteCount >= 1, "an upload of unknown or no length needs no check")
     let anyUpload = UploadID(high: 0, low: 0)
     let smallest = AllocationRequest(
-        upload: anyUpload, shardNumber: 0, shardByteCount: 1, policy: policy)
+        upload: anyUpload, shardNumber: 0, shardByteCount: 1, policy: policy,
+        rulesVersion: rulesVersion)
     let round = AllocationRound(smallest, peers)
     try round.checkEnoughPeers()
     if let scheme = policy.erasure {
@@ -63,7 +67,7 @@ private func checkRoom(
 ) throws(AllocationError) {
     var free: [Machine: UInt128] = [:]
     for index in round.candidates {
-        free[round.peers[index].machine, default: 0] += UInt128(round.peers[index].freeByteCount)
+        free[round.domain(of: index), default: 0] += UInt128(round.peers[index].freeByteCount)
     }
     let usable = free.values.reduce(UInt128(0)) { $0 + min($1, UInt128(byteCount)) }
     guard usable >= UInt128(round.required) * UInt128(byteCount) else {

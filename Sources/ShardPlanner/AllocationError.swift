@@ -43,7 +43,8 @@ package struct AllocationShortfall: Equatable, Sendable, CustomStringConvertible
         let peers = "\(required) \(required == 1 ? "peer" : "peers")"
         guard counts.noRoom > 0 else {
             return "the redundancy needs \(peers), found \(found) (others: \(counts); an erasure "
-                + "code uses one peer per host); start or add peers, or lower the redundancy"
+                + "code uses one peer per host, or one disk each with cluster.failure-domain: "
+                + "disk); start or add peers or disks, or lower the redundancy"
         }
         // The check before an upload's first shard allocates one byte.
         let subject = shardByteCount == 1 ? "the upload" : "shard of \(shardByteCount) bytes"

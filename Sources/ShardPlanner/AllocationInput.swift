@@ -6,9 +6,9 @@ enum AllocationInput {
     /// highest first, peers come in order of their IDs.
     static func digest(_ request: AllocationRequest, _ peers: [PeerCapacity]) -> [UInt8] {
         let lists = [request.policy.userAllocations, request.keeping, request.excluding]
-        // All but the tags takes less than this: 96 bytes once, 89 for each peer.
+        // All but the tags takes less than this: 96 bytes once, 135 for each holder.
         let peerCount = peers.count + lists.reduce(0) { $0 + $1.count }
-        let byteLimit = peers.reduce(128 * (1 + peerCount)) {
+        let byteLimit = peers.reduce(160 * (1 + peerCount)) {
             $0 + ($1.zone?.utf8.count ?? 0) + ($1.host?.utf8.count ?? 0)
         }
         return withUnsafeTemporaryAllocation(byteCount: byteLimit, alignment: 8) { bytes in
@@ -43,6 +43,7 @@ enum AllocationInput {
 
         mutating func append(_ peer: PeerCapacity) {
             append(peer.peer)
+            if peer.owner != peer.peer { append(peer.owner) }
             append(peer.capacityByteCount)
             append(peer.usedByteCount)
             append(peer.reservedByteCount)

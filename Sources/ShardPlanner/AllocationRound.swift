@@ -33,10 +33,13 @@ struct AllocationRound {
     mutating func decide() throws(AllocationError) -> AllocationDecision {
         try checkEnoughPeers()
         if request.policy.isEverywhere {
-            while let next = candidates.first { choose(next) }
+            while let first = candidates.first {
+                let disks = candidates.filter { peers[$0].owner == peers[first].owner }
+                choose(best(of: disks) ?? first)
+            }
         } else {
             while chosen.count < request.policy.redundancy.targetFileCount,
-                let next = bestCandidate()
+                let next = best(of: candidates)
             {
                 choose(next)
             }
@@ -53,9 +56,7 @@ struct AllocationRound {
     }
 
     func checkEnoughPeers() throws(AllocationError) {
-        let usable =
-            isCoded ? Set(candidates.map { peers[$0].machine }).count : candidates.count
-        let found = chosen.count + usable
+        let found = chosen.count + Set(candidates.map(domain)).count
         guard found < required else { return }
         var counts = VerdictCounts()
         var largestFree = candidates.map { peers[$0].freeByteCount }.max() ?? 0
@@ -70,6 +71,14 @@ struct AllocationRound {
     }
 
     private var isCoded: Bool { request.policy.erasure != nil }
+
+    /// What gets at most one file of the shard: a daemon for a replica on every peer, a host for
+    /// the fragments of the released rules, and otherwise the holder itself.
+    func domain(of index: Int) -> Machine {
+        if request.policy.isEverywhere { return .dedicated(peers[index].owner) }
+        let excludesHost = isCoded && request.rulesVersion != AllocationRules.sharingHosts
+        return (excludesHost ? FailureDomain.host : .disk).domain(of: peers[index].site)
+    }
 
     // MARK: - Filters
 
@@ -95,7 +104,9 @@ struct AllocationRound {
     private func rejection(
         _ peer: PeerCapacity, _ allowed: Set<PeerID>, _ excluded: Set<PeerID>
     ) -> Verdict? {
-        if !allowed.isEmpty, !allowed.contains(peer.peer) { return .notAllowed }
+        if !allowed.isEmpty, !allowed.contains(peer.peer), !allowed.contains(peer.owner) {
+            return .notAllowed
+        }
         if excluded.contains(peer.peer) { return .excluded }
         switch peer.state {
         case .down(let since):
@@ -112,16 +123,16 @@ struct AllocationRound {
     }
 
     private func requiredCopies() -> Int {
-        let withoutRoom = verdicts.count {
-            if case .noRoom = $0 { true } else { false }
+        let withoutRoom = peers.indices.filter {
+            if case .noRoom = verdicts[$0] { true } else { false }
         }
-        return request.policy.redundancy.requiredFileCount(
-            allocated: max(1, chosen.count + candidates.count + withoutRoom))
+        let owners = Set((chosen + candidates + withoutRoom).map { peers[$0].owner })
+        return request.policy.redundancy.requiredFileCount(allocated: max(1, owners.count))
     }
 
     // MARK: - Picking
 
-    private mutating func bestCandidate() -> Int? {
+    private mutating func best(of candidates: [Int]) -> Int? {
         guard var best = candidates.first else { return nil }
         for candidate in candidates.dropFirst() where isBetter(candidate, best) {
             best = candidate
@@ -150,7 +161,8 @@ struct AllocationRound {
             return .zone(first.inZone < second.inZone)
         }
         if first != second {
-            return first.onHost != second.onHost ? .host(first < second) : .zone(first < second)
+            let isByZone = first.onHost == second.onHost && first.inZone != second.inZone
+            return isByZone ? .zone(first < second) : .host(first < second)
         }
         // occupied(left) / capacity(left) < occupied(right) / capacity(right), without dividing
         let leftFill = occupied(left).multipliedFullWidth(by: capacity(right))
@@ -195,9 +207,14 @@ struct AllocationRound {
     private mutating func take(_ index: Int) {
         chosen.append(index)
         countCopies(1, at: index)
-        guard isCoded, let host = peers[index].host else { return }
-        let neighbors = candidates.filter { peers[$0].host == host }
-        for neighbor in neighbors { verdicts[neighbor] = .hostHasFragment(host: host) }
+        guard isCoded || request.policy.isEverywhere else { return }
+        let (taken, host) = (domain(of: index), peers[index].host)
+        let neighbors = candidates.filter { $0 != index && domain(of: $0) == taken }
+        for neighbor in neighbors {
+            verdicts[neighbor] =
+                isCoded
+                ? .hostHasFragment(host: host ?? "\(peers[index].owner)") : .hostUsed(host: host)
+        }
         candidates.removeAll { neighbors.contains($0) }
     }
 

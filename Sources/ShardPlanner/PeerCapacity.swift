@@ -21,6 +21,8 @@ package struct PeerCapacity: Equatable, Sendable {
     }
 
     package var peer: PeerID
+    /// The daemon that serves this holder.
+    package var owner: PeerID
     /// The most bytes the peer lends to shards.
     package var capacityByteCount: Int
     /// Bytes of its copies, dropped ones that it still has on disk included.
@@ -35,9 +37,10 @@ package struct PeerCapacity: Equatable, Sendable {
 
     package init(
         peer: PeerID, capacityByteCount: Int, usedByteCount: Int = 0, reservedByteCount: Int = 0,
-        zone: String? = nil, host: String? = nil, state: State = .up
+        zone: String? = nil, host: String? = nil, state: State = .up, owner: PeerID? = nil
     ) {
         self.peer = peer
+        self.owner = owner ?? peer
         self.capacityByteCount = capacityByteCount
         self.usedByteCount = usedByteCount
         self.reservedByteCount = reservedByteCount
@@ -46,9 +49,9 @@ package struct PeerCapacity: Equatable, Sendable {
         self.state = state
     }
 
-    package var machine: Machine { Machine(peer: peer, host: host) }
+    package var machine: Machine { Machine(peer: owner, host: host) }
 
-    var site: Site { Site(peer: peer, zone: zone, host: host) }
+    var site: Site { Site(peer: peer, zone: zone, host: host, owner: owner) }
 
     /// Bytes that may still be promised; 0 for an over-committed peer.
     package var freeByteCount: Int {

@@ -8,18 +8,29 @@ package struct PlacementDemand: Hashable, Sendable {
     private(set) var minimum: Int
     /// The replicas that repair aims for.
     private(set) var target: Int
+    /// The target of the users that do not ask for every peer. It can exceed the number of peers
+    /// when they have several disks.
+    private var fixedTarget: Int
 
     package init(_ redundancy: Redundancy, on allowed: [PeerID] = []) {
         self.allowed = allowed
         minimum = redundancy.isEverywhere ? .max : redundancy.minimumFactor
         target = redundancy.targetStrength
+        fixedTarget = redundancy.isEverywhere ? 0 : target
     }
 
     package init(_ policy: AllocationPolicy) {
         self.init(policy.redundancy, on: policy.userAllocations)
     }
 
-    package func allows(_ peer: PeerID) -> Bool { allowed.isEmpty || allowed.contains(peer) }
+    package func allows(_ site: Site) -> Bool { site.isAllowed(by: allowed) }
+
+    /// The target as a number of replicas on these holders.
+    package func target(among holders: [Site]) -> Int {
+        guard target != fixedTarget else { return target }
+        let able = holders.filter(allows)
+        return max(Set(able.map(\.owner)).count, min(fixedTarget, able.count))
+    }
 
     /// The same demand with its target as its minimum.
     package var atTarget: PlacementDemand {
@@ -36,5 +47,6 @@ package struct PlacementDemand: Hashable, Sendable {
         }
         demands[index].minimum = max(minimum, demands[index].minimum)
         demands[index].target = max(target, demands[index].target)
+        demands[index].fixedTarget = max(fixedTarget, demands[index].fixedTarget)
     }
 }

@@ -40,22 +40,27 @@ package struct PlacementRule: Sendable {
     private let scheme: ErasureScheme?
     private let demands: [PlacementDemand]
     private let members: [Site]
+    private let failureDomain: FailureDomain
 
     /// - Parameters:
     ///   - files: The intact files that count.
     ///   - scheme: `nil` for replicas.
     ///   - members: The peers that may hold files in the long run, even if down or full now.
     package init(
-        files: [File], scheme: ErasureScheme?, demands: [PlacementDemand], members: [Site]
+        files: [File], scheme: ErasureScheme?, demands: [PlacementDemand], members: [Site],
+        failureDomain: FailureDomain = .host
     ) {
         self.files = files.sorted { $0.site.peer < $1.site.peer }
         self.scheme = scheme
         self.demands = demands
         self.members = members
+        self.failureDomain = failureDomain
     }
 
     package func adding(_ file: File) -> PlacementRule {
-        PlacementRule(files: files + [file], scheme: scheme, demands: demands, members: members)
+        PlacementRule(
+            files: files + [file], scheme: scheme, demands: demands, members: members,
+            failureDomain: failureDomain)
     }
 
     // MARK: - Adding
@@ -65,10 +70,25 @@ package struct PlacementRule: Sendable {
         for demand in demands {
             let core = core(of: files, for: demand)
             guard isMissing(number, from: core, for: demand) else { continue }
-            let best = leastCrowded(eligible.filter { demand.allows($0.peer) }, among: core)
+            let best = leastCrowded(eligible.filter { demand.allows($0) }, among: core)
             if !best.isEmpty { return best.map(\.peer) }
         }
-        return leastCrowded(eligible.filter { isAllowed($0.peer) }, among: files).map(\.peer)
+        return leastCrowded(eligible.filter { isAllowed($0) }, among: files).map(\.peer)
+    }
+
+    /// The holders that may stand in for a server that is down.
+    ///
+    /// A host that has its share of the files gets another only until the shard survives the loss
+    /// of one more disk. Further copies would add no tolerance of hosts, would need the space of a
+    /// whole server, and would have to move back.
+    ///
+    /// - Parameter fileCount: The replicas or fragments that the shard should have.
+    package func substitutes(among eligible: [Site], fileCount: Int) -> [Site] {
+        let stored = scheme.map { $0.strength(fragments: Set(files.map(\.number)).count) }
+        guard failureDomain == .disk, stored ?? files.count >= 2 else { return eligible }
+        let hostCount = Set(members.filter(isAllowed).map(\.machine)).count
+        let share = (fileCount - 1) / max(1, hostCount) + 1
+        return eligible.filter { site in files.count { $0.site.machine == site.machine } < share }
     }
 
     /// The next step that corrects a misplaced shard.
@@ -78,7 +98,7 @@ package struct PlacementRule: Sendable {
         for demand in demands {
             let core = core(of: files, for: demand)
             func allowed(_ number: Int) -> [Site] {
-                eligible(number).filter { demand.allows($0.peer) }
+                eligible(number).filter { demand.allows($0) }
             }
             for file in files where isMissing(file.number, from: core, for: demand) {
                 let best = leastCrowded(allowed(file.number), among: core).map(\.peer)
@@ -119,7 +139,7 @@ package struct PlacementRule: Sendable {
     ) -> PeerID? {
         func rank(_ site: Site) -> (Int, Int, Crowding, Double) {
             (
-                isAllowed(site.peer) ? 0 : 1, recent.contains(site.peer) ? 0 : 1,
+                isAllowed(site) ? 0 : 1, recent.contains(site.peer) ? 0 : 1,
                 Crowding(at: site, among: files.map(\.site)), fill(site.peer)
             )
         }
@@ -131,13 +151,14 @@ package struct PlacementRule: Sendable {
 
     /// Whether files lie outside the allocations, or could survive more failures on other members.
     package func isMisplaced(for demand: PlacementDemand) -> Bool {
-        if files.contains(where: { !isAllowed($0.site.peer) && members.contains($0.site) }) {
+        if files.contains(where: { !isAllowed($0.site) && members.contains($0.site) }) {
             return true
         }
         let core = core(of: files, for: demand)
         let required =
             scheme == nil
-            ? min(demand.minimum, files.count, members.count { demand.allows($0.peer) })
+            ? min(
+                demand.minimum, files.count, quota(of: demand), members.count(where: demand.allows))
             : Set(files.map(\.number)).count
         return core.count < required || canBeStronger(core, for: demand)
     }
@@ -149,12 +170,14 @@ package struct PlacementRule: Sendable {
 
     // MARK: - Cores
 
-    private func quota(of demand: PlacementDemand) -> Int { scheme == nil ? demand.target : 1 }
+    private func quota(of demand: PlacementDemand) -> Int {
+        scheme == nil ? demand.target(among: members) : 1
+    }
 
-    private func isAllowed(_ peer: PeerID) -> Bool { demands.contains { $0.allows(peer) } }
+    private func isAllowed(_ site: Site) -> Bool { demands.contains { $0.allows(site) } }
 
     private func core(of files: [File], for demand: PlacementDemand) -> [File] {
-        var core = files.filter { demand.allows($0.site.peer) }
+        var core = files.filter { demand.allows($0.site) }
         core.sort { $0.site.peer < $1.site.peer }
         let quota = quota(of: demand)
         while core.count > quota {
@@ -173,11 +196,11 @@ package struct PlacementRule: Sendable {
 
     private func isMissing(_ number: Int, from core: [File], for demand: PlacementDemand) -> Bool {
         core.count { $0.number == number }
-            < min(quota(of: demand), members.count { demand.allows($0.peer) })
+            < min(quota(of: demand), members.count { demand.allows($0) })
     }
 
     private func isNeeded(_ file: File, by demand: PlacementDemand) -> Bool {
-        guard demand.allows(file.site.peer) else { return false }
+        guard demand.allows(file.site) else { return false }
         let (with, without) = (
             core(of: files, for: demand), core(of: files.filter { $0 != file }, for: demand)
         )
@@ -207,7 +230,8 @@ package struct PlacementRule: Sendable {
             others.remove(at: index)
             let free = candidates(core[index].number).filter { site in
                 !sites.contains(site)
-                    && (scheme == nil || !others.contains { $0.site.machine == site.machine })
+                    && (scheme == nil || failureDomain == .disk
+                        || !others.contains { $0.site.machine == site.machine })
             }
             let best = leastCrowded(free, among: others)
             guard let first = best.first,
@@ -220,7 +244,7 @@ package struct PlacementRule: Sendable {
 
     /// One move may gain nothing by itself, so this follows moves to their end.
     private func canBeStronger(_ core: [File], for demand: PlacementDemand) -> Bool {
-        let allowed = members.filter { demand.allows($0.peer) }
+        let allowed = members.filter { demand.allows($0) }
         var best = core
         while let move = bestMove(in: best, to: { _ in allowed }) {
             best[move.index] = File(move.targets[0], number: best[move.index].number)

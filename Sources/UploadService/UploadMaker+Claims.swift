@@ -115,7 +115,7 @@ extension PinsetState {
     /// Whether a claim on a root is as durable immediately as an upload with these options would be.
     func isDurable(_ root: RootRecord, for policy: AllocationPolicy) -> Bool {
         guard unusableShards(ofLayout: root.upload).isEmpty else { return false }
-        let allowed = policy.userAllocations.isEmpty ? members.count : policy.userAllocations.count
+        let allowed = peerCount(of: holders(allowedBy: policy.userAllocations))
         let required = policy.redundancy.isEverywhere ? allowed : policy.redundancy.requiredStrength
         let offline = downPeers
         return shards(ofUpload: root.upload).allSatisfy {

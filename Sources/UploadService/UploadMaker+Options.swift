@@ -76,7 +76,7 @@ extension UploadMaker {
             options.name = dataset.name
             dataset.policy.redundancy = state.redundancy(of: dataset)
             options.policy = try defaults.policy(
-                for: pin, continuing: dataset, members: state.members.map(\.peer))
+                for: pin, continuing: dataset, holders: state.holders.map(\.site))
             request.inheritsAllocations = !pin.setsAllocations
             if !request.setsShardLimit, let limit = dataset.policy.shardLimitByteCount {
                 options.shardLimitByteCount = limit == 0 ? nil : limit

@@ -17,7 +17,9 @@ struct InheritedPolicyTests {
     private func policy(_ query: String, members: [PeerID]? = nil) throws -> AllocationPolicy {
         let pin = try PinParameters(parsing: QueryString.parse(query), now: .zero)
         return try DefaultRedundancy(replicaCount: 2)
-            .policy(for: pin, continuing: dataset, members: members ?? peers)
+            .policy(
+                for: pin, continuing: dataset,
+                holders: (members ?? peers).map { Site(peer: $0, zone: nil, host: nil) })
     }
 
     @Test func aDatasetWithoutAPolicyHasTheDefault() throws {

@@ -90,7 +90,7 @@ extension CommitMachine {
 
     private func checkHolders(in state: PinsetState, at now: LogTime) throws(CommitError) {
         let grace = UInt64(gracePeriod / .milliseconds(1))
-        let members = state.members.filter { member in
+        let members = state.holders.filter { member in
             guard case .down(let since) = member.status else { return false }
             return now.millisecondsSinceEpoch >= since.millisecondsSinceEpoch + grace
         }

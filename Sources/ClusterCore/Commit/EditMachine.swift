@@ -99,7 +99,7 @@ package struct EditMachine: Sendable {
         }
         if !isDryRun, state.mustYield(attempted) { return .wait(Self.yieldDelay) }
         DatasetPolicy(deferredBy: writes)?.specify(
-            in: &attempted, intent: &intent, members: state.members.map(\.peer))
+            in: &attempted, intent: &intent, members: (state.members + state.holders).map(\.peer))
         let listed = [base?.upload].compactMap(\.self) + writes.map(\.id)
         let addedCount = writes.reduce(options.sources.count + 1) { $0 + $1.layers.count }
         return .attempt(

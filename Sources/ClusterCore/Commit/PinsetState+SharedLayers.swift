@@ -26,7 +26,7 @@ extension PinsetState {
         let policy = options.policy
         return Self.needsIndex(shardCount: shardCount, blockCount: blockCount, policy: policy)
             || shardCount > 0 && options.base != nil && policy.replicationMax == 1
-                && members.count > 1
+                && holders.count > 1
     }
 
     /// The bytes that the root of a pinned or restorable layout needs; an estimate for a stack.

@@ -135,7 +135,7 @@ struct Problem: Error, Sendable {
         case .lifetimeNeedsAdmin, .notSoleOwner: self.init(.forbidden, "\(refusal)")
         case .catalog(.draftFull): self.init(.unavailable, "\(refusal)", retryAfterSeconds: 1)
         case .catalog(let cause): self.init(cause.code, "\(refusal)")
-        case .tooFewEligiblePeers, .tooFewHosts: self.init(.tooFewPeers, "\(refusal)")
+        case .tooFewEligiblePeers, .tooFewHosts, .tooFewDisks: self.init(.tooFewPeers, "\(refusal)")
         case .shardNotReusable: self.init(.baseBlockMissing, "\(refusal)")
         case .notPinned, .baseUnavailable: self.init(.pinNotFound, "\(refusal)")
         case .unknownUpload: self.init(.uploadNotFound, "\(refusal)")

@@ -85,7 +85,7 @@ extension PinsetState {
 
     /// The strength below which a shard is under-replicated.
     func minimumStrength(_ redundancy: Redundancy) -> Int {
-        redundancy.healthyStrengths(peerCount: peers.count).lowerBound
+        redundancy.healthyStrengths(peerCount: peerCount(of: holders)).lowerBound
     }
 }
 

@@ -17,6 +17,7 @@ extension Command {
         case drainPeer = 4
         case undrainPeer = 5
         case forgetPeer = 6
+        case disk = 7
         case openUpload = 16
         case reserveShard = 17
         case extendReservation = 18
@@ -107,6 +108,7 @@ extension Command {
         case .confirmLayout:
             self = .confirmLayout(try fields.take("root"), layout: try fields.take("layout"))
         case .releaseShards: self = .releaseShards
+        case .disk: self = .disk(try fields.take("command"))
         case .catalog: self = .catalog(try fields.take("command"))
         case .switchLayouts:
             self = .switchLayouts(
@@ -229,6 +231,9 @@ extension Command {
         case .resetTime(let time):
             number = .resetTime
             fields.put("to", time)
+        case .disk(let command):
+            number = .disk
+            fields.put("command", command)
         case .restoreDates(let time):
             number = .restoreDates
             fields.put("after", time)

@@ -17,6 +17,9 @@ extension PeerRecord {
         fields.put("copies", copyCount)
         fields.put("dropping", droppingByteCount)
         fields.put("reserved", reservedByteCount)
+        fields.put("disk", optional: disk)
+        fields.put("storesNoShards", flag: !storesShards)
+        fields.put("failureDomain", optional: failureDomain)
         return fields.wire
     }
 
@@ -35,6 +38,9 @@ extension PeerRecord {
         copyCount = try fields.takeCount("copies")
         droppingByteCount = try fields.takeCount("dropping")
         reservedByteCount = try fields.takeCount("reserved")
+        disk = try fields.takeOptional("disk")
+        storesShards = try fields.takeOptional("storesNoShards") != true
+        failureDomain = try fields.takeOptional("failureDomain")
         try fields.finish()
     }
 }

@@ -28,6 +28,7 @@ extension Refusal {
         case .notSoleOwner(let root): [31.wire, root.wire]
         case .tooFewEligiblePeers(let found, let required): [32.wire, found.wire, required.wire]
         case .tooFewHosts(let found, let required): [33.wire, found.wire, required.wire]
+        case .tooFewDisks(let found, let required): [38.wire, found.wire, required.wire]
         case .baseUnavailable(let base): [34.wire, base.wire]
         case .shardNotReusable(let shard): [35.wire, shard.wire]
         case .compactionOutdated: [36.wire]
@@ -89,6 +90,7 @@ extension Refusal {
         case 32:
             self = .tooFewEligiblePeers(found: try arguments.take(), required: try arguments.take())
         case 33: self = .tooFewHosts(found: try arguments.take(), required: try arguments.take())
+        case 38: self = .tooFewDisks(found: try arguments.take(), required: try arguments.take())
         case 34: self = .baseUnavailable(try arguments.take())
         case 35: self = .shardNotReusable(try arguments.take())
         case 36: self = .compactionOutdated

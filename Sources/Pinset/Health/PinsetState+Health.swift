@@ -60,7 +60,7 @@ package struct ShardCensus: Equatable, Sendable {
 }
 
 extension PinsetState {
-    /// Members that the cluster has recorded as down.
+    /// Members and disks that the cluster has recorded as down.
     package var downPeers: Set<PeerID> { Set(peers.values.filter { !$0.isUp }.map(\.peer)) }
 
     /// The health of a root's worst shard, or `nil` if the root is not pinned.
@@ -129,7 +129,10 @@ extension PinsetState {
     }
 
     func healthyStrengths(of redundancy: Redundancy, on allowed: Set<PeerID>?) -> ClosedRange<Int> {
-        redundancy.healthyStrengths(
-            peerCount: peers.values.count { !$0.isDraining && allowed?.contains($0.peer) != false })
+        guard redundancy.isEverywhere else { return redundancy.healthyStrengths(peerCount: 0) }
+        let able = holders.filter {
+            !$0.isDraining && allowed?.isDisjoint(with: [$0.peer, $0.owner]) != true
+        }
+        return redundancy.healthyStrengths(peerCount: peerCount(of: able))
     }
 }

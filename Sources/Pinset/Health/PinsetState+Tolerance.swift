@@ -6,8 +6,11 @@ package struct FailureTolerance: Equatable, Sendable {
     package var hosts: Int
     /// Peers without a zone count as one zone.
     package var zones: Int
+    /// `nil` unless some peer has separate disks.
+    package var disks: Int?
 
-    package init(hosts: Int, zones: Int) {
+    package init(hosts: Int, zones: Int, disks: Int? = nil) {
+        self.disks = disks
         self.hosts = hosts
         self.zones = zones
     }
@@ -40,7 +43,8 @@ extension PinsetState {
         guard let hosts = strengths.map(\.hosts).min(), let zones = strengths.map(\.zones).min(),
             hosts > 0
         else { return nil }
-        return FailureTolerance(hosts: hosts - 1, zones: zones - 1)
+        let disks = hasDisks ? records.map { strength(of: $0, offline: offline) - 1 }.min() : nil
+        return FailureTolerance(hosts: hosts - 1, zones: zones - 1, disks: disks)
     }
 
     /// The fewest hosts, and zones, whose loss makes the strongest form of a shard unreadable.

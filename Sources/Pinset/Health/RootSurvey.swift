@@ -21,7 +21,8 @@ package struct RootSurvey: Equatable, Sendable {
     package var shards = ShardCensus()
     /// That of the weakest readable shard.
     package var toleratedFailures: FailureTolerance?
-    /// Pinned shards that are not misplaced although several of their files share a host.
+    /// Pinned shards that are not misplaced although several of their files share a host. In the
+    /// failure domain `disk`, only those that cannot survive the loss of one of several hosts.
     package var shardsSharingAHost = 0
     /// Redundant shards that are not misplaced, yet cannot survive the loss of one of several zones.
     package var shardsNeedingEveryZone = 0
@@ -81,10 +82,13 @@ extension PinsetState {
     /// Counts the shards whose tolerance is limited by the labels or allocations of the peers.
     private func countLimitedShards(in groups: [PlacementGroup], into survey: inout RootSurvey) {
         let hasZones = Set(peers.values.map(\.zone)).count > 1
-        guard hasZones || hostCount(of: sortedPeers) < peers.count else { return }
+        let ids = holders.map(\.peer)
+        guard hasZones || hostCount(of: ids) < ids.count else { return }
+        // In the domain `disk` files share hosts by design, so one host is all that is expected.
+        let hostLimit = failureDomain == .disk ? min(2, hostCount(of: ids)) : .max
         for group in groups where group.placement.files.allSatisfy({ isReliable($0) }) {
             let shard = sample(of: group)
-            let wanted = min(strength(of: shard), shard.redundancy.targetStrength)
+            let wanted = min(strength(of: shard), shard.redundancy.targetStrength, hostLimit)
             let (hosts, zones) = domainStrength(of: shard, offline: [])
             guard hosts < wanted || hasZones && zones == 1 && wanted > 1,
                 !group.placement.demands.contains(where: {

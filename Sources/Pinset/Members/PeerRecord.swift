@@ -38,7 +38,7 @@ package enum PeerStatus: Equatable, Sendable {
     case down(since: LogTime)
 }
 
-/// A member and what it holds.
+/// A member or a disk, and what it holds. A disk has the addresses and labels of its owner.
 package struct PeerRecord: Equatable, Sendable {
     package var peer: PeerID
     package var name: String
@@ -49,6 +49,12 @@ package struct PeerRecord: Equatable, Sendable {
     package var capacityByteCount: Int
     package var status: PeerStatus = .up
     package var isDraining = false
+    /// `nil` for a member.
+    package var disk: DiskAttachment?
+    /// False for a member whose data directory holds no shards.
+    package var storesShards = true
+    /// What the settings of a member declare.
+    package var failureDomain: FailureDomain?
     /// File bytes of its copies.
     package var copiesByteCount = 0
     package var copyCount = 0
@@ -67,6 +73,11 @@ package struct PeerRecord: Equatable, Sendable {
         capacityByteCount = join.capacityByteCount
     }
 
+    package var isMember: Bool { disk == nil }
+
+    /// The daemon that serves this record's files.
+    package var owner: PeerID { disk?.owner ?? peer }
+
     /// Bytes on its disk as far as the state knows: copies, and dropped ones not yet deleted.
     package var usedByteCount: Int { copiesByteCount + droppingByteCount }
 
@@ -84,7 +95,8 @@ package struct PeerRecord: Equatable, Sendable {
             }
         return PeerCapacity(
             peer: peer, capacityByteCount: capacityByteCount, usedByteCount: usedByteCount,
-            reservedByteCount: reservedByteCount, zone: zone, host: host, state: state)
+            reservedByteCount: reservedByteCount, zone: zone, host: host, state: state,
+            owner: owner)
     }
 
     /// What share of its capacity is used or promised.
@@ -92,9 +104,9 @@ package struct PeerRecord: Equatable, Sendable {
         Double(usedByteCount + reservedByteCount) / Double(max(1, capacityByteCount))
     }
 
-    var machine: Machine { Machine(peer: peer, host: host) }
+    package var machine: Machine { Machine(peer: owner, host: host) }
 
-    var site: Site { Site(peer: peer, zone: zone, host: host) }
+    package var site: Site { Site(peer: peer, zone: zone, host: host, owner: owner) }
 
     var isUp: Bool { status == .up }
 

@@ -29,7 +29,7 @@ package struct DrainStall: Equatable, Sendable {
 extension PinsetState {
     /// Drains that repair cannot complete, ordered by peer and cause.
     package var drainStalls: [DrainStall] {
-        members.filter(\.isDraining).flatMap { drainStalls(of: $0.peer) }
+        holders.filter(\.isDraining).flatMap { drainStalls(of: $0.peer) }
     }
 
     /// The names of pinned or restorable roots; empty for an unnamed root.
@@ -75,7 +75,7 @@ extension PinsetState {
         let down = downPeers
         let counted = peersThatCount(without: down)
         for file in files where file.copy(on: peer) != nil {
-            guard goodHolders(of: file).isEmpty || isShort(file, among: counted, leaving: peer),
+            guard goodHolders(of: file).isEmpty || isShort(file, among: counted, leaving: [peer]),
                 // A shard that only a finishing upload uses has no allowed peers yet.
                 peersAllowed(for: file)?.isEmpty != true,
                 peersForAnotherCopy(of: file, lost: down).isEmpty

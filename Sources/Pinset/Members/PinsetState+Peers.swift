@@ -4,22 +4,15 @@ import ShardPlanner
 /// Members: who they are, what they lend, whether they are there.
 extension PinsetState {
     mutating func joinPeer(_ join: PeerJoin) throws(Refusal) -> Outcome {
-        guard join.capacityByteCount >= 0 else {
-            throw .badArgument("a capacity of \(join.capacityByteCount) bytes makes no sense")
-        }
-        let owner = sortedPeers.first { peers[$0]?.storageID == join.storageID }
-        if let owner, owner != join.peer {
-            throw .badArgument(
-                "storage \(join.storageID) belongs to peer \(owner); a copied data directory "
-                    + "needs an identity of its own")
-        }
+        try checkStorage(join.storageID, of: join.peer, capacityByteCount: join.capacityByteCount)
         guard let known = peers[join.peer] else {
-            peers[join.peer] = PeerRecord(join)
-            sortedPeers.insert(join.peer, at: sortedPeers.partitionPoint { $0 < join.peer })
+            insertRecord(PeerRecord(join))
             updateSites()
-            dirty.peers.insert(join.peer)
             effects.changes.membership = true
             return .done
+        }
+        guard known.isMember else {
+            throw .badArgument("this peer was merged into another, which uses it as \(known.name)")
         }
         if known.storageID != join.storageID {
             guard join.replacesStorage else {
@@ -35,6 +28,7 @@ extension PinsetState {
             $0.storageID = join.storageID
             $0.capacityByteCount = join.capacityByteCount
         }
+        refreshDisks(of: join.peer)
         updateSites()
         effects.changes.membership = true
         return .done
@@ -51,48 +45,88 @@ extension PinsetState {
     }
 
     mutating func setStatus(_ peer: PeerID, _ status: PeerStatus) throws(Refusal) -> Outcome {
-        try checkMember(peer)
+        _ = try existingMember(peer)
         updatePeer(peer) { $0.status = status }
+        refreshDisks(of: peer)
         effects.changes.membership = true
         return .done
     }
 
     mutating func setDraining(_ peer: PeerID, _ isDraining: Bool) throws(Refusal) -> Outcome {
         try checkMember(peer)
-        updatePeer(peer) { $0.isDraining = isDraining }
+        for id in withDisks([peer]) { updatePeer(id) { $0.isDraining = isDraining } }
         effects.changes.membership = true
         return .done
     }
 
     mutating func forgetPeer(_ peer: PeerID, acceptingLoss: Bool) throws(Refusal) -> Outcome {
         try checkMember(peer)
-        guard let record = peers[peer] else { throw .unknownPeer(peer) }
-        // A reservation is a promise to an open upload: it ends or is moved by its coordinator.
-        guard record.reservedByteCount == 0,
-            record.copyCount == 0 || acceptingLoss || isSpare(peer)
-        else {
-            throw .peerHoldsShards(
-                peer, copies: record.copyCount, reservedByteCount: record.reservedByteCount)
-        }
-        // Nobody else can end them.
-        for upload in allOpenUploads where upload.options.coordinator == peer {
-            try abortUpload(upload.id, reason: "peer \(peer), which took it, was removed")
-        }
-        loseCopies(of: peer)
-        peers[peer] = nil
-        sortedPeers.removeAll { $0 == peer }
+        let ids = withDisks([peer])
+        try checkRemoval(of: ids, named: peer, acceptingLoss: acceptingLoss)
+        try abortUploads(coordinatedBy: ids)
+        for id in ids.sorted() { loseCopies(of: id) }
+        for id in ids { removeRecord(id) }
         updateSites()
-        dirty.peers.insert(peer)
         effects.changes.membership = true
         return .done
     }
 
+    func checkRemoval(of ids: Set<PeerID>, named peer: PeerID, acceptingLoss: Bool) throws(Refusal)
+    {
+        var (copyCount, reservedByteCount) = (0, 0)
+        for record in ids.compactMap({ peers[$0] }) {
+            copyCount += record.copyCount
+            reservedByteCount.addClamping(record.reservedByteCount)
+        }
+        // A reservation is a promise to an open upload: it ends or is moved by its coordinator.
+        guard reservedByteCount == 0, copyCount == 0 || acceptingLoss || areSpare(ids) else {
+            throw .peerHoldsShards(peer, copies: copyCount, reservedByteCount: reservedByteCount)
+        }
+    }
+
+    /// No other peer can complete these uploads.
+    mutating func abortUploads(coordinatedBy ids: Set<PeerID>) throws(Refusal) {
+        for upload in allOpenUploads where ids.contains(upload.options.coordinator) {
+            let peer = upload.options.coordinator
+            try abortUpload(upload.id, reason: "peer \(peer), which took it, was removed")
+        }
+    }
+
+    func checkStorage(_ id: StorageID, of peer: PeerID, capacityByteCount: Int) throws(Refusal) {
+        guard capacityByteCount >= 0 else {
+            throw .badArgument("a capacity of \(capacityByteCount) bytes makes no sense")
+        }
+        if let owner = sortedPeers.first(where: { peers[$0]?.storageID == id }), owner != peer {
+            throw .badArgument(
+                "storage \(id) belongs to peer \(owner); a copied data directory "
+                    + "needs an identity of its own")
+        }
+    }
+
+    mutating func insertRecord(_ record: PeerRecord) {
+        peers[record.peer] = record
+        sortedPeers.insert(record.peer, at: sortedPeers.partitionPoint { $0 < record.peer })
+        dirty.peers.insert(record.peer)
+    }
+
+    mutating func removeRecord(_ id: PeerID) {
+        peers[id] = nil
+        sortedPeers.removeAll { $0 == id }
+        dirty.peers.insert(id)
+    }
+
+    func existingMember(_ peer: PeerID) throws(Refusal) -> PeerRecord {
+        guard let record = member(peer) else { throw .unknownPeer(peer) }
+        return record
+    }
+
+    /// Accepts a disk too.
     func checkMember(_ peer: PeerID) throws(Refusal) {
         guard peers[peer] != nil else { throw .unknownPeer(peer) }
     }
 
     /// All copies of a peer are gone, dropped ones included.
-    private mutating func loseCopies(of peer: PeerID) {
+    mutating func loseCopies(of peer: PeerID) {
         regroup()
         for cid in placements.groups(on: peer).flatMap({ Array($0.members) }) {
             updateShard(cid) { $0.copies.removeAll { $0.peer == peer } }

@@ -36,7 +36,13 @@ extension PinsetState {
         for peer in Set(reserved.keys).union(copies.keys).sorted() where peers[peer] == nil {
             findings.append("peer \(peer) has shards or reservations but is not a member")
         }
-        for record in members {
+        for record in allRecords {
+            if member(record.owner).map({ !$0.isUp && record.isUp }) ?? true {
+                findings.append("disk \(record.peer) has no owner, or is up without it")
+            }
+            if !record.storesShards, record.copyCount + record.reservedByteCount > 0 {
+                findings.append("peer \(record.peer) stores no shards but has some")
+            }
             let held = copies[record.peer] ?? (0, 0)
             let pending = (drops[record.peer] ?? [:]).values.flatMap(\.pending)
             let counted = (
@@ -117,7 +123,7 @@ extension PinsetState {
 
     private func placementFindings() -> [String] {
         var expected = PlacementIndex()
-        expected.sites = members.map(\.site)
+        expected.setSites(holders.map(\.site), failureDomain: declaredFailureDomain)
         for (_, shard) in shards { _ = expected.insert(shard, at: placement(of: shard)) }
         return placements.hasSameContent(as: expected) ? [] : ["the placement index is outdated"]
     }

@@ -30,7 +30,7 @@ extension PinsetState {
     /// - Returns: The uploads of clients among them.
     package mutating func forgetOpenUploads() throws(Refusal) -> [UploadRecord] {
         let (open, forgotten) = (allOpenUploads, openUploads.union(detached))
-        let (earlierDrops, earlierMembers) = (drops, members)
+        let (earlierDrops, earlierMembers) = (drops, allRecords)
         releaseBudget = .max
         for upload in open { try abortUpload(upload.id, reason: "") }
         _ = releaseShards()

@@ -101,7 +101,8 @@ package struct PinChange: Equatable, Sendable {
         var options = current
         options.name = name ?? current.name
         options.origins = origins ?? current.origins
-        options.policy = try policy(replacing: current.policy, peerCount: state.peers.count)
+        options.policy = try policy(
+            replacing: current.policy, peerCount: state.peerCount(of: state.holders))
         options.metadata = try mergedMetadata(
             current.metadata, countsOwner: state.clusterVersion < 3)
         switch expiry {
@@ -196,8 +197,7 @@ extension PinsetState {
 
     package func checkIsSatisfiable(_ policy: AllocationPolicy) throws(Refusal) {
         try checkHosts(for: policy)
-        let allowed = policy.userAllocations
-        let count = allowed.isEmpty ? peers.count : allowed.count { peers[$0] != nil }
+        let count = holders(allowedBy: policy.userAllocations).count
         guard policy.replicationMin <= count else {
             throw .tooFewEligiblePeers(found: count, required: policy.replicationMin)
         }

@@ -33,10 +33,14 @@ extension PinsetState {
     /// the placement rule decides, and then a rendezvous hash weighted by free space: choosing the
     /// emptiest peer would leave the whole backlog to it.
     func pullers(
-        of file: ShardRecord, lost: Set<PeerID>, repairers: [CID: Set<PeerID>]
+        of file: ShardRecord, lost: Set<PeerID>, repairers: [CID: Set<PeerID>],
+        planned: [PlacementRule.File] = []
     ) -> [PeerRecord] {
         let (cid, allowed) = (file.description.cid, peersAllowed(for: file))
-        let best = peersForAnotherCopy(of: file, lost: lost)
+        let taken = Set(planned.map { domain(of: $0.site.peer) })
+        let free = peersWithSpace(for: file).filter { !taken.contains(domain(of: $0.peer)) }
+        let (rule, eligible) = repairRule(for: file, among: free, lost: lost, planned: planned)
+        let best = rule.targets(for: file.fileNumber, among: eligible)
         let seed = cid.withDigest { BigEndian.word($0.prefix(8)) }
         let rendezvous = Rendezvous(upload: UploadID(high: seed, low: 0), shardNumber: 0)
         func rank(_ member: PeerRecord) -> (Int, Int, Int, UInt128) {
@@ -47,9 +51,9 @@ extension PinsetState {
                 hasStarted ? 1 : 0, isHolder ? 1 : 0, best.contains(member.peer) ? 1 : 0, weight
             )
         }
-        let able = peersWithSpace(for: file).filter {
+        let able = eligible.compactMap { peers[$0.peer] }.filter {
             allowed?.contains($0.peer) != false && !lost.contains($0.peer)
         }
-        return able.sorted { rank($0) > rank($1) }
+        return able.map { ($0, rank($0)) }.sorted { $0.1 > $1.1 }.map(\.0)
     }
 }

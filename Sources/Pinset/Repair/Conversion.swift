@@ -113,10 +113,10 @@ extension PinsetState {
         }
         let allowed = peersAllowed(for: shard)
         let size = scheme.layout(shardByteCount: shard.description.fileByteCount).fileByteCount
-        let targets = members.filter {
+        let targets = holders.filter {
             $0.isReliable && allowed?.contains($0.peer) != false && $0.freeByteCount >= size
         }.map(\.peer)
-        guard hostCount(of: targets) >= scheme.fragmentCount else { return nil }
+        guard domainCount(of: targets) >= scheme.fragmentCount else { return nil }
         // The holder of a replica encodes from its own disk.
         let sources = copier(of: shard) == nil ? files(of: shard).flatMap(\.copies) : shard.copies
         let able = sources.filter { $0.isGood && peers[$0.peer]?.isUp == true }.map(\.peer)

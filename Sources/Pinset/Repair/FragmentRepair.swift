@@ -37,15 +37,14 @@ extension PinsetState {
         return findWork(lost: lost, limit: Self.repairWindow, isWanted: isWanted) { files in
             let shard = files[0]
             var tasks: [Assignment<FragmentRepair>] = []
-            var chosenHosts: Set<Machine> = []
+            var planned: [PlacementRule.File] = []
             for file in files where !file.hasGoodCopy(outside: lost) {
                 guard let position = file.fragmentOf, let coding = shard.coding(position.scheme),
                     mayDecode(coding, offline: offline), isNeeded(position.shard)
                 else { continue }
-                let able = pullers(of: file, lost: lost, repairers: repairers)
-                    .filter { !chosenHosts.contains($0.machine) }
+                let able = pullers(of: file, lost: lost, repairers: repairers, planned: planned)
                 guard let first = able.first else { continue }
-                chosenHosts.insert(first.machine)
+                planned.append(PlacementRule.File(first.site, number: position.number))
                 let repair = FragmentRepair(
                     shard: shard.description, coding: coding, number: position.number,
                     fragment: file.description)

@@ -30,7 +30,7 @@ extension PinsetState {
     ///   - limit: Most moves in the plan.
     ///   - arrived: Moves whose copies are made, while those that they are to replace are still there.
     package func balancePlan(limit: Int, after arrived: [CopyMove] = []) -> BalancePlan {
-        let able = sortedPeers.compactMap { peers[$0] }.filter {
+        let able = holders.filter {
             $0.isReliable && $0.capacityByteCount > 0
         }
         var plan = BalancePlan()
@@ -103,7 +103,7 @@ extension PinsetState {
             // A shard that lacks copies, or has too many, is for repair.
             guard holders.count == shard.replicationMax, holders.contains(from),
                 shard.copy(on: to) == nil,
-                peers[to].map({ siblingHosts(of: shard).contains($0.machine) }) == false,
+                !siblingDomains(of: shard).contains(domain(of: to)),
                 holder(of: shard, replacedBy: to, fill: { [balance] in balance.fill($0) }) == from
             else { continue }
             return CopyMove(shard: cid, fileByteCount: byteCount, from: from, to: to)

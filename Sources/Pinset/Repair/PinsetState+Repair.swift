@@ -186,7 +186,7 @@ extension PinsetState {
         let found = kept.filter { cid in
             guard let shard = shards[cid], lacksCopy(of: cid, on: peer, lost: lost),
                 isNeeded(cid), own.freeByteCount >= shard.description.fileByteCount,
-                !siblingHosts(of: shard).contains(own.machine)
+                !siblingDomains(of: shard).contains(domain(of: peer))
             else { return false }
             return lacksGoodCopy(cid, lost: lost)
                 || peersForAnotherCopy(of: shard, lost: lost).contains(peer)
@@ -222,16 +222,42 @@ extension PinsetState {
         of file: ShardRecord, lost: Set<PeerID>, excluding excluded: Set<PeerID> = []
     ) -> [PeerID] {
         let able = peersWithSpace(for: file).filter { !excluded.contains($0.peer) }
-        return rule(for: file) { !$0.isDraining && !lost.contains($0.peer) }
-            .targets(for: file.fileNumber, among: able.map(\.site))
+        let (rule, eligible) = repairRule(for: file, among: able, lost: lost)
+        return rule.targets(for: file.fileNumber, among: eligible)
+    }
+
+    /// The rule for a missing file, and those of the holders that repair may use for it now.
+    ///
+    /// - Parameter planned: Other fragments of the shard that are about to be rebuilt.
+    func repairRule(
+        for file: ShardRecord, among able: [PeerRecord], lost: Set<PeerID>,
+        planned: [PlacementRule.File] = []
+    ) -> (rule: PlacementRule, eligible: [Site]) {
+        let stored = rule(for: file) { !$0.isDraining && !lost.contains($0.peer) }
+        let rule = planned.reduce(stored) { $0.adding($1) }
+        guard isOnDownServer(file, lost: lost) else { return (rule, able.map(\.site)) }
+        let count =
+            file.fragmentOf?.scheme.fragmentCount
+            ?? wantedCount(of: file, among: peersThatCount(without: []))
+        return (rule, rule.substitutes(among: able.map(\.site), fileCount: count))
+    }
+
+    /// Whether a file is missing because a whole peer is down, which may return with it.
+    private func isOnDownServer(_ file: ShardRecord, lost: Set<PeerID>) -> Bool {
+        file.copies.contains { copy in
+            guard copy.isGood, lost.contains(copy.peer), let holder = peers[copy.peer] else {
+                return false
+            }
+            return !holder.isDraining && peers[holder.owner]?.isUp == false
+        }
     }
 
     /// The peers that could store another copy of a file, regardless of allocations and zones.
     func peersWithSpace(for file: ShardRecord) -> [PeerRecord] {
-        let taken = siblingHosts(of: file)
-        return members.filter {
+        let taken = siblingDomains(of: file)
+        return holders.filter {
             // Replacing a corrupt fragment adds none to a host that a changed label has crowded.
-            let keepsSpread = !taken.contains($0.machine) || file.copy(on: $0.peer) != nil
+            let keepsSpread = !taken.contains(domain(of: $0.peer)) || file.copy(on: $0.peer) != nil
             return $0.isReliable && !file.hasGoodCopy(on: $0.peer) && keepsSpread
                 && $0.freeByteCount >= file.description.fileByteCount
         }
@@ -239,29 +265,33 @@ extension PinsetState {
 
     /// Whether every shard on a peer has all the copies it wants on others that are up, or as many as those can hold
     /// and the least it wants.
-    package func isSpare(_ peer: PeerID) -> Bool {
-        let down = downPeers
-        let counted = peersThatCount(without: down.union([peer]))
+    package func isSpare(_ peer: PeerID) -> Bool { areSpare(withDisks([peer])) }
+
+    /// The same for single holders.
+    package func areSpare(_ ids: Set<PeerID>) -> Bool {
+        let counted = peersThatCount(without: downPeers.union(ids))
         // Indexes are derived, so they never keep a peer in the cluster.
-        let groups = placements.groups { $0.kind == .data && $0.holders.contains(peer) }
+        let groups = placements.groups { $0.kind == .data && !ids.isDisjoint(with: $0.holders) }
         return !groups.contains { group in
             files(of: sample(of: group)).contains {
-                $0.copy(on: peer) != nil && isShort($0, among: counted, leaving: peer)
+                !ids.isDisjoint(with: $0.copies.map(\.peer))
+                    && isShort($0, among: counted, leaving: ids)
             }
         }
     }
 
     func peersThatCount(without lost: Set<PeerID>) -> Set<PeerID> {
-        Set(peers.values.filter { !$0.isDraining && !lost.contains($0.peer) }.map(\.peer))
+        let able = peers.values.lazy.filter { $0.storesShards && !$0.isDraining }
+        return Set(able.map(\.peer)).subtracting(lost)
     }
 
     /// Whether a shard has fewer copies than it wants, and than its peers can hold.
     ///
     /// - Parameters:
     ///   - counted: Peers whose copies count.
-    ///   - former: One that is to be no member any more.
+    ///   - former: Holders that are about to be removed.
     func isShort(
-        _ shard: ShardRecord, among counted: Set<PeerID>, leaving former: PeerID? = nil
+        _ shard: ShardRecord, among counted: Set<PeerID>, leaving former: Set<PeerID> = []
     ) -> Bool {
         let good = shard.copies.count { $0.isGood && counted.contains($0.peer) }
         if let scheme = shard.redundancy.scheme {
@@ -271,7 +301,8 @@ extension PinsetState {
             let isDurable = shard.redundancy.isDurable(
                 strength: strength(of: shard, offline: uncounted))
             let canEncode =
-                hostCount(of: allowed.map(counted.intersection) ?? counted) >= scheme.fragmentCount
+                domainCount(of: allowed.map(counted.intersection) ?? counted)
+                >= scheme.fragmentCount
             if shard.copies.isEmpty || isDurable || canEncode && good == shard.copies.count {
                 return false
             }
@@ -283,15 +314,18 @@ extension PinsetState {
 
     /// The replicas that a shard should have in total. The parameters are those of `isShort`.
     func wantedCount(
-        of shard: ShardRecord, among counted: Set<PeerID>, leaving former: PeerID? = nil
+        of shard: ShardRecord, among counted: Set<PeerID>, leaving former: Set<PeerID> = []
     ) -> Int {
         let allowed = peersAllowed(for: shard)
         if shard.redundancy.isEverywhere {
-            return (allowed.map(counted.intersection) ?? counted).count
+            let able = (allowed.map(counted.intersection) ?? counted).compactMap { peers[$0] }
+            let fixed = demands(on: shard).map { $0.target(among: able.map(\.site)) }.max() ?? 0
+            return max(peerCount(of: able), min(fixed, able.count))
         }
         // Those that are down may come back.
         let possible = peers.values.count {
-            !$0.isDraining && $0.peer != former && allowed?.contains($0.peer) != false
+            $0.storesShards && !$0.isDraining && !former.contains($0.peer)
+                && allowed?.contains($0.peer) != false
         }
         return min(shard.replicationMax, max(shard.replicationMin, possible))
     }

@@ -34,8 +34,10 @@ extension PinsetState {
         return demands
     }
 
-    /// The union of the users' allocations; `nil` if one of them allows all peers.
-    func peersAllowed(for file: ShardRecord) -> Set<PeerID>? { demands(on: file).allowedPeers }
+    /// The union of the users' allocations with their disks; `nil` if one of them allows all peers.
+    func peersAllowed(for file: ShardRecord) -> Set<PeerID>? {
+        demands(on: file).allowedPeers.map(withDisks)
+    }
 
     /// Whether no form of a shard that has `minimum` strength is placed as well as a demand allows.
     func isMisplaced(
@@ -66,7 +68,8 @@ extension PinsetState {
         }
         return PlacementRule(
             files: files, scheme: coding?.scheme, demands: demands(on: shard),
-            members: placements.sites.filter { peers[$0.peer]?.isDraining == false })
+            members: placements.sites.filter { peers[$0.peer]?.isDraining == false },
+            failureDomain: failureDomain)
     }
 }
 

@@ -79,8 +79,11 @@ extension PinsetState {
         options.purpose = .repair(request.shard)
         var byteCount = shard.description.fileByteCount
         if case .encode(_, let fragmentByteCount) = request.kind { byteCount = fragmentByteCount }
+        // Targets are holders, but as allocations a data directory would include its peer's disks.
+        let targets = Set(options.policy.userAllocations)
         var reservation = try place(
-            id, number: 0, byteCount: max(1, byteCount), policy: options.policy)
+            id, number: 0, byteCount: max(1, byteCount), policy: options.policy,
+            excluding: withDisks(targets).subtracting(targets).sorted())
         reservation.decision.cause = request.cause
         try checkSpread(of: shard, on: reservation.peers)
         insertUpload(id, options)
@@ -119,10 +122,11 @@ extension PinsetState {
     }
 
     private func checkSpread(of file: ShardRecord, on targets: [PeerID]) throws(Refusal) {
-        let taken = siblingHosts(of: file)
+        let taken = siblingDomains(of: file)
         for peer in targets where file.copy(on: peer) == nil {
-            guard let host = peers[peer]?.machine, taken.contains(host) else { continue }
-            throw .badArgument("the host of peer \(peer) has another fragment of the same shard")
+            guard taken.contains(domain(of: peer)) else { continue }
+            let place = failureDomain == .disk ? "disk" : "the host of peer"
+            throw .badArgument("\(place) \(peer) has another fragment of the same shard")
         }
     }
 }

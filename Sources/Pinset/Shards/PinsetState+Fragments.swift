@@ -1,7 +1,7 @@
 import Multiformats
 import ShardPlanner
 
-/// Sealing erasure-coded shards, and the rule that a host has one fragment of each (RFC 0021).
+/// Sealing erasure-coded shards, and the rule that a failure domain has one fragment of each (RFC 0021).
 extension PinsetState {
     /// By fragment number.
     package func fragments(of coding: ShardCoding) -> [ShardRecord] {
@@ -13,12 +13,14 @@ extension PinsetState {
         [shard] + shard.codings.flatMap { fragments(of: $0) }
     }
 
-    /// Rejects an erasure code that has more fragments than there are eligible hosts.
+    /// Rejects an erasure code that has more fragments than there are eligible failure domains.
     package func checkHosts(for policy: AllocationPolicy) throws(Refusal) {
         guard let required = policy.erasure?.fragmentCount else { return }
-        let allowed = policy.userAllocations.isEmpty ? sortedPeers : policy.userAllocations
-        let found = hostCount(of: peersThatCount(without: []).intersection(allowed))
-        guard found >= required else { throw .tooFewHosts(found: found, required: required) }
+        let allowed = holders(allowedBy: policy.userAllocations).filter { !$0.isDraining }
+        let found = domainCount(of: allowed.map(\.peer))
+        guard found < required else { return }
+        guard failureDomain == .disk else { throw .tooFewHosts(found: found, required: required) }
+        throw .tooFewDisks(found: found, required: required)
     }
 
     mutating func sealFragments(
@@ -83,7 +85,7 @@ extension PinsetState {
     private mutating func accept(
         _ coded: CodedShard, as reservation: Reservation, replacing: Bool
     ) -> [PeerID] {
-        let hosts = Set(coded.receipts.map { peers[$0.peer]?.machine })
+        let hosts = Set(coded.receipts.map { domain(of: $0.peer) })
         var surplus: [PeerID] = []
         for (number, fragment) in coded.fragments.enumerated() {
             let receipts = coded.receipts.filter {
@@ -94,7 +96,7 @@ extension PinsetState {
                 decision: reservation.decision)
             for copy in shards[fragment.cid]?.copies ?? []
             where replacing && copy.peer != receipts.first?.peer
-                && hosts.contains(peers[copy.peer]?.machine)
+                && hosts.contains(domain(of: copy.peer))
             {
                 removeCopy(copy, of: fragment.cid)
             }
@@ -136,10 +138,18 @@ extension PinsetState {
         Set(ids.compactMap { peers[$0]?.machine }).count
     }
 
-    /// The hosts with another fragment of the same shard, even a corrupt or offline one, which may
+    /// The host of a holder, or the holder itself in the failure domain `disk`.
+    func domain(of holder: PeerID) -> Machine {
+        peers[holder].map { failureDomain.domain(of: $0.site) } ?? .dedicated(holder)
+    }
+
+    /// How many fragments of one shard these holders can store.
+    package func domainCount(of ids: some Sequence<PeerID>) -> Int { Set(ids.map(domain)).count }
+
+    /// The domains with another fragment of the same shard, even a corrupt or offline one, which may
     /// return. Empty for a replica.
-    func siblingHosts(of file: ShardRecord) -> Set<Machine> {
-        Set(siblings(of: file).compactMap { peers[$0.peer]?.machine })
+    func siblingDomains(of file: ShardRecord) -> Set<Machine> {
+        Set(siblings(of: file).map { domain(of: $0.peer) })
     }
 
     private func siblings(of file: ShardRecord) -> [ShardCopy] {

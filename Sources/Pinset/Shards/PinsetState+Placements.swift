@@ -43,9 +43,6 @@ extension PinsetState {
         for coding in shard.codings { effects.changes.shards.formUnion(coding.fragments) }
     }
 
-    /// Must follow every change to the members or their labels.
-    mutating func updateSites() { placements.sites = members.map(\.site) }
-
     mutating func regroup() {
         for cid in ungrouped { assignGroup(to: cid) }
         if effects.changes.shards.isEmpty {

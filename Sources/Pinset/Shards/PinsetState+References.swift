@@ -27,7 +27,7 @@ extension PinsetState {
             $1.redundancy.stricter(than: $0)
         }
         if clusterVersion >= 3, let count = strictest.scheme?.fragmentCount,
-            !Self.allocations(of: policies, holdFragments: count)
+            !allocations(of: policies, holdFragments: count)
         {
             return strictest.asReplicas
         }
@@ -38,11 +38,15 @@ extension PinsetState {
     ///
     /// A changed label must not convert data, so this counts no hosts. It relies on the check that
     /// a coded policy passed when it was accepted, which also holds for any superset of its peers.
-    private static func allocations(
+    private func allocations(
         of policies: [AllocationPolicy], holdFragments count: Int
     ) -> Bool {
         let checked = policies.filter {
-            min($0.erasure?.fragmentCount ?? 0, $0.userAllocations.count) >= count
+            // In the domain `disk`, one peer can hold several fragments.
+            let limit =
+                failureDomain == .disk && !$0.userAllocations.isEmpty
+                ? count : $0.userAllocations.count
+            return min($0.erasure?.fragmentCount ?? 0, limit) >= count
         }
         let sufficient = Set(checked.map(\.userAllocations))
         return Set(policies.map(\.userAllocations)).allSatisfy { allowed in

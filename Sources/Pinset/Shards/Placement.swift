@@ -50,7 +50,7 @@ struct Placement: Hashable, Sendable {
     var holders: [PeerID] { files.map(\.peer) }
 
     /// Whether the shard needs no work as long as its holders are up and not draining.
-    func isRegular(among members: [Site]) -> Bool {
+    func isRegular(among members: [Site], in failureDomain: FailureDomain) -> Bool {
         let stored = redundancy.scheme == nil ? [replicas] : codings.first?.fragments ?? []
         let files = self.files
         guard files.count == redundancy.targetFileCount, files.allSatisfy(\.isGood),
@@ -62,7 +62,8 @@ struct Placement: Hashable, Sendable {
                 .map { PlacementRule.File($0, number: number) }
         }
         let rule = PlacementRule(
-            files: placed, scheme: redundancy.scheme, demands: demands, members: members)
+            files: placed, scheme: redundancy.scheme, demands: demands, members: members,
+            failureDomain: failureDomain)
         return !demands.isEmpty && !demands.contains { rule.isMisplaced(for: $0.atTarget) }
     }
 }

@@ -51,13 +51,16 @@ struct PlacementIndex: Sendable {
     private var byHolder: [PeerID: Set<GroupID>] = [:]
     private var counts: [ShardKind: Int] = [:]
 
-    /// The labels of all members, by peer ID. They decide which groups are misplaced.
-    var sites: [Site] = [] {
-        didSet {
-            guard sites != oldValue else { return }
-            let groups = byID.filter { $1.placement.kind != .fragment }
-            irregular = Set(groups.filter { !$1.placement.isRegular(among: sites) }.keys)
-        }
+    /// The labels of all holders, by ID. With the domain, they decide which groups are misplaced.
+    private(set) var sites: [Site] = []
+    private(set) var failureDomain = FailureDomain.host
+
+    mutating func setSites(_ sites: [Site], failureDomain: FailureDomain) {
+        guard sites != self.sites || failureDomain != self.failureDomain else { return }
+        (self.sites, self.failureDomain) = (sites, failureDomain)
+        let groups = byID.filter { $1.placement.kind != .fragment }
+        irregular = Set(
+            groups.filter { !$1.placement.isRegular(among: sites, in: failureDomain) }.keys)
     }
 
     var groupCount: Int { byID.count }
@@ -146,7 +149,7 @@ struct PlacementIndex: Sendable {
         ids[placement] = nextID
         byID[nextID] = PlacementGroup(placement: placement, sizes: size...size)
         if placement.kind != .fragment {
-            if !placement.isRegular(among: sites) { irregular.insert(nextID) }
+            if !placement.isRegular(among: sites, in: failureDomain) { irregular.insert(nextID) }
             for peer in placement.holders { byHolder[peer, default: []].insert(nextID) }
         }
         return nextID

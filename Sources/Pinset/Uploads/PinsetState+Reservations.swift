@@ -18,12 +18,14 @@ extension PinsetState {
     }
 
     func place(
-        _ id: UploadID, number: Int, byteCount: Int, policy: AllocationPolicy
+        _ id: UploadID, number: Int, byteCount: Int, policy: AllocationPolicy,
+        excluding: [PeerID] = []
     ) throws(Refusal) -> Reservation {
         try place(
             AllocationRequest(
                 upload: id, shardNumber: number, shardByteCount: byteCount, policy: policy,
-                atMilliseconds: logTime.millisecondsSinceEpoch, rulesVersion: rulesVersion),
+                excluding: excluding, atMilliseconds: logTime.millisecondsSinceEpoch,
+                rulesVersion: rulesVersion),
             replacing: nil)
     }
 
@@ -49,6 +51,12 @@ extension PinsetState {
                 throw .noSpaceToExtend(peer, neededByteCount: growth, freeByteCount: free)
             }
         }
+        if reservation.decision.policy.erasure == nil, !reservation.fragmentNumbers.isEmpty,
+            byteCount >= ErasureScheme.smallestShardByteCount
+        {
+            // The shard was placed as replicas while it was small, and now needs fragments.
+            return try reallocateShard(id, number: number, excluding: [], byteCount: byteCount)
+        }
         for peer in reservation.peers { updatePeer(peer) { $0.reservedByteCount += growth } }
         reservation.byteCount = byteCount
         setReservation(id, number, reservation)
@@ -56,22 +64,20 @@ extension PinsetState {
     }
 
     mutating func reallocateShard(
-        _ id: UploadID, number: Int, excluding: [PeerID]
+        _ id: UploadID, number: Int, excluding: [PeerID], byteCount: Int? = nil
     ) throws(Refusal) -> Outcome {
         let upload = try openRecord(id)
         let former = try openReservation(id, number)
         let keeping = former.peers.filter { !excluding.contains($0) }
         let reservation = try place(
             AllocationRequest(
-                upload: id, shardNumber: number, shardByteCount: former.byteCount,
+                upload: id, shardNumber: number, shardByteCount: byteCount ?? former.byteCount,
                 policy: upload.options.policy, keeping: keeping, excluding: excluding,
                 atMilliseconds: logTime.millisecondsSinceEpoch, rulesVersion: rulesVersion),
             replacing: former)
-        for peer in former.peers where !keeping.contains(peer) {
-            updatePeer(peer) { $0.reservedByteCount -= former.byteCount }
-        }
-        for peer in reservation.peers where !keeping.contains(peer) {
-            updatePeer(peer) { $0.reservedByteCount += former.byteCount }
+        giveBack(former)
+        for peer in reservation.peers {
+            updatePeer(peer) { $0.reservedByteCount += reservation.byteCount }
         }
         setReservation(id, number, reservation)
         return .reserved(ReservedShard(reservation))
@@ -100,22 +106,17 @@ extension PinsetState {
         }
     }
 
-    /// Every member as placement sees it, by peer ID.
-    package var capacities: [PeerCapacity] { sortedPeers.compactMap { peers[$0]?.capacity } }
+    /// Every holder as placement sees it, by ID.
+    package var capacities: [PeerCapacity] { holders.map(\.capacity) }
 
     private func place(
         _ request: AllocationRequest, replacing former: Reservation?
     ) throws(Refusal) -> Reservation {
-        let decision: AllocationDecision
-        do {
-            decision = try allocateShard(request)
-        } catch {
-            throw Refusal(error)
-        }
+        let (decision, policy) = try decide(request)
         var kept = KeptDecision(
             logIndex: appliedIndex, logTime: logTime, upload: request.upload,
             shardNumber: request.shardNumber, shardByteCount: request.shardByteCount,
-            policy: request.policy, keeping: request.keeping, excluding: request.excluding,
+            policy: policy, keeping: request.keeping, excluding: request.excluding,
             chosen: decision.chosen, counts: decision.counts, inputDigest: decision.inputDigest,
             rulesVersion: decision.rulesVersion)
         if clusterVersion >= 3, uploads[request.upload]?.options.purpose == .compaction {
@@ -131,6 +132,23 @@ extension PinsetState {
             reservation.fragmentNumbers = Array((taken + free).prefix(decision.chosen.count))
         }
         return reservation
+    }
+
+    /// A shard that is too small for fragments needs only the holders of its replicas.
+    private func decide(
+        _ request: AllocationRequest
+    ) throws(Refusal) -> (AllocationDecision, AllocationPolicy) {
+        do {
+            return (try allocateShard(request), request.policy)
+        } catch {
+            let form = request.policy.redundancy.forShard(fileByteCount: request.shardByteCount)
+            guard clusterVersion >= 4, form != request.policy.redundancy,
+                uploads[request.upload] != nil
+            else { throw Refusal(error) }
+            var reduced = request
+            reduced.policy = request.policy.with(form, on: request.policy.userAllocations)
+            return try decide(reduced)
+        }
     }
 
     private mutating func setReservation(

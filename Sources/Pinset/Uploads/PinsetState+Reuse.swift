@@ -52,9 +52,9 @@ extension PinsetState {
         var (required, ignored) = (policy.redundancy.requiredStrength, Set<PeerID>())
         if policy.isEverywhere {
             // The same peers that receive the upload's new shards.
-            let demand = PlacementDemand(policy)
-            ignored = Set(members.filter { !$0.isReliable || !demand.allows($0.peer) }.map(\.peer))
-            required = max(1, peers.count - ignored.count)
+            let able = holders(allowedBy: policy.userAllocations).filter(\.isReliable)
+            ignored = Set(sortedPeers).subtracting(able.map(\.peer))
+            required = max(1, peerCount(of: able))
         }
         return samples(ofUpload: id).filter { strength(of: $0.shard, offline: ignored) < required }
             .reduce(0) { $0 + $1.count }

@@ -10,8 +10,8 @@ extension PinsetState {
     /// How many bytes a compaction or a merge should copy before it deletes the originals. Uploads
     /// need free space meanwhile, and removals need their half of the reserve.
     package var rewriteByteLimit: Int {
-        let free = members.reduce(0) { $0 + min($1.freeByteCount, 1 << 50) }
-        let reserve = members.map(reserveByteCount).filter { $0 > 0 }.min() ?? 0
+        let free = holders.reduce(0) { $0 + min($1.freeByteCount, 1 << 50) }
+        let reserve = holders.map(reserveByteCount).filter { $0 > 0 }.min() ?? 0
         return max(free / 8, reserve / 4)
     }
 

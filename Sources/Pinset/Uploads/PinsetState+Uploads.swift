@@ -185,7 +185,7 @@ extension PinsetState {
         do {
             try checkRoom(
                 for: byteCount, policy: options.policy,
-                among: capacities.map { $0.including(access) })
+                among: capacities.map { $0.including(access) }, rulesVersion: rulesVersion)
         } catch {
             throw Refusal(error)
         }

@@ -1,7 +1,7 @@
 import PosixIO
 import Spill
 
-/// The contents of a data directory and the thread pools that work on them.
+/// The contents of a data directory or a disk, and the thread pools that work on them.
 package struct LocalStorage: Sendable {
     package let store: ShardStore
     package let roots: RootRecords
@@ -12,10 +12,13 @@ package struct LocalStorage: Sendable {
     package let workers: WorkerPool
     /// Runs hashing and other CPU-bound jobs, one thread per core.
     package let hashers: WorkerPool
+    /// The daemon's disks that are online.
+    package let disks: DiskTable
 
     package init(
         store: ShardStore, roots: RootRecords, received: ReceivedShards, journals: UploadJournals,
-        scratch: any ScratchSpace, workers: WorkerPool, hashers: WorkerPool
+        scratch: any ScratchSpace, workers: WorkerPool, hashers: WorkerPool,
+        disks: DiskTable = DiskTable()
     ) {
         self.store = store
         self.roots = roots
@@ -24,5 +27,6 @@ package struct LocalStorage: Sendable {
         self.scratch = scratch
         self.workers = workers
         self.hashers = hashers
+        self.disks = disks
     }
 }

@@ -20,27 +20,32 @@ package struct DefaultRedundancy: Sendable {
 
     /// The policy of a dataset's next version: what the request omits comes from the dataset.
     ///
-    /// - Throws: `inheritedPolicyUnmet` if the members cannot hold what is inherited.
+    /// - Throws: `inheritedPolicyUnmet` if the holders cannot hold what is inherited.
     func policy(
-        for pin: PinParameters, continuing dataset: Dataset, members: [PeerID]
+        for pin: PinParameters, continuing dataset: Dataset, holders: [Site]
     ) throws -> AllocationPolicy {
         var policy = try policy(for: pin)
         let inherited = dataset.policy
         let inheritsAllocations = !pin.setsAllocations && !inherited.allocations.isEmpty
         let allocations =
             inheritsAllocations
-            ? inherited.allocations.filter(members.contains) : pin.userAllocations
+            ? inherited.allocations.compactMap { peer in
+                // A peer that was merged into another is now one of its disks.
+                holders.first { $0.isAllowed(by: [peer]) }?.owner
+            } : pin.userAllocations
         if let redundancy = inherited.redundancy, pin.erasure == nil {
             var change = PinChange()
             if pin.replication.minimum != 0 { change.replicationMin = pin.replication.minimum }
             if pin.replication.maximum != 0 { change.replicationMax = pin.replication.maximum }
             policy = try change.policy(
                 replacing: AllocationPolicy(redundancy, userAllocations: []),
-                peerCount: members.count)
+                peerCount: Set(holders.map(\.owner)).count)
         }
         let inheritsMinimum =
             inherited.redundancy != nil && pin.erasure == nil && pin.replication.minimum == 0
-        let found = inheritsAllocations || !allocations.isEmpty ? allocations.count : members.count
+        let found =
+            inheritsAllocations && allocations.isEmpty
+            ? 0 : holders.count { $0.isAllowed(by: allocations) }
         let required = policy.erasure?.fragmentCount ?? policy.redundancy.requiredStrength
         if inheritsAllocations || inheritsMinimum, found < required {
             throw UploadServiceError.inheritedPolicyUnmet(

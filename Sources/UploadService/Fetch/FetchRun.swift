@@ -185,7 +185,7 @@ struct FetchRun: Sendable {
         if let coded = error as? any CodedError { return coded.errorCode }
         switch (error as? CommandRefused)?.refusal {
         case .noSpace, .tooLittleRoom: return .noSpace
-        case .tooFewHosts: return .tooFewPeers
+        case .tooFewHosts, .tooFewDisks: return .tooFewPeers
         case .tooFewReceipts, .tooFewCopies: return .unavailable
         case .catalog(.versionConflict): return .versionConflict
         case .some: return .conflict

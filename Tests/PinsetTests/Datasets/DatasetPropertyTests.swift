@@ -97,7 +97,7 @@ private struct DatasetWorld {
             let policy = claim.options.policy
             for shard in cluster.state.shards(ofUpload: record.upload) + extra {
                 let holders = (shard?.copies ?? []).filter {
-                    PlacementDemand(policy).allows($0.peer)
+                    PlacementDemand(policy).allows(Site(peer: $0.peer, zone: nil, host: nil))
                 }
                 try #require(
                     holders.count >= policy.replicationMin, "\(claim.reference), \(context)")
