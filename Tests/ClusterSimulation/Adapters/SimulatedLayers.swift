@@ -66,7 +66,7 @@ final class SimulatedLayers: Adapter {
         var missing = Set(world.blocks(ofRoot: candidate.stack.root))
         let walk = try await attempt {
             for layer in candidate.readableLayers {
-                let index = try await daemon.reader.loadIndex(ofLayer: layer)
+                let index = try await daemon.reader.loadIndex(ofLayer: layer, replacesStored: false)
                 missing.subtract(index.filter { !unreadable.contains($0.value) }.keys)
             }
         }

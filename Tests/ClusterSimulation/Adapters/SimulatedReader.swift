@@ -30,19 +30,23 @@ final class SimulatedReader: Adapter {
         world.count(.read)
     }
 
-    func loadIndex(ofLayer layer: UploadID) async throws -> BlockIndex {
+    func loadIndex(ofLayer layer: UploadID, replacesStored: Bool = true) async throws -> BlockIndex
+    {
         guard let root = peer.state.layer(layer)?.root else {
             throw Failure.rejected("the layer is gone")
         }
-        return try await loadIndex(of: root, layout: layer)
+        return try await loadIndex(of: root, layout: layer, replacesStored: replacesStored)
     }
 
     /// Reads the stored index of a flat layout or a layer, or else derives it from the shards.
-    func loadIndex(of root: CID, layout: UploadID) async throws -> BlockIndex {
-        if let file = peer.state.indexFile(of: layout), let index = world.content.index(in: file),
-            try await fetch(file)
-        {
-            return index
+    ///
+    /// - Parameter replacesStored: Whether it also derives one if the stored index is unreadable.
+    func loadIndex(of root: CID, layout: UploadID, replacesStored: Bool = true) async throws
+        -> BlockIndex
+    {
+        if let file = peer.state.indexFile(of: layout) {
+            if let index = world.content.index(in: file), try await fetch(file) { return index }
+            guard replacesStored else { throw Failure.rejected("the index is unavailable") }
         }
         var index = BlockIndex()
         for shard in peer.state.shardCIDs(ofUpload: layout) {
