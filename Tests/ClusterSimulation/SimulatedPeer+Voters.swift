@@ -1,6 +1,7 @@
 import EtcdClient
 import EtcdSupervisor
 import Multiformats
+import PeerRuntime
 import Pinset
 
 /// This peer's own etcd, and who votes when it leads, as `ManagedEtcd` has them.
@@ -83,6 +84,7 @@ extension SimulatedPeer {
 
     /// One look, and at most one step.
     func steer() {
+        absences.observe(state.members, at: .milliseconds(world.now))
         guard isReady || isLeaving, !isSteering else { return }
         isSteering = true
         guard isAnnounced else { return announce() }
@@ -145,7 +147,10 @@ extension SimulatedPeer {
                 voters.propose(.withdrawal(peer, since: announcement.revision))
                 continue
             }
-            candidates.append(VoterCandidate(record, url: announcement.url))
+            candidates.append(
+                VoterCandidate(
+                    record, url: announcement.url, clusterVersion: state.clusterVersion,
+                    isLost: absences.expired.contains(peer)))
         }
         return candidates
     }

@@ -1,4 +1,5 @@
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
 
@@ -61,6 +62,7 @@ final class SimulatedPeer {
     /// Its URL is among the announced ones.
     var isAnnounced = false
     var isSteering = false
+    var absences = AbsenceTracker(gracePeriod: SimulatedDaemon.gracePeriod)
     private var isSayingUp = false
     private var missing: Set<PeerID> = []
 
@@ -108,6 +110,7 @@ final class SimulatedPeer {
         isLeaving = false
         isAnnounced = false
         isSteering = false
+        absences = AbsenceTracker(gracePeriod: SimulatedDaemon.gracePeriod)
         reachableSince = world.now
         state = disk.loadState()
         pending = [:]

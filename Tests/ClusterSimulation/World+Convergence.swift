@@ -1,3 +1,4 @@
+import EtcdSupervisor
 import Multiformats
 import Pinset
 import ShardPlanner
@@ -173,7 +174,8 @@ extension World {
             unrest.append("the members are not those that are there")
         }
         if !voters.canDecide { unrest.append("nobody leads") }
-        let wanted = present.count >= 5 ? 5 : present.count >= 3 ? 3 : 1
+        let wanted = VoterPlan.wantedCount(
+            sites: truth.members.map { VoterSite($0, clusterVersion: truth.clusterVersion) })
         let members = voters.configuration.members
         if members.count != wanted || members.contains(where: \.isLearner) {
             unrest.append("\(members.map(\.peerURLs)) vote, and \(wanted) of them should")
