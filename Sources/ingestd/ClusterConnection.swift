@@ -3,6 +3,7 @@ import ClusterCore
 import EtcdClient
 import EtcdSupervisor
 import Foundation
+import IngestAPI
 import IngestServer
 import Logging
 import NIOSSL
@@ -20,6 +21,7 @@ struct ClusterConnection: Sendable {
     let etcd: EtcdClient
     /// `nil` where somebody else runs etcd.
     let managed: ManagedEtcd?
+    private let defaults: (copyCount: Int, erasure: ErasureParameters?)
     private let process = ProcessNonce()
 
     private var namespace: String { "ingestd-" + settings.secret.fingerprint }
@@ -29,6 +31,7 @@ struct ClusterConnection: Sendable {
         identity: PeerIdentity, workers: WorkerPool, log: Logger
     ) throws {
         self.settings = settings
+        defaults = (configuration.copyCount, configuration.erasure)
         let host = settings.advertisedHost(machineName: configuration.machineName)
         credentials = try PeerCredentials(
             secret: settings.secret, identity: identity,
@@ -88,8 +91,8 @@ struct ClusterConnection: Sendable {
         var info = ClusterInfo(
             cluster: settings.secret.fingerprint, endpoints: etcd.endpoints,
             isManaged: managed != nil)
-        info.copies = settings.copyCount
-        info.erasure = settings.erasure?.description
+        info.copies = defaults.copyCount
+        info.erasure = defaults.erasure?.description
         return info
     }
 }

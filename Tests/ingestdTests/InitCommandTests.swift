@@ -19,7 +19,7 @@ final class InitCommandTests {
     @Test func tlsAndCopiesGiveAWorkingConfiguration() async throws {
         try await initialize("--cluster", "--copies", "2", "--tls", "ingest.example.org:8443")
         let loaded = try await SettingOptions.parse(["--data", directory]).load()
-        #expect(loaded.cluster?.copyCount == 2)
+        #expect(loaded.copyCount == 2)
         #expect(loaded.host == "0.0.0.0")
         #expect(loaded.port == 8443)
         #expect(loaded.certificate != nil)

@@ -16,6 +16,8 @@ package struct ClusterInfo: Codable, Sendable {
     package var copies: Int?
     /// The member's cluster.erasure; releases up to 0.3.0 do not report it.
     package var erasure: String?
+    /// `disk` if that is the cluster's failure domain; releases up to 0.3.0 do not report it.
+    package var failureDomain: String?
     /// Releases up to 0.2.0 do not report it.
     package var disk: DiskStatus?
 
@@ -30,6 +32,7 @@ package struct ClusterInfo: Codable, Sendable {
     package enum CodingKeys: String, CodingKey {
         case cluster, time, endpoints, copies, erasure, disk
         case stateFormat = "state_format"
+        case failureDomain = "failure_domain"
         case isManaged = "managed"
     }
 

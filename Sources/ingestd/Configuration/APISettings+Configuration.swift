@@ -5,10 +5,10 @@ extension APISettings {
     init(_ configuration: DaemonConfiguration, s3: S3Settings) {
         self.init(
             maxUploads: configuration.maxUploads, uploadLease: configuration.uploadLease,
-            defaultReplicas: configuration.cluster?.copyCount ?? 1)
+            defaultReplicas: configuration.copyCount)
         if let tokens = configuration.tokens { fileTokens = { tokens.file.content } }
         tokenFileFailure = { configuration.tokens?.file.failure }
-        defaultErasure = configuration.cluster?.erasure
+        defaultErasure = configuration.erasure
         if configuration.s3.address != nil { s3Credentials = s3.credentials }
         fetch = configuration.fetch
         corsOrigins = configuration.corsOrigins

@@ -25,14 +25,10 @@ struct ClusterConfiguration: Sendable {
     var port: Int
     /// HOST:PORT for others; `nil` for what is listened on.
     var advertised: String?
-    /// Copies of a shard whose upload does not say how many.
-    var copyCount: Int
     /// Commands the log keeps for peers that were away.
     var keptCommandCount: Int
     /// How long a peer must be down until its shards get new copies.
     var gracePeriod: Duration
-    /// The code for uploads that specify no redundancy; it takes precedence over `copyCount`.
-    var erasure: ErasureParameters?
 
     /// The file with the secret in the data directory of a peer that was made for a cluster.
     static func secretFile(in directory: String) -> String { directory + "/cluster.secret" }
@@ -46,11 +42,6 @@ struct ClusterConfiguration: Sendable {
         let urls = access.endpoints
         guard !path.isEmpty else {
             guard urls.isEmpty else { throw ConfigurationError.halfCluster }
-            guard try values.erasure() == nil else {
-                throw ConfigurationError.value(
-                    .erasure, given: values.text(.erasure),
-                    allowed: "no value on a standalone daemon")
-            }
             return nil
         }
         let tls = [Setting.etcdAuthority, .etcdCertificate, .etcdKey].first {
@@ -86,10 +77,8 @@ struct ClusterConfiguration: Sendable {
                 .etcdCompact, given: values.text(.etcdCompact), allowed: "true or false")
         }
         compactsEtcd = compacts
-        gracePeriod = try values.duration(.gracePeriod, in: .seconds(1)...(.seconds(30 * 86_400)))
-        copyCount = try values.integer(.copies, in: 1...ReplicationFactors.maximum)
+        gracePeriod = try values.gracePeriod()
         keptCommandCount = try values.integer(.keptCommands, in: 10...1_000_000)
-        erasure = try values.erasure()
         do throws(IdentityError) {
             secret = try ClusterSecret.load(from: path)
         } catch {
@@ -116,15 +105,5 @@ struct ClusterConfiguration: Sendable {
     func address(port: Int, machineName: String) -> String {
         if let advertised { return advertised }
         return "\(advertisedHost(machineName: machineName)):\(port)"
-    }
-}
-
-extension SettingValues {
-    fileprivate func erasure() throws -> ErasureParameters? {
-        let given = text(.erasure)
-        do { return given.isEmpty ? nil : try ErasureParameters(parsing: given) } catch {
-            throw ConfigurationError.value(
-                .erasure, given: given, allowed: "K+M, e.g. 4+2 (\(error))")
-        }
     }
 }

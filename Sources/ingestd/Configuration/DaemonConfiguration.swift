@@ -1,8 +1,11 @@
+import IngestAPI
 import IngestServer
 import Logging
+import Multiformats
 import PeerRuntime
 import Pinset
 import PosixIO
+import ShardPlanner
 
 /// Why the daemon cannot be configured as asked.
 enum ConfigurationError: Error, CustomStringConvertible {
@@ -76,6 +79,16 @@ struct DaemonConfiguration: Sendable {
     var hostTag: String?
     /// `nil` for a machine that is alone.
     var cluster: ClusterConfiguration?
+    var disks: DiskList
+    /// Whether the data directory is a holder of shards, besides any disks.
+    var storesShards: Bool
+    private var configuredDomain: FailureDomain?
+    /// Replicas for uploads that specify no redundancy.
+    var copyCount = 1
+    /// The code for uploads that specify no redundancy; it takes precedence over `copyCount`.
+    var erasure: ErasureParameters?
+    /// How long a peer or disk must be down before its shards are repaired.
+    var gracePeriod: Duration
     var machineName: String
     var timers: Timers
     var maxVersion: Int
@@ -142,6 +155,27 @@ struct DaemonConfiguration: Sendable {
         self.zone = zone.isEmpty ? nil : zone
         self.hostTag = hostTag.isEmpty ? nil : hostTag
         cluster = try ClusterConfiguration(values, dataDirectory: dataDirectory)
+        disks = try DiskList(values, dataDirectory: dataDirectory)
+        guard disks.paths.isEmpty || maxVersion >= 4 else {
+            throw ConfigurationError.value(
+                .maxVersion, given: values.text(.maxVersion),
+                allowed: "at least 4 with storage.disks")
+        }
+        storesShards = try !NoShardsMarker(in: dataDirectory).exists
+        configuredDomain = try values.failureDomain()
+        erasure = try values.erasure()
+        if cluster != nil || !storesShards || !disks.paths.isEmpty {
+            copyCount = try values.integer(.copies, in: 1...ReplicationFactors.maximum)
+            gracePeriod = try values.gracePeriod()
+        } else if erasure != nil {
+            throw ConfigurationError.value(
+                .erasure, given: values.text(.erasure),
+                allowed: "no value on a standalone daemon without storage.disks")
+        } else {
+            // Released versions ignore an invalid value here.
+            gracePeriod =
+                try (try? values.gracePeriod()) ?? SettingValues { _ in nil }.gracePeriod()
+        }
         certificate = try values.serverCertificate(.tlsCertificate, .tlsKey)
         let tokenFile = values.text(.tokenFile)
         tokens = tokenFile.isEmpty ? nil : try AccessTokens(path: tokenFile)
@@ -157,6 +191,23 @@ struct DaemonConfiguration: Sendable {
             try refuseExposure(address.host, address.port)
             compatibilityAddress = address
         }
+    }
+
+    /// What this peer declares. A standalone daemon has only one host, so its disks imply `disk`.
+    var failureDomain: FailureDomain? {
+        configuredDomain ?? (cluster == nil && !disks.paths.isEmpty ? .disk : nil)
+    }
+
+    /// The current value of `storage.disks`. It costs one `stat` unless the file has changed.
+    ///
+    /// - Throws: If the changed file is invalid; `disks.paths` then has the previous list.
+    func loadDiskPaths() throws -> [String] {
+        try disks.load()
+    }
+
+    /// What `DiskLabel.cluster` says on the disks of the daemon `peer`.
+    func clusterName(of peer: PeerID) -> String {
+        cluster?.secret.fingerprint ?? peer.description
     }
 
     /// Beyond loopback nobody may read or write without being known, nor listen in.

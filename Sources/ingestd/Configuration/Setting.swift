@@ -139,6 +139,13 @@ struct Setting: Sendable {
             Default replicas per shard for uploads through this peer. With 1, losing a disk loses
             data. An existing dataset keeps its redundancy.
             """)
+    static let failureDomain = Setting(
+        name: "cluster.failure-domain", defaultValue: "",
+        help: """
+            host: the files of a shard need distinct hosts. disk: they need distinct disks, and are
+            spread evenly over hosts and zones. disk applies if some peer sets it and none sets
+            host. Empty: follow the other peers, or else host; disk on a standalone daemon.
+            """)
     static let maxVersion = Setting(
         name: "cluster.max-version", defaultValue: "",
         help: """
@@ -154,18 +161,25 @@ struct Setting: Sendable {
             """)
     static let gracePeriod = Setting(
         name: "cluster.grace-period", defaultValue: "5m",
-        help: "How long a peer may be down before its shards are replicated to other peers.")
+        help: "How long a peer or disk may be down before its shards are repaired elsewhere.")
     static let repairRate = Setting(
         name: "cluster.repair-rate", defaultValue: "100MiB",
         help: """
             Maximum bytes per second that this peer moves for repair, rebalancing, conversion,
             compaction and index backfill. 0: disabled.
             """)
+    static let disks = Setting(
+        name: "storage.disks", defaultValue: "",
+        help: """
+            Comma-separated absolute paths of this peer's disks, at most 256. Prepare each with
+            ingestd disks add, which also lists it here. Reloaded when the file changes. Empty:
+            shards are stored in the data directory.
+            """)
     static let capacity = Setting(
         name: "storage.capacity", defaultValue: "",
         help: """
-            Maximum disk space for shards, e.g. 500GiB. Removals and compaction may exceed it by a
-            small reserve. Empty: the file system minus the headroom.
+            Maximum space for shards on each disk, e.g. 500GiB. Removals and compaction may exceed
+            it by a small reserve. Empty: the file system minus the headroom.
             """)
     static let headroom = Setting(
         name: "storage.headroom", defaultValue: "1GiB",
@@ -222,7 +236,8 @@ struct Setting: Sendable {
         clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdUser, etcdPasswordFile,
         etcdCompact, etcdClientListen,
         etcdPeerListen, etcdQuota, peerListen, advertise,
-        copies, erasure, maxVersion, keptCommands, gracePeriod, repairRate, capacity,
+        copies, erasure, failureDomain, maxVersion, keptCommands, gracePeriod, repairRate,
+        disks, capacity,
         headroom, scrubRate, scrubPeriod, memory,
         pinSources, pinAuthority, pinTimeout,
         backupDirectory, backupInterval, backupCount,
@@ -251,7 +266,7 @@ struct Setting: Sendable {
         return text
     }
 
-    private static func scalar(_ value: String) -> String {
+    static func scalar(_ value: String) -> String {
         if value.isEmpty { return "\"\"" }
         let isPlain = value.allSatisfy { $0.isLetter || $0.isNumber || "/.:-_".contains($0) }
         return isPlain ? value : "'" + value.replacing("'", with: "''") + "'"

@@ -22,7 +22,10 @@ extension SettingValues {
                 .prefixKeys(with: "ingestd"),
             provider("file", saved),
         ])
-        return SettingValues { reader.string(forKey: ConfigKey($0)) }
+        let variables = Setting.all.filter { environment[$0.variable] != nil }.map(\.name)
+        return SettingValues(file: file, overridden: Set(variables + flags.keys)) {
+            reader.string(forKey: ConfigKey($0))
+        }
     }
 
     private static func provider(_ name: String, _ values: [String: String]) -> InMemoryProvider {
@@ -56,7 +59,7 @@ extension SettingValues {
     /// A misspelt key, or a value of another form, would silently leave its default in force.
     ///
     /// - Returns: The values by setting name. A YAML null counts as not set.
-    private static func readFile(_ path: String) throws -> [String: String] {
+    static func readFile(_ path: String) throws -> [String: String] {
         let contents = try FileSystem.loadFile(path, byteLimit: 1 << 20)
         let root: Node?
         do {

@@ -5,9 +5,21 @@ import PosixIO
 /// Reads the text of settings as what they mean.
 struct SettingValues {
     private let lookUp: (String) -> String?
+    /// The configuration file, which need not exist.
+    private let file: String?
+    /// The names of the settings that a flag or the environment overrides.
+    private let overridden: Set<String>
 
-    init(_ lookUp: @escaping (String) -> String?) {
+    init(file: String? = nil, overridden: Set<String> = [], _ lookUp: @escaping (String) -> String?)
+    {
+        self.file = file
+        self.overridden = overridden
         self.lookUp = lookUp
+    }
+
+    /// The configuration file, unless a flag or the environment overrides `setting`.
+    func file(deciding setting: Setting) -> String? {
+        overridden.contains(setting.name) ? nil : file
     }
 
     func text(_ setting: Setting) -> String {

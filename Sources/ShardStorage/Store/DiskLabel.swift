@@ -1,0 +1,84 @@
+import Foundation
+import Multiformats
+import Pinset
+import PosixIO
+
+/// The file `disk.id`, which identifies a disk. A path without it is a missing disk, never an empty
+/// one, so that nothing is written below an unmounted mount point.
+package struct DiskLabel: Equatable, Sendable {
+    package static let fileName = "disk.id"
+
+    /// The holder under which the state records the disk's files.
+    package var id: PeerID
+    package var storageID: StorageID
+    /// The fingerprint of the cluster secret, or the peer ID of a standalone daemon.
+    package var cluster: String
+    /// The daemon that may serve the disk.
+    package var owner: PeerID
+    /// Increases whenever the owner changes.
+    package var epoch: UInt64
+    /// Set once the state lists the disk, so that a removed disk is not added again.
+    package var isAttached: Bool
+
+    package init(
+        id: PeerID, storageID: StorageID, cluster: String, owner: PeerID, epoch: UInt64,
+        isAttached: Bool = false
+    ) {
+        self.id = id
+        self.storageID = storageID
+        self.cluster = cluster
+        self.owner = owner
+        self.epoch = epoch
+        self.isAttached = isAttached
+    }
+
+    /// - Returns: `nil` if the directory or its label does not exist.
+    /// - Throws: `IOError` or `CorruptDiskLabel`.
+    package static func load(from directory: String) throws -> DiskLabel? {
+        let path = directory + "/" + fileName
+        guard try FileSystem.loadStatus(path) != nil else { return nil }
+        let bytes = try FileSystem.loadFile(path, byteLimit: 1 << 16)
+        // The parser's details do not change the remedy.
+        guard let document = try? JSONDecoder().decode(Document.self, from: Data(bytes)),
+            let id = try? PeerID(document.id), let owner = try? PeerID(document.owner),
+            let storageID = StorageID(document.storageID), document.epoch < .max
+        else { throw CorruptDiskLabel(path: path) }
+        return DiskLabel(
+            id: id, storageID: storageID, cluster: document.cluster, owner: owner,
+            epoch: document.epoch, isAttached: document.isAttached)
+    }
+
+    /// Writes the label atomically and durably into an existing directory.
+    package func save(to directory: String) throws {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.prettyPrinted, .sortedKeys]
+        let document = Document(
+            id: id.description, storageID: storageID.description, cluster: cluster,
+            owner: owner.description, epoch: epoch, isAttached: isAttached)
+        try FileSystem.saveFile(
+            directory + "/" + Self.fileName, Array(try encoder.encode(document)) + [0x0A])
+    }
+
+    private struct Document: Codable {
+        var id: String
+        var storageID: String
+        var cluster: String
+        var owner: String
+        var epoch: UInt64
+        var isAttached: Bool
+
+        enum CodingKeys: String, CodingKey {
+            case id, cluster, owner, epoch
+            case storageID = "storage_id"
+            case isAttached = "attached"
+        }
+    }
+}
+
+package struct CorruptDiskLabel: Error, CustomStringConvertible {
+    package let path: String
+
+    package var description: String {
+        "\(path) is corrupt; remove the disk with ingest-cli disks rm, empty it, and add it again"
+    }
+}

@@ -1,0 +1,26 @@
+import IngestAPI
+import ShardPlanner
+
+/// The settings that apply to a cluster, and to a standalone daemon with disks.
+extension SettingValues {
+    func erasure() throws -> ErasureParameters? {
+        let given = text(.erasure)
+        do { return given.isEmpty ? nil : try ErasureParameters(parsing: given) } catch {
+            throw ConfigurationError.value(
+                .erasure, given: given, allowed: "K+M, e.g. 4+2 (\(error))")
+        }
+    }
+
+    func failureDomain() throws -> FailureDomain? {
+        let given = text(.failureDomain)
+        if given.isEmpty { return nil }
+        guard let domain = FailureDomain(rawValue: given) else {
+            throw ConfigurationError.value(.failureDomain, given: given, allowed: "host or disk")
+        }
+        return domain
+    }
+
+    func gracePeriod() throws -> Duration {
+        try duration(.gracePeriod, in: .seconds(1)...(.seconds(30 * 86_400)))
+    }
+}
