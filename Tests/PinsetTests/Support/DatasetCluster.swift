@@ -209,7 +209,7 @@ struct DatasetCluster {
     mutating func converge(afterEachStep inspect: (PinsetState) -> Void = { _ in }) throws {
         for _ in 0..<200 {
             let start = log.nextIndex
-            for member in state.members where member.isUp {
+            for member in state.holders where member.isUp {
                 try work(by: member.peer, lost: state.downPeers)
                 inspect(state)
             }
