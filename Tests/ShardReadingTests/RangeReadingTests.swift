@@ -103,6 +103,9 @@ struct RangeReadingTests {
         let requests: [PeerReadRequest] = [
             .ranges([.init(copy: copy, range: 110..<70_000)]), .inspect(copy),
             .search(copy.shard, minimumIndex: LogIndex(rawValue: 300)),
+            .ranges([.init(copy: copy, range: 0..<9)], disk: files[1].peer),
+            .inspect(copy, disk: files[2].peer),
+            .audit(copy.shard, minimumIndex: LogIndex(rawValue: 300)),
         ]
         for request in requests {
             var bytes = request.encoded
@@ -112,6 +115,16 @@ struct RangeReadingTests {
         }
         let large = PeerReadRequest.ranges([.init(copy: copy, range: 0..<9_000_000)])
         #expect(throws: InvalidReadMessage.self) { try PeerReadRequest(decoding: large.encoded) }
+    }
+
+    @Test func aFailureNamesThePeerOfEachDisk() {
+        let (peer, other) = (files[0].peer, files[5].peer)
+        let disks = [files[1].peer, files[2].peer]
+        let failure = ReadFailure(
+            unreachable: Set(disks + [other]), owners: DiskOwners(of: disks, on: peer))
+        #expect(
+            "\(failure.error(for: files[0].copy.shard))".hasSuffix(
+                "unreachable peers: \(peer) (disks \(disks[0]), \(disks[1])), \(other)"))
     }
 
     @Test func aFullBudgetRefusesReadAheadAndSurvivesCancelledWaiters() async throws {

@@ -16,21 +16,22 @@ enum UnavailableFiles {
             "unknown parameter '\(unknown.name.prefix(40))'; use \(names.joined(separator: ", "))")
     }
 
-    /// The peers that the parameter `without` names.
+    /// The peers and disks that the parameter `without` names.
     static func failedPeers(in call: APICall, _ driver: any ReplicatedState) async throws
         -> Set<PeerID>
     {
         let items = try call.query().filter { $0.name == "without" }
-        let members = try await driver.read { $0.members }
+        let records = try await driver.read { $0.members + $0.holders.filter { !$0.isMember } }
         var peers: Set<PeerID> = []
         for text in items.flatMap({ ($0.value ?? "").split(separator: ",") }) {
-            let matches = members.filter { $0.peer.description == text || $0.name == text }
+            let matches = records.filter { $0.peer.description == text || $0.name == text }
             guard matches.count == 1 else {
                 let cause =
                     matches.isEmpty ? "is not a peer of this cluster" : "names several peers"
                 throw Problem(
                     .badParameter,
-                    "without: '\(text.prefix(100))' \(cause); use an ID from `ingest-cli peers ls`")
+                    "without: '\(text.prefix(100))' \(cause); use an ID from `ingest-cli peers ls` "
+                        + "or `ingest-cli disks ls`")
             }
             peers.insert(matches[0].peer)
         }

@@ -33,7 +33,9 @@ final class BlockLookup {
         // A root may just have been committed, or its shards moved, compacted or converted.
         for _ in 0..<2 {
             if let bytes = try await searchEverywhere() {
-                if let localFailure { environment.whenDamaged(localFailure) }
+                if let localFailure, !(localFailure is BlockUnavailable) {
+                    environment.whenDamaged(localFailure)
+                }
                 return bytes
             }
             // Only a confirmed absence needs quorum. Other failures are reported without it.
@@ -44,6 +46,7 @@ final class BlockLookup {
             applied = current
         }
         if let indexedFailure, indexedFailure is BlockUnavailable { throw indexedFailure }
+        if let localFailure, localFailure is BlockUnavailable { throw localFailure }
         guard peerFailures.isEmpty else { throw peerFailures.error(for: cid) }
         throw localFailure ?? indexedFailure ?? BlockReadError.notFound(cid)
     }
@@ -156,7 +159,7 @@ final class BlockLookup {
     private func readLocally() async throws -> ByteBuffer? {
         let found: (bytes: ByteBuffer, shard: CID?)
         do {
-            found = try await reader.localBlock(cid, lease: dataset.lease)
+            found = try await reader.localBlock(cid, leases: dataset.leases)
         } catch BlockReadError.notFound {
             return nil
         } catch {
@@ -191,9 +194,11 @@ final class BlockLookup {
 
     /// Coded shards are in no catalogue, so without a stored index only a scan finds their blocks.
     private func unindexedRoots() async throws -> [CID] {
-        try await environment.driver.read { [unreachable = peerFailures.unreachable] state in
+        try await environment.driver.read {
+            [environment, unreachable = peerFailures.unreachable] state in
             guard state.fragmentCount > 0 else { return [] }
-            let unindexed = state.layoutsNeedingIndex(lost: unreachable, limit: .max)
+            let lost = state.withDisks(unreachable).union(environment.downPeers(in: state))
+            let unindexed = state.layoutsNeedingIndex(lost: lost, limit: .max)
             let coded = Set(unindexed.isEmpty ? [] : state.codedLayouts.map(\.layout))
             return unindexed.filter { coded.contains($0.layout) }.flatMap {
                 state.pinnedRoots(ofLayer: $0.layout, limit: 1)

@@ -8,15 +8,16 @@ import ShardStorage
 extension BlockReader {
     /// `nil` if no local replica has the block.
     func searchCatalogue(for cid: CID) async throws -> SearchResponse? {
-        let storage = environment.storage
-        let shards: [CID]
-        do {
-            shards = try await storage.workers.run { try storage.store.shards(containing: cid) }
-        } catch {
-            // A damaged file may have the block. The request for it then reports the cause.
-            return SearchResponse(hasBlock: true)
+        let found = try await LocalSearch(cid: cid, environment: environment).run(
+            isExhaustive: true
+        ) {
+            try $0.shards(containing: cid)
         }
-        guard !shards.isEmpty else { return nil }
+        let shards = found.values.flatMap(\.self)
+        // A damaged file or a hung disk may have the block. The request for it then reports the cause.
+        guard !shards.isEmpty else {
+            return found.errors.isEmpty ? nil : SearchResponse(hasBlock: true)
+        }
         let roots = try await environment.driver.read { state in
             Array(
                 shards.flatMap { state.pinnedRoots(using: $0) }.prefix(
@@ -29,13 +30,15 @@ extension BlockReader {
     func rootsInLocalIndexes(listing cid: CID) async throws -> [CID] {
         let held = try await environment.driver.read { state -> [IndexHandle] in
             // The catalogues of running peers cover the blocks of replicated shards.
-            let isAnyDown = state.members.contains { $0.status != .up }
+            let isAnyDown = !state.downPeers.isEmpty
             guard isAnyDown || state.fragmentCount > 0 else { return [] }
             let coded = Set(state.codedLayouts.map(\.layout))
-            return state.indexedLayouts(on: environment.peer).filter {
-                isAnyDown || coded.contains($0.layout)
-            }
-            .compactMap { indexes.stored(root: $0.root, layout: $0.layout, in: state) }
+            var seen: Set<UploadID> = []
+            return state.holders(of: environment.peer).flatMap { state.indexedLayouts(on: $0.peer) }
+                .filter {
+                    (isAnyDown || coded.contains($0.layout)) && seen.insert($0.layout).inserted
+                }
+                .compactMap { indexes.stored(root: $0.root, layout: $0.layout, in: state) }
         }
         var listing: [UploadID] = []
         var unreadable: [UploadID] = []

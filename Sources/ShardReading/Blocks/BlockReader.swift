@@ -84,31 +84,53 @@ package struct BlockReader: Sendable {
 
     /// Reads a block from this peer's replicas, or derives it from the state.
     package func localBlock(_ cid: CID) async throws -> ByteBuffer {
-        try await localBlock(cid, lease: nil, checksPresence: true).bytes
+        try await localBlock(cid, leases: nil, checksPresence: true).bytes
+    }
+
+    /// Like `localBlock`, but the block must be intact on every disk that has it, and it is absent
+    /// only if all disks are online.
+    func auditLocalBlock(_ cid: CID, leases: ReadLeases?) async throws -> ByteBuffer {
+        do {
+            return try await localBlock(
+                cid, leases: leases, checksPresence: true, checksAllDisks: true
+            ).bytes
+        } catch BlockReadError.notFound {
+            let offline = try await environment.driver.read {
+                $0.holders(of: environment.peer).filter(environment.isDown).map(\.peer)
+            }
+            if offline.isEmpty { throw BlockReadError.notFound(cid) }
+            throw LocalSearch(cid: cid, environment: environment).unavailable(on: offline)
+        }
     }
 
     /// - Parameter checksPresence: Fails instead of reading a deleted file that is still open.
-    func localBlock(_ cid: CID, lease: ReadLease?, checksPresence: Bool = false) async throws -> (
+    func localBlock(
+        _ cid: CID, leases: ReadLeases?, checksPresence: Bool = false, checksAllDisks: Bool = false
+    ) async throws -> (
         bytes: ByteBuffer, shard: CID?
     ) {
         if let data = cid.identityData { return (ByteBuffer(bytes: data), nil) }
-        let stored = try await environment.storage.workers.run {
-            try load(cid, lease: lease, checksPresence: checksPresence)
+        let (copies, errors) = try await LocalSearch(cid: cid, environment: environment).run(
+            isExhaustive: checksAllDisks
+        ) {
+            try load(cid, from: $0, lease: leases?[$0], checksPresence: checksPresence)
         }
-        if let stored { return (stored.bytes, stored.shard) }
+        if let error = errors.first, copies.isEmpty || checksAllDisks { throw error }
+        if let stored = copies.first { return (stored.bytes, stored.shard) }
         guard let node = try await listNodes.clusterNode(cid, in: environment.driver) else {
             throw BlockReadError.notFound(cid)
         }
         return (node, nil)
     }
 
-    private func load(_ cid: CID, lease: ReadLease?, checksPresence: Bool) throws -> (
-        bytes: ByteBuffer, shard: CID
-    )? {
-        let store = environment.storage.store
+    private func load(_ cid: CID, from store: ShardStore, lease: ReadLease?, checksPresence: Bool)
+        throws -> (
+            bytes: ByteBuffer, shard: CID
+        )?
+    {
         guard let location = try store.locate(cid, for: lease) else { return nil }
         if checksPresence, try store.noteIfMissing(location) {
-            return try load(cid, lease: lease, checksPresence: true)
+            return try load(cid, from: store, lease: lease, checksPresence: true)
         }
         guard location.byteCount <= ReadingLimits.maximumBlockByteCount else {
             throw BlockReadError.tooLarge(cid, byteCount: location.byteCount)

@@ -44,9 +44,10 @@ package final class BlockStream {
         self.dataset = dataset
         planner = ReadPlanner(walk, known: (root, rootBlock), in: dataset)
         let budget = dataset.reader.budget
-        let isStandalone = dataset.reader.environment.network == nil
+        let environment = dataset.reader.environment
+        let hasOneSource = environment.network == nil && environment.storage.disks.all.isEmpty
         readAhead = ReadAhead(budget: budget)
-        window = ReadWindow(limit: isStandalone ? budget.standaloneWindowLimit : budget.windowLimit)
+        window = ReadWindow(limit: hasOneSource ? budget.standaloneWindowLimit : budget.windowLimit)
     }
 
     /// Identifies the batch of the last block, if slices of it may wait for a client. They count

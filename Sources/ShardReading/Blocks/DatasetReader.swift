@@ -16,7 +16,7 @@ package final class DatasetReader: Sendable {
         var peer: PeerID?
         /// Pinned roots that may contain the DAG.
         var roots: [CID] = []
-        /// The number of peers that consecutive bytes are spread over.
+        /// The number of holders that consecutive bytes are spread over.
         var stripeWidth = 1
         /// The layers that `refreshIndex` last saw. Empty if the read began without an index.
         var layers: [UploadID] = []
@@ -27,7 +27,7 @@ package final class DatasetReader: Sendable {
     let reader: BlockReader
     let root: CID
     let start: CID
-    let lease: ReadLease
+    let leases: ReadLeases
     /// Set if the read uses nothing but these layers.
     let explicitLayers: (@Sendable (PinsetState) -> [IndexedLayer])?
     private let source: PeerID?
@@ -35,7 +35,7 @@ package final class DatasetReader: Sendable {
     private let state: Mutex<Hints>
 
     init(_ reader: BlockReader, root: CID, start: CID, source: PeerID?) async throws {
-        let lease = reader.environment.storage.store.beginReading(of: root)
+        let leases = ReadLeases(of: root, on: reader.environment.storage)
         let hints = try await reader.environment.driver.read(.committed) { state -> Hints in
             guard source == nil, reader.restrictedToken == nil, let pin = state.root(root) else {
                 return Hints()
@@ -48,13 +48,13 @@ package final class DatasetReader: Sendable {
             guard pin.layout.layers.isEmpty else { return Hints(roots: [root]) }
             let last = state.shard(ofUpload: pin.upload, number: max(0, pin.shardCount - 1))
             let holder = last?.copies.first { $0.isGood && state.peer($0.peer)?.status == .up }
-            return Hints(peer: holder?.peer, roots: [root])
+            return Hints(peer: holder.map { state.owner(of: $0.peer) }, roots: [root])
         }
         if hints.index != nil { reader.indexes.noteUse(of: root) }
         self.reader = reader
         self.root = root
         self.start = start
-        self.lease = lease
+        self.leases = leases
         self.source = source
         explicitLayers = nil
         state = Mutex(hints)
@@ -67,7 +67,7 @@ package final class DatasetReader: Sendable {
         self.reader = reader
         self.root = root
         start = root
-        lease = reader.environment.storage.store.beginReading(of: root)
+        leases = ReadLeases(of: root, on: reader.environment.storage)
         source = nil
         explicitLayers = layers
         state = Mutex(Hints())
@@ -96,7 +96,7 @@ package final class DatasetReader: Sendable {
     private func load(_ cid: CID) async throws -> ByteBuffer {
         guard let source else { return try await BlockLookup(cid, in: self).run() }
         if source == reader.environment.peer {
-            return try await reader.localBlock(cid, lease: lease, checksPresence: true).bytes
+            return try await reader.auditLocalBlock(cid, leases: leases)
         }
         return try await PeerSearch(cid, reader.environment).block(from: source)
     }

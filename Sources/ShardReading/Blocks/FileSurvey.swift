@@ -14,6 +14,8 @@ package struct FileSurvey: Sendable {
         package var blockCount = 0
         package var byteCount = 0
         package var peers: [PeerID] = []
+        /// The holders that are not data directories.
+        package var disks: [PeerID] = []
         package var isAvailable = false
     }
 
@@ -91,8 +93,9 @@ package struct FileSurvey: Sendable {
                     guard let record = state.shard(share.shard) else { return share }
                     var share = share
                     share.number = number(record) ?? 0
-                    share.peers = ShardSources(record, in: state, localPeer: environment.peer).peers
-                        .sorted()
+                    let holders = ShardSources(record, in: state, localPeer: environment.peer).peers
+                    share.peers = Set(holders.map(state.owner)).sorted()
+                    share.disks = holders.filter { state.owner(of: $0) != $0 }.sorted()
                     share.isAvailable = state.strength(of: record, offline: offline) > 0
                     return share
                 }

@@ -78,10 +78,11 @@ package struct IndexBackfill: BackgroundWorker {
         return assigned
     }
 
-    /// A holder of the first shard, which spreads the work and keeps some of it local.
+    /// A peer with the first shard, which spreads the work and keeps some of it local.
     private static func builder(of layout: UploadID, in state: PinsetState) -> PeerID? {
         let copies = state.shard(ofUpload: layout, number: 0)?.copies ?? []
-        return copies.first { state.peer($0.peer)?.status == .up }?.peer ?? state.firstPeerUp
+        let holder = copies.lazy.compactMap { state.peer($0.peer) }.first { $0.status == .up }
+        return holder?.owner ?? state.firstPeerUp
     }
 
     private func build(_ layout: UploadID) async throws {

@@ -64,10 +64,14 @@ package struct Outage: Sendable {
     private let reader: BlockReader
     private let offline: Set<PeerID>
 
-    /// - Parameter peers: Assumed to have failed, in addition to those that are unreachable.
+    /// - Parameter peers: Peers or disks that are assumed to have failed, in addition to those that are unreachable.
     package init(_ reader: BlockReader, without peers: Set<PeerID>) async throws {
         self.reader = reader
-        offline = try await Self.unreachablePeers(in: reader.environment).union(peers)
+        let environment = reader.environment
+        let failed = try await Self.unreachablePeers(in: environment).union(peers)
+        offline = try await environment.driver.read {
+            $0.withDisks(failed).union(environment.downPeers(in: $0))
+        }
     }
 
     /// `nil` if all shards of these writes are readable.

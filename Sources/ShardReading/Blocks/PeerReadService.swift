@@ -21,19 +21,36 @@ package struct PeerReadService: Sendable {
     /// - Returns: The response body in pieces, so that shard data is not copied.
     package func respond(to request: ByteBuffer) async throws -> [ByteBuffer] {
         switch try PeerReadRequest(decoding: request) {
-        case .ranges(let extents):
-            let runs = try await reader.shards.files.readLocally(extents).map {
-                outcome -> ByteBuffer? in
-                if case .read(let bytes, _) = outcome { bytes } else { nil }
-            }
-            let statuses: [UInt8] = runs.map { $0 == nil ? 0 : 1 }
-            return [ByteBuffer(bytes: statuses)] + runs.compactMap { $0 }
+        case .ranges(let extents, let disk):
+            return try await read(extents, on: disk ?? reader.environment.peer)
         case .search(let cid, let index):
             return [try await search(cid, asOf: index).encoded]
-        case .inspect(let copy):
-            reader.environment.storage.store.noteSuspicion(of: copy)
+        case .inspect(let copy, let disk):
+            let environment = reader.environment
+            environment.storage(of: disk ?? environment.peer)?.store.noteSuspicion(of: copy)
             return []
+        case .audit(let cid, let index):
+            try await catchUp(to: index)
+            try await makeReadable()
+            return [try await reader.auditLocalBlock(cid, leases: nil)]
         }
+    }
+
+    private func read(_ extents: [PeerReadRequest.Extent], on holder: PeerID) async throws
+        -> [ByteBuffer]
+    {
+        var statuses: [PeerReadRequest.Status] = []
+        var runs: [ByteBuffer] = []
+        for outcome in try await reader.shards.files.readLocally(extents, on: holder) {
+            switch outcome {
+            case .read(let bytes, _):
+                statuses.append(.read)
+                runs.append(bytes)
+            case .unreadable: statuses.append(.unreadable)
+            case .unreachable: statuses.append(.offline)
+            }
+        }
+        return [ByteBuffer(bytes: statuses.map(\.rawValue))] + runs
     }
 
     private func search(_ cid: CID, asOf index: LogIndex) async throws -> SearchResponse {

@@ -37,6 +37,7 @@ package struct BlockUnavailable: Error, CustomStringConvertible {
     let unreachable: [PeerID]
     /// Set if the block is known to be in an erasure-coded shard.
     var scheme: ErasureScheme?
+    var owners = DiskOwners()
 
     package var description: String {
         let cause =
@@ -45,8 +46,7 @@ package struct BlockUnavailable: Error, CustomStringConvertible {
                     + "fragments are reachable"
             } ?? "no reachable peer has an intact replica of block \(block)"
         guard !unreachable.isEmpty else { return cause }
-        return cause + "; unreachable peers: "
-            + unreachable.map(\.description).joined(separator: ", ")
+        return cause + "; unreachable peers: " + owners.describe(unreachable)
     }
 }
 
@@ -54,25 +54,27 @@ package struct BlockUnavailable: Error, CustomStringConvertible {
 package struct BlockDamaged: Error, CustomStringConvertible {
     let block: CID
     let peers: [PeerID]
+    var owners = DiskOwners()
 
     package var description: String {
-        "block \(block) is corrupt on every peer that has it: "
-            + peers.map(\.description).joined(separator: ", ")
+        "block \(block) is corrupt on every peer that has it: " + owners.describe(peers)
     }
 }
 
-/// The peers that failed to supply some bytes.
+/// The peers and disks that failed to supply some bytes.
 struct ReadFailure: Error {
     var unreachable: Set<PeerID> = []
     var corrupt: Set<PeerID> = []
     var scheme: ErasureScheme?
+    var owners = DiskOwners()
 
     var isEmpty: Bool { unreachable.isEmpty && corrupt.isEmpty }
 
     func error(for block: CID) -> any Error {
         guard unreachable.isEmpty, !corrupt.isEmpty else {
-            return BlockUnavailable(block: block, unreachable: unreachable.sorted(), scheme: scheme)
+            return BlockUnavailable(
+                block: block, unreachable: unreachable.sorted(), scheme: scheme, owners: owners)
         }
-        return BlockDamaged(block: block, peers: corrupt.sorted())
+        return BlockDamaged(block: block, peers: corrupt.sorted(), owners: owners)
     }
 }

@@ -39,7 +39,9 @@ struct StoredIndex: Sendable {
         files = records.map(\.description.cid)
         fileByteCounts = records.map(\.description.fileByteCount)
         lists = provesPages ? PageLists() : nil
-        isLocal = records.allSatisfy { $0.hasGoodCopy(on: localPeer) }
+        isLocal = records.allSatisfy {
+            $0.copies.contains { $0.isGood && state.owner(of: $0.peer) == localPeer }
+        }
         byteCount = records.map(\.description).reduce(0) {
             $0 + $1.payloadByteCount - $1.blockCount * IndexPage.prefixByteCount
         }
@@ -129,7 +131,7 @@ struct StoredIndex: Sendable {
     func requestInspection(by shards: ShardReader) async throws {
         let placement = try await shards.placement(of: Set(files))
         for file in placement.routes.values.flatMap(\.files) {
-            await shards.files.requestInspection(of: file, on: placement.members[file.peer])
+            await shards.files.requestInspection(of: file, on: placement.holders[file.peer])
         }
     }
 

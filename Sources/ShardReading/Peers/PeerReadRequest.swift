@@ -5,22 +5,34 @@ import ShardPlanner
 import ShardStorage
 
 /// The read requests between peers, available from cluster version 2 (RFC 0018).
+///
+/// `disk` and `audit` are sent only to peers with disks, which have cluster version 4.
 package enum PeerReadRequest: Equatable, Sendable {
     package struct Extent: Equatable, Sendable {
         let copy: ShardCopyID
         let range: Range<Int>
     }
 
-    /// The response is one status byte per extent (1 if it was read), then the unverified bytes.
-    case ranges([Extent])
+    enum Status: UInt8 {
+        case unreadable, read
+        /// The disk is offline, or belongs to another peer.
+        case offline
+    }
+
+    /// The response is one `Status` per extent, then the unverified bytes.
+    case ranges([Extent], disk: PeerID? = nil)
     /// The response is a `SearchResponse` as of `minimumIndex` or later.
     case search(CID, minimumIndex: LogIndex)
     /// Makes the holder check a file that yielded wrong bytes. The response is empty.
-    case inspect(ShardCopyID)
+    case inspect(ShardCopyID, disk: PeerID? = nil)
+    /// The response is the block, if it is intact on every disk of the peer that has it.
+    case audit(CID, minimumIndex: LogIndex)
 
     static let requiredVersion = 2
     static let maximumRangeByteCount = 8 << 20
     static let maximumRangeCount = 4096
+    /// Precedes the ID of a disk and the request that is meant for it.
+    private static let diskTag: UInt8 = 4
 
     package var encoded: ByteBuffer {
         var bytes: [UInt8] = []
@@ -28,9 +40,12 @@ package enum PeerReadRequest: Equatable, Sendable {
             cid.append(to: &bytes)
             for number in numbers { bytes.appendNumber(UInt64(number)) }
         }
+        func begin(_ tag: UInt8, disk: PeerID?) {
+            bytes = disk.map { [Self.diskTag] + $0.publicKey + [tag] } ?? [tag]
+        }
         switch self {
-        case .ranges(let extents):
-            bytes = [1]
+        case .ranges(let extents, let disk):
+            begin(1, disk: disk)
             for extent in extents {
                 append(
                     extent.copy.shard, extent.copy.generation, extent.range.lowerBound,
@@ -40,21 +55,33 @@ package enum PeerReadRequest: Equatable, Sendable {
             bytes = [2]
             append(cid)
             bytes.appendNumber(index.rawValue)
-        case .inspect(let copy):
-            bytes = [3]
+        case .inspect(let copy, let disk):
+            begin(3, disk: disk)
             append(copy.shard, copy.generation)
+        case .audit(let cid, let index):
+            bytes = [5]
+            append(cid)
+            bytes.appendNumber(index.rawValue)
         }
         return ByteBuffer(bytes: bytes)
     }
 
     package init(decoding buffer: ByteBuffer) throws {
         self = try buffer.decodeMessage { cursor -> Self in
-            switch try cursor.byte() {
-            case 1: return .ranges(try Self.extents(&cursor))
-            case 2:
+            var (tag, disk) = (try cursor.byte(), PeerID?.none)
+            if tag == Self.diskTag {
+                disk = try PeerID(publicKey: (0..<32).map { _ in try cursor.byte() })
+                tag = try cursor.byte()
+            }
+            switch tag {
+            case 1: return .ranges(try Self.extents(&cursor), disk: disk)
+            case 2 where disk == nil:
                 return try .search(cursor.cid(), minimumIndex: LogIndex(rawValue: cursor.number()))
             case 3:
-                return try .inspect(ShardCopyID(shard: cursor.cid(), generation: cursor.count()))
+                return try .inspect(
+                    ShardCopyID(shard: cursor.cid(), generation: cursor.count()), disk: disk)
+            case 5 where disk == nil:
+                return try .audit(cursor.cid(), minimumIndex: LogIndex(rawValue: cursor.number()))
             default: throw InvalidReadMessage()
             }
         }

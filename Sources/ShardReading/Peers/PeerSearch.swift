@@ -15,6 +15,10 @@ struct PeerSearch: Sendable {
         case absent, corrupt, unreachable
     }
 
+    private enum Query {
+        case hint, block, audit
+    }
+
     private static let concurrency = 12
     /// A guess that takes longer gives way to the parallel search.
     private static let guessTimeout = Duration.seconds(2)
@@ -41,7 +45,10 @@ struct PeerSearch: Sendable {
         guard let member = others.first(where: { $0.peer == peer }) else {
             throw BlockReadError.notFound(cid)
         }
-        switch try await request(from: member, hintOnly: false) {
+        let hasDisks = try await environment.driver.read {
+            $0.holders(of: peer).contains { !$0.isMember }
+        }
+        switch try await request(hasDisks ? .audit : .block, from: member) {
         case .block(let bytes): return bytes
         case .absent, .hint: throw BlockReadError.notFound(cid)
         case .corrupt: throw BlockDamaged(block: cid, peers: [peer])
@@ -55,7 +62,7 @@ struct PeerSearch: Sendable {
             environment.network?.isSilent(peer) == false
         else { return nil }
         let response = try await withTimeout(Self.guessTimeout) {
-            try await request(from: member, hintOnly: false)
+            try await request(.block, from: member)
         }
         guard case .block(let bytes)? = response else { return nil }
         return bytes
@@ -78,17 +85,20 @@ struct PeerSearch: Sendable {
             while true {
                 while pendingCount < Self.concurrency, let member = waiting.popFirst() {
                     group.addTask {
-                        let response = try await request(from: member, hintOnly: supportsHints)
+                        let response = try await request(
+                            supportsHints ? .hint : .block, from: member)
                         return (member, response)
                     }
                     pendingCount += 1
                 }
-                guard let (member, first) = try await group.next() else { return (nil, failure) }
+                guard let (member, first) = try await group.next() else {
+                    return (nil, failure.isEmpty ? try await offlineDisks() : failure)
+                }
                 pendingCount -= 1
                 var response = first
                 if case .hint(let hint) = first {
                     if let bytes = try await readUnder(hint.roots) { return (bytes, failure) }
-                    if hint.hasBlock { response = try await request(from: member, hintOnly: false) }
+                    if hint.hasBlock { response = try await request(.block, from: member) }
                 }
                 switch response {
                 case .block(let bytes):
@@ -107,7 +117,7 @@ struct PeerSearch: Sendable {
         guard supportsHints else { return [] }
         return try await withThrowingTaskGroup(of: Response.self) { group in
             for member in others where !environment.isDown(member) {
-                group.addTask { try await request(from: member, hintOnly: true) }
+                group.addTask { try await request(.hint, from: member) }
             }
             var hints: [SearchResponse] = []
             for try await case .hint(let hint) in group { hints.append(hint) }
@@ -115,18 +125,46 @@ struct PeerSearch: Sendable {
         }
     }
 
-    private func request(from member: PeerRecord, hintOnly: Bool) async throws -> Response {
+    /// The offline disks that may hide the block. A large cluster nearly always has an offline disk,
+    /// so one whose shards are all readable elsewhere does not count.
+    private func offlineDisks() async throws -> ReadFailure {
+        try await environment.driver.read { state in
+            let down = state.holders.filter { !$0.isMember && environment.isDown($0) }
+            let offline = Set(down.map(\.peer))
+            return ReadFailure(
+                unreachable: offline.filter {
+                    !state.roots(unreadableWithout: $0, offline: offline).isEmpty
+                },
+                owners: DiskOwners(down))
+        }
+    }
+
+    private func load(_ query: Query, from member: PeerRecord, by network: any PeerNetwork)
+        async throws -> ByteBuffer?
+    {
+        let limit = ReadingLimits.maximumBlockByteCount
+        guard query == .audit else {
+            return try await network.block(cid, minimumIndex: applied, limit: limit, from: member)
+        }
+        do {
+            let request = PeerReadRequest.audit(cid, minimumIndex: applied).encoded
+            return try await network.read(request, limit: limit, from: member)
+        } catch PeerError.refused(_, 404, _) {
+            return nil
+        }
+    }
+
+    private func request(_ query: Query, from member: PeerRecord) async throws -> Response {
         guard let network = environment.network else { return .absent }
         do {
-            if hintOnly {
-                let query = PeerReadRequest.search(cid, minimumIndex: applied).encoded
-                let response = try await network.read(query, limit: 4096, from: member)
+            if query == .hint {
+                let request = PeerReadRequest.search(cid, minimumIndex: applied).encoded
+                let response = try await network.read(request, limit: 4096, from: member)
                 return .hint(try SearchResponse(decoding: response))
             }
-            let bytes = try await network.block(
-                cid, minimumIndex: applied, limit: ReadingLimits.maximumBlockByteCount, from: member
-            )
-            guard let bytes else { return .absent }
+            guard let bytes = try await load(query, from: member, by: network) else {
+                return .absent
+            }
             let isIntact = try await environment.storage.hashers.run {
                 try bytes.withUnsafeReadableBytes { try BlockVerifier().verify(cid, $0) }
             }

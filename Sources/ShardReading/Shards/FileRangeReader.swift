@@ -6,7 +6,7 @@ import Pinset
 import PosixIO
 import ShardStorage
 
-/// Reads ranges of given files, with one disk job or request per peer. It verifies nothing.
+/// Reads ranges of given files, with one disk job or request per holder. It verifies nothing.
 struct FileRangeReader: Sendable {
     enum Outcome: Sendable {
         case read(ByteBuffer, CachedRead?)
@@ -37,8 +37,11 @@ struct FileRangeReader: Sendable {
             let extents = numbers.map {
                 PeerReadRequest.Extent(copy: runs[$0].file.copy, range: runs[$0].range)
             }
-            return try await peer == environment.peer
-                ? readLocally(extents) : request(extents, from: members[peer])
+            if peer == environment.peer { return try await readLocally(extents, on: peer) }
+            guard members[peer]?.owner == environment.peer else {
+                return try await request(extents, from: members[peer])
+            }
+            return try await latencies.measure(peer) { try await readLocally(extents, on: peer) }
         }
         let requests = Self.requests(for: runs)
         // A single request has all runs in order, and needs no child task.
@@ -55,23 +58,40 @@ struct FileRangeReader: Sendable {
         }
     }
 
-    func readLocally(_ extents: [PeerReadRequest.Extent]) async throws -> [Outcome] {
-        try await environment.storage.workers.run { extents.map(load) }
+    /// Reads from this daemon's data directory or one of its disks.
+    func readLocally(_ extents: [PeerReadRequest.Extent], on holder: PeerID) async throws
+        -> [Outcome]
+    {
+        let offline = [Outcome](repeating: .unreachable, count: extents.count)
+        guard let storage = environment.storage(of: holder) else { return offline }
+        do {
+            let outcomes = try await storage.workers.runUnlessCancelled {
+                extents.map { load($0, from: storage.store) }
+            }
+            // The errors of a disk that has failed meanwhile say nothing about its files.
+            return environment.storage(of: holder) == nil ? offline : outcomes
+        } catch {
+            try Task.checkCancellation()
+            return offline
+        }
     }
 
     /// Makes the holder check a file. Only the holder marks it as corrupt.
     func requestInspection(of file: StoredFile, on member: PeerRecord?) async {
-        guard file.peer != environment.peer else {
-            return environment.storage.store.noteSuspicion(of: file.copy)
+        if let storage = environment.storage(of: file.peer) {
+            return storage.store.noteSuspicion(of: file.copy)
         }
-        guard let member, let network = environment.network else { return }
+        guard let member, member.owner != environment.peer, let network = environment.network else {
+            return
+        }
         environment.log.error(
             "a peer sent a corrupt block",
             metadata: ["peer": "\(file.peer)", "shard": "\(file.copy.shard)"])
         // The next read or the holder's scrub finds the damage again if this request is lost.
         _ = try? await withTimeout(.seconds(2)) {
             try await network.read(
-                PeerReadRequest.inspect(file.copy).encoded, limit: 64, from: member)
+                PeerReadRequest.inspect(file.copy, disk: member.diskID).encoded, limit: 64,
+                from: member)
         }
     }
 
@@ -93,8 +113,7 @@ struct FileRangeReader: Sendable {
         return requests
     }
 
-    private func load(_ extent: PeerReadRequest.Extent) -> Outcome {
-        let store = environment.storage.store
+    private func load(_ extent: PeerReadRequest.Extent, from store: ShardStore) -> Outcome {
         do {
             guard let file = try store.file(of: extent.copy) else { return .unreadable }
             let (bytes, cached) = try file.read(extent.range)
@@ -115,13 +134,15 @@ struct FileRangeReader: Sendable {
             let limit = extents.reduce(0) { $0 + 1 + $1.range.count }
             var response = try await latencies.measure(member.peer) {
                 try await network.read(
-                    PeerReadRequest.ranges(extents).encoded, limit: limit, from: member)
+                    PeerReadRequest.ranges(extents, disk: member.diskID).encoded, limit: limit,
+                    from: member)
             }
             guard let statuses = response.readBytes(length: extents.count) else {
                 throw InvalidReadMessage()
             }
             return try zip(extents, statuses).map { extent, status in
-                guard status == 1 else { return .unreadable }
+                if status == PeerReadRequest.Status.offline.rawValue { return .unreachable }
+                guard status == PeerReadRequest.Status.read.rawValue else { return .unreadable }
                 guard let bytes = response.readSlice(length: extent.range.count) else {
                     throw InvalidReadMessage()
                 }
@@ -134,4 +155,9 @@ struct FileRangeReader: Sendable {
             return unreachable
         }
     }
+}
+
+extension PeerRecord {
+    /// `nil` for a data directory.
+    fileprivate var diskID: PeerID? { isMember ? nil : peer }
 }

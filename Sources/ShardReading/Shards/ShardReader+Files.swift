@@ -17,8 +17,10 @@ extension ShardReader {
             [FileRange(file: stored, range: range)], from: [holder: member])[0]
         {
         case .read(let bytes, _): return bytes
-        case .unreadable: throw BlockDamaged(block: file, peers: [holder])
-        case .unreachable: throw BlockUnavailable(block: file, unreachable: [holder])
+        case .unreadable:
+            throw BlockDamaged(block: file, peers: [holder], owners: DiskOwners([member]))
+        case .unreachable:
+            throw BlockUnavailable(block: file, unreachable: [holder], owners: DiskOwners([member]))
         }
     }
 

@@ -93,7 +93,7 @@ extension ShardReader {
                 }
                 guard !retry.intact.isEmpty else { continue }
                 suspects.formUnion(excluded)
-                if excluded.contains(where: { $0.peer == environment.peer }) {
+                if excluded.contains(where: { environment.storage(of: $0.peer) != nil }) {
                     masked += retry.intact
                 }
                 pending.removeAll(where: retry.intact.contains)
@@ -101,7 +101,7 @@ extension ShardReader {
             for number in pending { suspects.formUnion(wrong[number] ?? []) }
         }
         for file in suspects {
-            await files.requestInspection(of: file, on: placement.members[file.peer])
+            await files.requestInspection(of: file, on: placement.holders[file.peer])
         }
         return (outcomes, masked)
     }
@@ -128,7 +128,8 @@ extension ShardReader {
                 outcomes[number] = .success(fetched.bytes)
                 intact.append(number)
             } else {
-                outcomes[number] = .failure(ReadFailure(corrupt: Set(fetched.files.map(\.peer))))
+                outcomes[number] = .failure(
+                    ReadFailure(corrupt: Set(fetched.files.map(\.peer)), owners: placement.owners))
                 wrong[number] = Set(fetched.files)
             }
         }

@@ -22,10 +22,12 @@ package struct ShardReader: Sendable {
     /// Where some shards were stored when a read began.
     struct Placement: Sendable {
         var shards: [CID: ShardSources] = [:]
-        var members: [PeerID: PeerRecord] = [:]
+        /// The records of the holders, except for this peer's data directory.
+        var holders: [PeerID: PeerRecord] = [:]
         var conditions = ShardSources.Conditions()
 
         var routes: [CID: ShardRoute] { shards.compactMapValues { $0.route(under: conditions) } }
+        var owners: DiskOwners { DiskOwners(holders.values) }
     }
 
     typealias Outcome = Result<Fetched, ReadFailure>
@@ -57,11 +59,10 @@ package struct ShardReader: Sendable {
                 let sources = ShardSources(record, in: state, localPeer: environment.peer)
                 placement.shards[record.description.cid] = sources
                 for peer in sources.peers where peer != environment.peer {
-                    if let member = state.peer(peer), !environment.isDown(member),
-                        state.clusterVersion >= PeerReadRequest.requiredVersion
+                    placement.holders[peer] = state.peer(peer)
+                    if placement.holders[peer].map(environment.isDown) ?? true
+                        || state.clusterVersion < PeerReadRequest.requiredVersion
                     {
-                        placement.members[peer] = member
-                    } else {
                         placement.conditions.unreachable.insert(peer)
                     }
                 }
@@ -70,9 +71,11 @@ package struct ShardReader: Sendable {
         }
     }
 
-    /// Reads the ranges. If a peer is overdue and can be avoided, a second read races the first.
+    /// Reads the ranges. If a holder is overdue and can be avoided, a second read races the first.
     func fetch(_ ranges: [ShardRange], at placement: Placement) async throws -> [Outcome] {
-        guard !placement.members.isEmpty else { return try await fetchOnce(ranges, at: placement) }
+        guard !placement.holders.keys.allSatisfy(placement.conditions.unreachable.contains) else {
+            return try await fetchOnce(ranges, at: placement)
+        }
         return try await fetchHedged(ranges, at: avoidingSlowPeers(placement), hedgesLeft: 2)
     }
 
@@ -103,8 +106,10 @@ package struct ShardReader: Sendable {
 
     private func avoidingSlowPeers(_ placement: Placement) -> Placement {
         var placement = placement
-        let timedOut = placement.members.keys.filter { environment.network?.isSilent($0) == true }
-        placement.conditions.slow = latencies.slowPeers.union(timedOut)
+        let timedOut = placement.holders.values.filter {
+            environment.network?.isSilent($0.owner) == true
+        }
+        placement.conditions.slow = latencies.slowPeers.union(timedOut.map(\.peer))
         return placement
     }
 
@@ -128,7 +133,9 @@ package struct ShardReader: Sendable {
         return zip(ranges, gathered).map { wanted, found in
             guard let found else {
                 let sources = placement.shards[wanted.shard]
-                return .failure(sources?.failure(under: placement.conditions) ?? ReadFailure())
+                var failure = sources?.failure(under: placement.conditions) ?? ReadFailure()
+                failure.owners = placement.owners
+                return .failure(failure)
             }
             return .success(
                 Fetched(bytes: assembled.removeFirst(), files: found.files, cached: found.cached))
@@ -154,7 +161,7 @@ package struct ShardReader: Sendable {
             owners += repeatElement(number, count: needed.count)
         }
         var hasFailures = false
-        for (part, outcome) in try await files.read(parts, from: placement.members).enumerated() {
+        for (part, outcome) in try await files.read(parts, from: placement.holders).enumerated() {
             let number = owners[part]
             switch outcome {
             case .read(let bytes, let cached):

@@ -26,7 +26,7 @@ extension ShardReader {
             throw BlockReadError.notFound(shard)
         }
         var search = SuspectSearch()
-        var failure = ReadFailure()
+        var failure = ReadFailure(owners: placement.owners)
         var delivered: [CID] = []
         while let excluded = search.next() {
             placement.conditions.excluded = excluded
@@ -47,7 +47,7 @@ extension ShardReader {
             } catch is ShardScan.Mismatch {
                 search.suspect(scan.usedFiles)
                 for file in scan.usedFiles where failure.corrupt.insert(file.peer).inserted {
-                    await files.requestInspection(of: file, on: placement.members[file.peer])
+                    await files.requestInspection(of: file, on: placement.holders[file.peer])
                 }
             }
         }

@@ -3,7 +3,7 @@ import Pinset
 import ShardPlanner
 import ShardStorage
 
-/// A replica or fragment file on one peer.
+/// A replica or fragment file on one holder, which is a disk or the data directory of a peer.
 struct StoredFile: Hashable, Sendable {
     let peer: PeerID
     let copy: ShardCopyID
@@ -28,22 +28,22 @@ struct ShardSources: Sendable {
     private struct Candidate {
         let file: StoredFile
         let isGood: Bool
+        let isLocal: Bool
         /// 0 for a replica.
         let fragment: Int
     }
 
     let description: ShardDescription
-    private let localPeer: PeerID
     private let replicas: [Candidate]
     private let codings: [(scheme: ErasureScheme, fragments: [Candidate])]
 
     init(_ shard: ShardRecord, in state: PinsetState, localPeer: PeerID) {
         description = shard.description
-        self.localPeer = localPeer
-        replicas = Self.candidates(shard, fragment: 0)
+        let isLocal = { state.owner(of: $0) == localPeer }
+        replicas = Self.candidates(shard, fragment: 0, isLocal)
         codings = shard.codings.map { coding in
             let fragments = coding.fragments.enumerated().flatMap { number, cid in
-                state.shard(cid).map { Self.candidates($0, fragment: number) } ?? []
+                state.shard(cid).map { Self.candidates($0, fragment: number, isLocal) } ?? []
             }
             return (coding.scheme, fragments)
         }
@@ -92,7 +92,7 @@ struct ShardSources: Sendable {
         func rank(_ candidate: Candidate) -> (Int, Int, Int) {
             (
                 penalty(candidate, conditions), candidate.fragment < dataCount ? 0 : 1,
-                candidate.file.peer == localPeer ? 0 : 1
+                candidate.isLocal ? 0 : 1
             )
         }
         return candidates.filter {
@@ -106,14 +106,17 @@ struct ShardSources: Sendable {
     }
 
     /// Rotated by the CID, which spreads the reads of a dataset over its replicas.
-    private static func candidates(_ record: ShardRecord, fragment: Int) -> [Candidate] {
+    private static func candidates(
+        _ record: ShardRecord, fragment: Int, _ isLocal: (PeerID) -> Bool
+    ) -> [Candidate] {
         let cid = record.description.cid
         let shift = cid.withDigest { Int($0.last ?? 0) }
         return record.copies.indices.map { position in
             let copy = record.copies[(position + shift) % record.copies.count]
             let id = ShardCopyID(shard: cid, generation: copy.generation)
             return Candidate(
-                file: StoredFile(peer: copy.peer, copy: id), isGood: copy.isGood, fragment: fragment
+                file: StoredFile(peer: copy.peer, copy: id), isGood: copy.isGood,
+                isLocal: isLocal(copy.peer), fragment: fragment
             )
         }
     }
