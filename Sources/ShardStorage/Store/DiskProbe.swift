@@ -33,6 +33,14 @@ package enum DiskProbe {
         }
     }
 
+    /// Bypasses the page cache, which would hide a dead device.
+    fileprivate static func readLabel(on disk: String) throws(IOError) {
+        let label = try FileDescriptor(disk + "/" + labelName, for: .read, isDirect: true)
+        let buffer = AlignedBuffer(byteCount: byteCount)
+        defer { withExtendedLifetime(buffer) {} }
+        _ = try label.readSome(into: buffer.bytes, at: 0)
+    }
+
     /// Overwrites the file in place, which allocates nothing, and bypasses the page cache.
     private static func writeAndRead(_ path: String) throws(IOError) {
         let exists = try FileSystem.loadStatus(path) != nil
@@ -47,5 +55,14 @@ package enum DiskProbe {
         try file.synchronizeData()
         try file.readAll(into: read, at: 0)
         guard read.load(as: UInt64.self) == token else { throw .mismatch(path) }
+    }
+}
+
+extension ShardStore {
+    /// Throws if the store's disk is unmounted or returns errors. Call it on a worker before reporting
+    /// a missing or unreadable file as lost: the files of such a disk may all come back.
+    package func requireReadableDisk() throws(IOError) {
+        guard isDisk else { return }
+        try DiskProbe.readLabel(on: dataDirectory)
     }
 }
