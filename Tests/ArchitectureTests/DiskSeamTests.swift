@@ -80,7 +80,7 @@ struct DiskSeamTests {
 
     /// The seam itself, which also brings back what a power cut takes; and what the client writes for its user.
     private static let exempt = [
-        "PosixIO/DiskUndo.swift", "PosixIO/DiskFault.swift",
+        "PosixIO/DiskUndo.swift", "PosixIO/DiskFault.swift", "PosixIO/InjectedFaults.swift",
         "IngestClient/Download/Directory+Writing.swift",
     ]
 

@@ -67,13 +67,16 @@ NOT_REACHED = {
         'ShardStore renumber: makeDirectory', 'ShardStore renumber: removeTree', 'ShardStore renumber: rename',
         'ShardStore renumber: synchronizeDirectory'),
     'only a small shard of a coded upload needs it': ('ShardStore synchronizeSpool: synchronizeData',),
+    'only a separate disk is probed': (
+        'DiskProbe writeAndRead: FileDescriptor', 'DiskProbe writeAndRead: writeAll',
+        'DiskProbe writeAndRead: synchronizeData'),
     'it never makes a file': ('UploadJournal open: FileDescriptor',),
 }
 # Calls that it comes to when the process happens to be stopped between the name of a shard and its seal.
 BY_CHANCE = {
     'StagingArea restore: makeDirectory', 'StagingArea restore: removeFile', 'StagingArea restore: rename',
     'StagingArea copy: FileDescriptor', 'StagingArea copy: writeAll',
-    'StagingArea copy: synchronize', 'ShardStore renew: link', 'ShardStore renew: rename',
+    'StagingArea copy: synchronize', 'ShardStore addName: link', 'ShardStore addName: rename',
     'ShardStore renew: synchronizeDirectory',
     'UnknownFiles makeFolders: makeDirectory', 'UnknownFiles makeFolders: makeDirectory 2',
     'RootRecords setAside: rename', 'RootRecords setAside: removeFile',
