@@ -1,4 +1,7 @@
 import ArgumentParser
+import Foundation
+import PeerRuntime
+import PosixIO
 
 struct CheckConfigCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -6,7 +9,8 @@ struct CheckConfigCommand: AsyncParsableCommand {
         abstract: "Validate the configuration and print the effective settings.",
         discussion: """
             Reads the same flags, environment, configuration file, certificates and token file as \
-            the daemon, without starting it.
+            the daemon, without starting it. It fails if a disk is missing, read-only or another \
+            peer's.
 
             Example:
               ingestd check-config --data ./data
@@ -17,7 +21,8 @@ struct CheckConfigCommand: AsyncParsableCommand {
     func run() async throws {
         // Read once: the file may be a pipe.
         let values = try await settings.values()
-        let memory = try settings.configuration(values).memory
+        let configuration = try settings.configuration(values)
+        let memory = configuration.memory
         for setting in Setting.all {
             var text = values.text(setting)
             if setting.name == Setting.memory.name, text.isEmpty {
@@ -27,5 +32,30 @@ struct CheckConfigCommand: AsyncParsableCommand {
             let shown = mayHaveSecret ? EtcdAccess.redacted(text) : text
             print("\(setting.name): \(shown)")
         }
+        try checkDisks(configuration)
+    }
+
+    private func checkDisks(_ configuration: DaemonConfiguration) throws {
+        let (directory, paths) = (configuration.dataDirectory, configuration.disks.paths)
+        // Without an identity, `ingestd --init` has yet to prepare the disks.
+        guard !paths.isEmpty || !configuration.storesShards,
+            try FileSystem.loadStatus(directory + "/" + PeerIdentity.fileName) != nil
+        else { return }
+        let owner = DiskOwner(configuration, peer: try PeerIdentity.load(from: directory).peer)
+        var errors: [String] = []
+        for path in paths {
+            do { try owner.checkDisk(at: path) } catch { errors.append("Error: \(error)") }
+        }
+        let count = paths.count + (configuration.storesShards ? 1 : 0)
+        let needed =
+            configuration.erasure.map { $0.dataCount + $0.parityCount } ?? configuration.copyCount
+        if configuration.cluster == nil, count < needed {
+            errors.append(
+                "Error: the default redundancy needs \(needed) disks, but this daemon has \(count); "
+                    + "add disks, or change cluster.erasure or cluster.copies")
+        }
+        let lines = owner.sharedFileSystems(among: paths) + errors
+        FileHandle.standardError.write(Data(lines.map { $0 + "\n" }.joined().utf8))
+        if !errors.isEmpty { throw ExitCode.failure }
     }
 }

@@ -17,7 +17,8 @@ struct IngestDaemon: AsyncParsableCommand {
         abstract: "Ingest large datasets over HTTP and store them as content-addressed shards.",
         version: Version.text,
         subcommands: [
-            InitCommand.self, RunCommand.self, SecretCommand.self, StateCommand.self,
+            InitCommand.self, RunCommand.self, DisksCommand.self, SecretCommand.self,
+            StateCommand.self,
             BackupCommand.self, RestoreCommand.self, RecoverCommand.self, RebuildCommand.self,
             ReassembleCommand.self, CheckConfigCommand.self,
         ],
@@ -57,14 +58,26 @@ struct RunCommand: AsyncParsableCommand {
         // Before the first fsync, which creates its timer.
         DaemonMetrics.bootstrap()
         let directory = settings.data.directory
+        do { try settings.data.checkIsNoDisk() } catch let error as DirectoryIsDisk {
+            Logger.daemon(.error, isJSON: false).error("\(error)")
+            throw Self.removedExitCode
+        }
+        var piped: SettingValues?
         if makesDirectory, try FileSystem.loadStatus(directory + "/" + PeerIdentity.fileName) == nil
         {
             // Joining a cluster starts threads before there is a configuration.
             ProcessTuning.tuneAllocator(for: .automatic())
+            let values = try await settings.values(requiringFile: false)
+            // A pipe can be read only once.
+            if let file = settings.file, try FileSystem.loadStatus(file)?.kind == .other {
+                piped = values
+            }
             try await InitCommand.run(
-                InitEnvironment(ProcessInfo.processInfo.environment), settings: settings)
+                InitEnvironment(ProcessInfo.processInfo.environment), settings: settings,
+                values: values)
         }
-        let configuration = try await settings.load()
+        let configuration =
+            if let piped { try settings.configuration(piped) } else { try await settings.load() }
         MemoryBudget.current = configuration.memory
         ProcessTuning.tuneAllocator(for: configuration.memory)
         let log = Logger.daemon(configuration.logLevel, isJSON: configuration.logsJSON)

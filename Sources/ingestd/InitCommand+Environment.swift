@@ -9,12 +9,15 @@ import PosixIO
 
 extension InitCommand {
     /// Creates the data directory for `ingestd --init`. Repeating an interrupted call is safe.
-    static func run(_ environment: InitEnvironment, settings: SettingOptions) async throws {
+    static func run(_ environment: InitEnvironment, settings: SettingOptions, values: SettingValues)
+        async throws
+    {
         var command = try parse(["--data", settings.data.directory])
         command.tls = environment.tlsAddress
+        command.disks = try DiskList(values, dataDirectory: settings.data.directory).paths
+        command.areDisksConfigured = true
         var membership: Membership?
         if let (peers, secret) = environment.cluster {
-            let values = try await settings.values()
             guard !values.text(.advertise).isEmpty else {
                 throw ValidationError(
                     "INGESTD_INIT_PEERS requires INGESTD_CLUSTER_ADVERTISE, this peer's HOST:PORT")

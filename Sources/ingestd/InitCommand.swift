@@ -8,6 +8,7 @@ import PeerRuntime
 import PeerTransport
 import Pinset
 import PosixIO
+import ShardPlanner
 
 struct InitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -17,6 +18,7 @@ struct InitCommand: AsyncParsableCommand {
             Examples:
               ingestd init --data ./data --tls ingest.example.org
               ingestd init --data ./data --cluster --copies 2
+              ingestd init --data ./data --erasure 2+1 --disk /mnt/d1 --disk /mnt/d2 --disk /mnt/d3
               ingestd init --data ./data --join one:9096 --secret-file cluster.secret
             """)
 
@@ -36,18 +38,62 @@ struct InitCommand: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
+            "Default erasure code, e.g. 8+4. Default with --join: the member's.", valueName: "k+m"))
+    var erasure: String?
+
+    @Option(
+        name: .customLong("disk"),
+        help: ArgumentHelp(
+            "Store shards on this disk instead of in the data directory. Repeat it for each disk.",
+            valueName: "path"))
+    var disks: [String] = []
+
+    @Option(help: "Display name of this peer. Default: the host name.")
+    var name: String?
+
+    @Option(help: "Label shared by peers on the same machine.")
+    var host: String?
+
+    @Option(help: "Failure domain of this peer, e.g. a rack.")
+    var zone: String?
+
+    @Option(
+        help: ArgumentHelp(
             "Serve the API over TLS at HOST[:PORT]: create a certificate and an admin token, and "
                 + "print the client settings.", valueName: "host"))
     var tls: String?
 
+    /// With `ingestd --init`, `disks` comes from `storage.disks`, so it is not written to the file.
+    var areDisksConfigured = false
+
     func validate() throws {
+        let isStandalone = !cluster && join == nil
+        if let erasure {
+            let code: ErasureParameters
+            do { code = try ErasureParameters(parsing: erasure) } catch {
+                throw ValidationError("--erasure: \(error)")
+            }
+            let count = code.dataCount + code.parityCount
+            guard !isStandalone || disks.count >= count else {
+                throw ValidationError(
+                    "--erasure \(code) requires --cluster, --join, or at least \(count) disks (--disk)"
+                )
+            }
+        }
         if let copies {
-            guard cluster || join != nil else {
-                throw ValidationError("--copies requires --cluster or --join")
+            guard !isStandalone || disks.count >= max(1, copies) else {
+                throw ValidationError(
+                    "--copies requires --cluster or --join, or a --disk for each replica")
             }
             guard (1...ReplicationFactors.maximum).contains(copies) else {
                 throw ValidationError("--copies must be from 1 to \(ReplicationFactors.maximum)")
             }
+        }
+        for (flag, value) in [("name", name), ("host", host), ("zone", zone)]
+        where value?.unicodeScalars.contains(where: { $0.properties.generalCategory == .control })
+            == true
+        {
+            throw ValidationError("--\(flag) must not contain control characters")
         }
         guard !(cluster && join != nil) else {
             throw ValidationError("--cluster and --join cannot be combined")
@@ -73,17 +119,31 @@ struct InitCommand: AsyncParsableCommand {
     ) async throws {
         let directory = data.directory
         let credentials = try tls.map { try APICredentials(address: $0, directory: directory) }
-        try FileSystem.makeDirectory(directory, permissions: 0o700)
+        try data.checkIsNoDisk()
         guard try FileSystem.loadStatus(directory + "/" + PeerIdentity.fileName) == nil else {
             throw ValidationError(
                 "\(directory) is already a data directory; choose another one, or run: "
                     + "ingestd --data \(directory)")
         }
+        let identity = PeerIdentity()
+        let owner = DiskOwner(
+            dataDirectory: directory, peer: identity.peer,
+            cluster: membership?.secret.fingerprint ?? identity.peer.description,
+            paths: try savedDiskPaths())
+        let additions = try DiskAddition.plan(disks, for: owner)
+        let paths = additions.map(\.path)
+        _ = try DiskList.parse(paths.joined(separator: ","), dataDirectory: directory)
+        try FileSystem.makeDirectory(directory, permissions: 0o700)
         // The configuration is written first, so only then can credentials be from an earlier attempt.
         let isRetry =
             try replacingCredentials && FileSystem.loadStatus(data.configurationFile) != nil
         if !isRetry { try credentials?.checkFilesAreNew() }
-        try await saveConfiguration(credentials, inherited: membership?.defaults ?? [:])
+        var defaults = membership?.defaults ?? [:]
+        // A peer that joins must not change the rule of an existing cluster.
+        if !paths.isEmpty, membership?.file.joins == nil {
+            defaults[Setting.failureDomain.name] = FailureDomain.disk.rawValue
+        }
+        try await saveConfiguration(credentials, disks: paths, inherited: defaults)
         try credentials?.save(secret: membership?.secret ?? .random(), adminToken: adminToken)
         try makeStorageID(in: directory)
         if let membership {
@@ -93,8 +153,10 @@ struct InitCommand: AsyncParsableCommand {
             try membership.file.save(to: directory)
             print("cluster \(membership.secret.fingerprint), secret in \(path)")
         }
+        if !paths.isEmpty { try NoShardsMarker(in: directory).save() }
+        for addition in additions { try addition.apply(as: FileOwner(of: directory)) }
+        for warning in owner.sharedFileSystems(among: paths) { print(warning) }
         // Last: a directory with an identity is complete.
-        let identity = PeerIdentity()
         try identity.save(to: directory)
         print("peer \(identity.peer)")
         print("edit \(data.configurationFile), then start: ingestd --data \(directory)")
@@ -108,11 +170,18 @@ struct InitCommand: AsyncParsableCommand {
 extension InitCommand {
     /// Writes the configuration file. An existing file is kept and must agree with the flags.
     private func saveConfiguration(
-        _ credentials: APICredentials?, inherited: [String: String]
+        _ credentials: APICredentials?, disks: [String], inherited: [String: String]
     ) async throws {
         let path = data.configurationFile
         var settings = credentials?.settings ?? [:]
         settings[Setting.copies.name] = copies?.description
+        settings[Setting.erasure.name] = erasure
+        settings[Setting.peerName.name] = name
+        settings[Setting.hostTag.name] = host
+        settings[Setting.zone.name] = zone
+        if !disks.isEmpty && !areDisksConfigured {
+            settings[Setting.disks.name] = disks.joined(separator: ", ")
+        }
         guard try FileSystem.loadStatus(path) != nil else {
             settings.merge(inherited) { own, _ in own }
             try FileSystem.saveFile(path, Array(Setting.commentedFile(with: settings).utf8))
@@ -134,6 +203,15 @@ extension InitCommand {
             throw ValidationError(
                 "\(path) already exists; move it away, or set \(missing.joined(separator: ", "))")
         }
+    }
+
+    /// The disks in a configuration file that the operator or an interrupted `init` has written.
+    private func savedDiskPaths() throws -> [String] {
+        if disks.isEmpty { return [] }
+        guard try FileSystem.loadStatus(data.configurationFile) != nil else { return [] }
+        let text = try SettingValues.readFile(data.configurationFile)[Setting.disks.name] ?? ""
+        return try DiskList.parse(
+            areDisksConfigured ? disks.joined(separator: ",") : text, dataDirectory: data.directory)
     }
 
     /// An `init` that was cut off has left its own; nothing has been stored under it yet.
@@ -160,6 +238,13 @@ extension InitCommand {
                 endpoints: info.endpoints, credentials: credentials,
                 log: Logger.daemon(.warning, isJSON: false))
             file.endpoints = info.endpoints
+            if info.failureDomain == FailureDomain.disk.rawValue {
+                defaults[Setting.failureDomain.name] = info.failureDomain
+            } else if !disks.isEmpty {
+                print(
+                    "note: this cluster's failure domain is host, so a shard has at most one file "
+                        + "on this peer; see cluster.failure-domain")
+            }
             // An erasure code would take precedence over --copies.
             if copies == nil {
                 defaults[Setting.copies.name] = info.copies.flatMap { $0 > 1 ? "\($0)" : nil }

@@ -74,6 +74,9 @@ spec:
               value: $(INGESTD_PEER_NAME).ingestd-peers:9096
             - name: INGESTD_CLUSTER_COPIES
               value: "2"
+            # For separate disks, add a volume claim template and a mount for each, and list the mounts:
+            # - name: INGESTD_STORAGE_DISKS
+            #   value: /mnt/d1,/mnt/d2
             # Without a memory limit the default follows the node, and could exceed the request below.
             - name: INGESTD_DATA_MEMORY
               value: 512MiB

@@ -17,6 +17,8 @@ enum ConfigurationError: Error, CustomStringConvertible {
     case exposed(address: String, missing: String)
     case halfTLS(Setting, Setting)
     case halfCluster
+    case disksNeedVersion(given: String)
+    case notEditable(path: String, values: [String: String])
 
     var description: String {
         switch self {
@@ -37,6 +39,12 @@ enum ConfigurationError: Error, CustomStringConvertible {
         case .halfCluster:
             "cluster.secret-file and cluster.etcd must be set together. For a cluster "
                 + "that runs its own etcd: ingestd init --cluster, or ingestd init --join HOST:PORT"
+        case .disksNeedVersion(let given):
+            "disks need cluster version 4, but cluster.max-version is \(given); raise or clear it"
+        case .notEditable(let path, let values):
+            "cannot update \(path); edit it to set "
+                + values.sorted(by: <).map { "\($0): \($1)" }.joined(separator: " and ")
+                + ", then repeat this command"
         case .halfTLS(let certificate, let key):
             "\(certificate.name) and \(key.name) must be set together"
         }
@@ -157,9 +165,7 @@ struct DaemonConfiguration: Sendable {
         cluster = try ClusterConfiguration(values, dataDirectory: dataDirectory)
         disks = try DiskList(values, dataDirectory: dataDirectory)
         guard disks.paths.isEmpty || maxVersion >= 4 else {
-            throw ConfigurationError.value(
-                .maxVersion, given: values.text(.maxVersion),
-                allowed: "at least 4 with storage.disks")
+            throw ConfigurationError.disksNeedVersion(given: values.text(.maxVersion))
         }
         storesShards = try !NoShardsMarker(in: dataDirectory).exists
         configuredDomain = try values.failureDomain()

@@ -1,5 +1,7 @@
 import ArgumentParser
 import Foundation
+import Multiformats
+import ShardStorage
 
 /// Where a daemon keeps everything.
 struct DataOption: ParsableArguments {
@@ -12,4 +14,21 @@ struct DataOption: ParsableArguments {
     static func stateFile(in directory: String) -> String { directory + "/" + stateFileName }
 
     static let stateFileName = "state.sqlite"
+
+    /// Fences a daemon whose directory another one has taken over.
+    func checkIsNoDisk() throws {
+        if let label = try DiskLabel.load(from: directory) {
+            throw DirectoryIsDisk(path: directory, owner: label.owner)
+        }
+    }
+}
+
+struct DirectoryIsDisk: Error, CustomStringConvertible {
+    let path: String
+    let owner: PeerID
+
+    var description: String {
+        "\(path) is a disk of peer \(owner), so no daemon can use it as its data directory; if "
+            + "this daemon was merged into that peer, disable its service"
+    }
 }

@@ -268,7 +268,9 @@ struct Setting: Sendable {
 
     static func scalar(_ value: String) -> String {
         if value.isEmpty { return "\"\"" }
-        let isPlain = value.allSatisfy { $0.isLetter || $0.isNumber || "/.:-_".contains($0) }
+        let isPlain =
+            value.allSatisfy { $0.isLetter || $0.isNumber || "/.:-_".contains($0) }
+            && value.lowercased() != "null" && value.first != "-" && value.last != ":"
         return isPlain ? value : "'" + value.replacing("'", with: "''") + "'"
     }
 }

@@ -76,15 +76,17 @@ struct SettingOptions: ParsableArguments {
     }
 
     func configuration(_ values: SettingValues) throws -> DaemonConfiguration {
-        try DaemonConfiguration(
+        try data.checkIsNoDisk()
+        return try DaemonConfiguration(
             dataDirectory: data.directory, values,
             machineName: ProcessInfo.processInfo.hostName)
     }
 
     /// The same as text.
-    func values() async throws -> SettingValues {
+    func values(requiringFile: Bool = true) async throws -> SettingValues {
         try await SettingValues.load(
-            flags: flags, file: file ?? data.configurationFile, fileIsRequired: file != nil,
+            flags: flags, file: file ?? data.configurationFile,
+            fileIsRequired: requiringFile && file != nil,
             environment: ProcessInfo.processInfo.environment)
     }
 

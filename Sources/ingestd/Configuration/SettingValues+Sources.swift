@@ -61,9 +61,18 @@ extension SettingValues {
     /// - Returns: The values by setting name. A YAML null counts as not set.
     static func readFile(_ path: String) throws -> [String: String] {
         let contents = try FileSystem.loadFile(path, byteLimit: 1 << 20)
+        do {
+            return try parse(TextFile.decode(contents), path: path)
+        } catch let error as TextFileError {
+            throw ConfigurationError.malformedFile(path: path, reason: "\(error)")
+        }
+    }
+
+    /// - Parameter path: Names the file in errors.
+    static func parse(_ text: String, path: String) throws -> [String: String] {
         let root: Node?
         do {
-            root = try Yams.compose(yaml: TextFile.decode(contents))
+            root = try Yams.compose(yaml: text)
         } catch {
             // The parser quotes the offending line, which may contain a password.
             let lines = "\(error)".split(separator: "\n").map { EtcdAccess.redacted(String($0)) }

@@ -1,0 +1,77 @@
+import ArgumentParser
+import Foundation
+import PeerRuntime
+import PosixIO
+
+struct DisksCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "disks",
+        abstract: "Prepare this peer's disks.",
+        discussion: """
+            List, drain and remove disks with `ingest-cli disks`.
+
+            Example:
+              ingestd disks add --data /var/lib/ingestd /mnt/d3
+            """,
+        subcommands: [Add.self])
+
+    struct Add: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "add",
+            abstract: "Add disks to this peer, also while its daemon runs.",
+            discussion: """
+                Writes disk.id in each directory and lists it in storage.disks. A directory may be \
+                empty, a disk of another peer of this cluster, or the data directory of a stopped \
+                member, whose daemon then no longer starts. Existing shards stay in place.
+
+                If any directory is refused, nothing changes.
+
+                Example:
+                  ingestd disks add --data /var/lib/ingestd /mnt/d3 /mnt/d4
+                """)
+
+        @OptionGroup var settings: SettingOptions
+
+        @Argument(
+            help: ArgumentHelp(
+                "A directory on the disk, such as its mount point.", valueName: "path"))
+        var paths: [String]
+
+        func run() async throws {
+            let directory = settings.data.directory
+            let peer = try PeerIdentity.load(from: directory).peer
+            // Concurrent commands would overwrite each other's list.
+            let identity = try FileDescriptor(directory + "/" + PeerIdentity.fileName, for: .read)
+            defer { withExtendedLifetime(identity) {} }
+            guard flock(identity.number, LOCK_EX) == 0 else {
+                throw IOError("lock", identity.path, .system(errno))
+            }
+            let values = try await settings.values()
+            let configuration = try settings.configuration(values)
+            guard configuration.maxVersion >= 4 else {
+                throw ConfigurationError.disksNeedVersion(given: values.text(.maxVersion))
+            }
+            let owner = DiskOwner(configuration, peer: peer)
+            let additions = try DiskAddition.plan(paths, for: owner)
+            let edit = try owner.listing(additions.map(\.path), in: values)
+            for addition in additions { try addition.apply(as: FileOwner(of: directory)) }
+            try edit?.save()
+            for warning in owner.sharedFileSystems(among: additions.map(\.path)) { print(warning) }
+            print("a running daemon attaches disks within seconds; check with: ingest-cli disks ls")
+        }
+    }
+}
+
+extension DiskOwner {
+    /// The change that adds paths to `storage.disks`; `nil` if it has them all.
+    func listing(_ added: [String], in values: SettingValues) throws -> ConfigurationEdit? {
+        let new = added.filter { !paths.contains($0) }
+        guard let first = new.first else { return nil }
+        guard let file = values.file(deciding: .disks) else {
+            throw DiskError.notInEnvironment(first)
+        }
+        let text = (paths + new).joined(separator: ", ")
+        _ = try DiskList.parse(text, dataDirectory: dataDirectory)
+        return try ConfigurationEdit([Setting.disks.name: text], in: file)
+    }
+}
