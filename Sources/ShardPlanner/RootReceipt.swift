@@ -26,7 +26,25 @@ import Multiformats
 /// percent-encoded name and the version's number:
 ///
 ///     dataset holiday%20photos 7
+///
+/// Format 4 is used only if a file is on a disk other than a data directory. The peers are then followed
+/// by one line per disk, with its ID and the place of the peer that signs for it. Shards and fragments
+/// refer to places in that list instead, and the `dataset` line is optional:
+///
+///     disk 12D3KooW… 0
 package struct RootReceipt: Equatable, Sendable {
+    package struct Disk: Equatable, Sendable {
+        /// A data directory has the ID of its peer.
+        package var id: PeerID
+        /// An index into `peers`.
+        package var signer: Int
+
+        package init(id: PeerID, signer: Int) {
+            self.id = id
+            self.signer = signer
+        }
+    }
+
     package struct Version: Equatable, Sendable {
         package var dataset: String
         package var number: Int
@@ -61,7 +79,7 @@ package struct RootReceipt: Equatable, Sendable {
         package var number: Int
         package var cid: CID
         package var fileByteCount: Int
-        /// Indices into `peers`, ascending.
+        /// Indices into `disks`, or without those into `peers`, ascending.
         package var holders: [Int]
 
         package init(
@@ -98,7 +116,7 @@ package struct RootReceipt: Equatable, Sendable {
         package var blockCount: Int
         package var payloadByteCount: Int
         package var fileByteCount: Int
-        /// Places in `peers`, ascending.
+        /// Indices into `disks`, or without those into `peers`, ascending.
         package var holders: [Int]
         package var fragments: [Fragment] = []
 
@@ -112,7 +130,7 @@ package struct RootReceipt: Equatable, Sendable {
             self.holders = holders
         }
 
-        /// The shard's strength (see `Redundancy`) on some of the peers; 0 if they cannot restore it.
+        /// The shard's strength (see `Redundancy`) on some of the holders; 0 if they cannot restore it.
         package func strength(on peers: Set<Int>) -> Int {
             let stored = fragments.filter { !peers.isDisjoint(with: $0.holders) }
             let coded = Dictionary(grouping: stored, by: \.scheme).map { scheme, fragments in
@@ -129,6 +147,8 @@ package struct RootReceipt: Equatable, Sendable {
     package var contentByteCount: Int
     package var logIndex: UInt64
     package var peers: [PeerID]
+    /// Empty if all files are in the data directories of the peers.
+    package var disks: [Disk] = []
     package var shards: [Shard]
     /// One of each peer, 64 bytes; none before they have signed.
     package var signatures: [[UInt8]] = []
@@ -147,7 +167,12 @@ package struct RootReceipt: Equatable, Sendable {
 
     package var isErasureCoded: Bool { shards.contains { !$0.fragments.isEmpty } }
 
-    package var format: Int { version != nil ? 3 : isErasureCoded ? 2 : 1 }
+    package var format: Int { !disks.isEmpty ? 4 : version != nil ? 3 : isErasureCoded ? 2 : 1 }
+
+    /// The indices by which shards refer to the holders that some of the peers sign for.
+    package func holders(signedBy signers: Set<Int>) -> Set<Int> {
+        disks.isEmpty ? signers : Set(disks.indices.filter { signers.contains(disks[$0].signer) })
+    }
 
     /// What is signed.
     package var statement: String {
@@ -160,6 +185,7 @@ package struct RootReceipt: Equatable, Sendable {
 
             """
         for peer in peers { text += "peer \(peer)\n" }
+        for disk in disks { text += "disk \(disk.id) \(disk.signer)\n" }
         for shard in shards {
             let numbers = [shard.blockCount, shard.payloadByteCount, shard.fileByteCount]
             let words = ["shard \(shard.cid)"] + (numbers + shard.holders).map(String.init)
@@ -198,6 +224,13 @@ package struct RootReceipt: Equatable, Sendable {
         while let words = take("peer") {
             if let peer = words.first.flatMap({ try? PeerID(String($0)) }) { peers.append(peer) }
         }
+        var disks: [Disk] = []
+        while let words = take("disk") {
+            guard words.count == 2, let id = try? PeerID(String(words[0])),
+                let signer = Int(words[1])
+            else { throw .notAReceipt }
+            disks.append(Disk(id: id, signer: signer))
+        }
         while let words = take("shard") {
             let numbers = words.dropFirst().compactMap { Int($0) }
             guard let cid = words.first.flatMap({ try? CID(String($0)) }), numbers.count >= 3 else {
@@ -219,6 +252,7 @@ package struct RootReceipt: Equatable, Sendable {
             root: root, clusterDAG: clusterDAG, contentByteCount: content, logIndex: index,
             peers: peers, shards: shards)
         self.version = version
+        self.disks = disks
         self.signatures = signatures
         guard self.text == text else { throw .notAReceipt }
     }
@@ -227,7 +261,11 @@ package struct RootReceipt: Equatable, Sendable {
     package func check() throws(RootReceiptError) {
         guard !peers.isEmpty, Set(peers).count == peers.count, signatures.count == peers.count
         else { throw .unsigned }
-        let signers = Set(peers.indices)
+        let signers = holders(signedBy: Set(peers.indices))
+        // A disk that is listed twice would count twice.
+        guard disks.isEmpty || Set(signers.map { disks[$0].id }).count == disks.count else {
+            throw .notAReceipt
+        }
         for (number, shard) in shards.enumerated() {
             let holders = shard.holders + shard.fragments.flatMap(\.holders)
             guard !holders.isEmpty, signers.isSuperset(of: holders) else {

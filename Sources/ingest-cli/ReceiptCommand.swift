@@ -84,9 +84,10 @@ struct ReceiptCommand: AsyncParsableCommand {
             let counted = Set(receipt.peers.indices).filter {
                 trusted.isEmpty || trusted.contains(receipt.peers[$0])
             }
+            let holders = receipt.holders(signedBy: counted)
             // A root without shards has its content in its CID.
             let least =
-                receipt.shards.map { $0.strength(on: counted) }.min()
+                receipt.shards.map { $0.strength(on: holders) }.min()
                 ?? counted.count
             let isCoded = receipt.isErasureCoded
             guard least > 0 else {
@@ -101,6 +102,7 @@ struct ReceiptCommand: AsyncParsableCommand {
             }
             try Console.shared.printLine(
                 "\(receipt.root): \(receipt.shards.count) shards, each \(redundancy) of "
+                    + (receipt.disks.isEmpty ? "" : "\(holders.count) disks of ")
                     + "\(counted.count) signing peers\(version ?? "")")
         }
     }

@@ -11,18 +11,20 @@ package struct ReceiptIssuer: Sendable {
     private let driver: any ReplicatedState
     private let client: (any PeerNetwork)?
     private let store: ShardStore
+    private let disks: DiskTable
     private let log: Logger
 
     private var id: PeerID { identity.peer }
 
     package init(
         identity: PeerIdentity, driver: any ReplicatedState, client: (any PeerNetwork)?,
-        store: ShardStore, log: Logger
+        store: ShardStore, disks: DiskTable = DiskTable(), log: Logger
     ) {
         self.identity = identity
         self.driver = driver
         self.client = client
         self.store = store
+        self.disks = disks
         self.log = log
     }
 
@@ -40,9 +42,10 @@ package struct ReceiptIssuer: Sendable {
                 let able = state.members.filter { $0.status == .up && !excluded.contains($0.peer) }
                 let files = (state.shards(ofRoot: root) ?? []).flatMap { state.files(of: $0) }
                 let holders = Set(files.flatMap(\.copies).filter(\.isGood).map(\.peer))
+                let owners = state.owners(of: holders.filter { state.peer($0)?.disk?.fault == nil })
                 // A root without shards carries its content in its CID.
                 let signers = able.filter {
-                    holders.isEmpty ? $0.peer == id : holders.contains($0.peer)
+                    holders.isEmpty ? $0.peer == id : owners.contains($0.peer)
                 }
                 return (
                     state.receipt(
@@ -51,7 +54,7 @@ package struct ReceiptIssuer: Sendable {
                 )
             }
             guard var receipt = draft else { return nil }
-            let signers = Set(receipt.peers.indices)
+            let signers = receipt.holders(signedBy: Set(receipt.peers.indices))
             if let shard = receipt.shards.first(where: { $0.strength(on: signers) == 0 }) {
                 throw ReceiptIncomplete(
                     shard: shard.cid, silent: excluded.sorted(), isCoded: !shard.fragments.isEmpty)
@@ -81,29 +84,39 @@ package struct ReceiptIssuer: Sendable {
         }
     }
 
-    /// Signs what this peer's own state and disk say, too.
+    /// Signs what this peer's own state and disks say, too.
     ///
     /// - Parameter receipt: Without signatures.
     /// - Throws: `ReceiptRefused` when they do not.
     package func sign(_ receipt: RootReceipt) async throws -> [UInt8] {
         let files: [CID] = receipt.shards.flatMap { [$0.cid] + $0.fragments.map(\.cid) }
         let (known, copies) = try await driver.read { [id] state in
-            (
-                state.receipt(
-                    of: receipt.root, naming: receipt.version, by: receipt.peers,
-                    at: LogIndex(rawValue: receipt.logIndex)),
-                files.compactMap { cid in
-                    state.shard(cid)?.copy(on: id).flatMap {
-                        $0.isGood
-                            ? ShardCopyID(shard: cid, generation: $0.generation) : nil
-                    }
+            var copies: [PeerID: [ShardCopyID]] = [:]
+            let own = Set(receipt.disks.map(\.id).filter { state.owner(of: $0) == id } + [id])
+            for cid in files {
+                for copy in state.shard(cid)?.copies ?? []
+                where copy.isGood && own.contains(copy.peer) {
+                    copies[copy.peer, default: []].append(
+                        ShardCopyID(shard: cid, generation: copy.generation))
                 }
-            )
+            }
+            let known = state.receipt(
+                of: receipt.root, naming: receipt.version, by: receipt.peers,
+                at: LogIndex(rawValue: receipt.logIndex))
+            return (known, copies)
         }
-        guard known == receipt, copies.allSatisfy(store.contains) else {
+        guard known == receipt else { throw ReceiptRefused(root: receipt.root) }
+        for (holder, expected) in copies where await !isStored(expected, on: holder) {
             throw ReceiptRefused(root: receipt.root)
         }
         return try identity.sign(Array(receipt.statement.utf8), for: .rootReceipt)
+    }
+
+    private func isStored(_ copies: [ShardCopyID], on holder: PeerID) async -> Bool {
+        if holder == id { return copies.allSatisfy(store.contains) }
+        guard let disk = disks[holder] else { return false }
+        // The pool throws only if the disk fails meanwhile.
+        return (try? await disk.workers.run { copies.allSatisfy(disk.store.contains) }) ?? false
     }
 }
 
