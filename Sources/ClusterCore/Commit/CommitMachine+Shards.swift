@@ -10,9 +10,9 @@ extension CommitMachine {
     /// Covers the framing of a full shard of large blocks.
     private static let framingByteCount = 1 << 20
 
-    mutating func opening() -> Command {
+    mutating func opening(in state: PinsetState) -> Command {
         guard plan.reservesOnOpening else { return .openUpload(plan.upload, plan.options) }
-        let fileByteCount = firstReservation(after: 0)
+        let fileByteCount = firstReservation(after: 0, in: state)
         openingReservation = fileByteCount
         let byteCount = byteCountPerPeer(forFile: fileByteCount)
         return .catalog(.openAndReserve(plan.upload, plan.options, byteCount: byteCount))
@@ -39,7 +39,7 @@ extension CommitMachine {
         }
         guard !isReplay else { throw .notReserved(shard: number) }
         try checkQuota(adding: Charge(overheadByteCount: Charge.itemByteCount), in: state)
-        let fileByteCount = firstReservation(after: storedByteCount)
+        let fileByteCount = firstReservation(after: storedByteCount, in: state)
         phase = .reserving(fileByteCount: fileByteCount)
         let byteCount = byteCountPerPeer(forFile: fileByteCount)
         return [.perform(.reserveShard(plan.upload, number: number, byteCount: byteCount))]
@@ -114,7 +114,7 @@ extension CommitMachine {
     }
 
     /// Enough for a full shard, or for all the data that can still arrive.
-    private func firstReservation(after storedByteCount: Int) -> Int {
+    private func firstReservation(after storedByteCount: Int, in state: PinsetState) -> Int {
         var expected = plan.options.expectedByteCount ?? .max
         // A CAR that is completed from stored blocks outgrows its declared length.
         if storedByteCount / 2 > expected { expected = 2 * storedByteCount }
@@ -123,9 +123,22 @@ extension CommitMachine {
             bounds.append(max(0, min(expected, 1 << 60) - storedByteCount) + 65_536)
         }
         if reservesGradually, shards.isEmpty { bounds.append(Self.framingByteCount) }
+        if shards.isEmpty, fitsOnlyAsReplicas(in: state) {
+            bounds.append(ErasureScheme.smallestShardByteCount - 1)
+        }
         return min(
             bounds.min() ?? ReservationSteps.smallestStepByteCount,
             allowance.reservationStepByteCount)
+    }
+
+    /// Whether too many holders are down for the upload's code. A shard that stays too small for
+    /// fragments can still be stored, and a larger one is refused when it grows.
+    private func fitsOnlyAsReplicas(in state: PinsetState) -> Bool {
+        let policy = plan.options.policy
+        guard policy.erasure != nil, state.clusterVersion >= 4, !state.downPeers.isEmpty,
+            case .tooFewPeersWithRoom(let shortfall) = state.planner.refusal(of: policy)
+        else { return false }
+        return shortfall.counts.down > 0
     }
 
     private func extendedReservation(atLeast needed: Int) -> Int {

@@ -62,7 +62,7 @@ package struct CommitMachine: Sendable {
             phase = .opening
             updateAllowance(in: state)
             try allowance.check(Charge(recordOf: plan.options))
-            return [.register, .perform(opening())]
+            return [.register, .perform(opening(in: state))]
         case .beginShard(let storedByteCount, let isReplay):
             return try beginShard(storedByteCount: storedByteCount, isReplay: isReplay, in: state)
         case .resume:

@@ -182,9 +182,14 @@ extension PinsetState {
         _ byteCount: Int, _ options: UploadOptions
     ) throws(Refusal) {
         let access = reserveAccess(of: options)
+        var policy = options.policy
+        if clusterVersion >= 4 {
+            let form = policy.redundancy.forShard(fileByteCount: byteCount)
+            policy = policy.with(form, on: policy.userAllocations)
+        }
         do {
             try checkRoom(
-                for: byteCount, policy: options.policy,
+                for: byteCount, policy: policy,
                 among: capacities.map { $0.including(access) }, rulesVersion: rulesVersion)
         } catch {
             throw Refusal(error)
