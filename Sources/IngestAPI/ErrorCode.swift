@@ -29,6 +29,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
     case shardNotFound = "shard-not-found"
     case uploadNotFound = "upload-not-found"
     case peerNotFound = "peer-not-found"
+    case diskNotFound = "disk-not-found"
     case draftNotFound = "draft-not-found"
     case methodNotAllowed = "method-not-allowed"
     case notAcceptable = "not-acceptable"
@@ -87,7 +88,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .unauthorized: 401
         case .forbidden, .quotaExceeded: 403
         case .pathUnknown, .notFound, .pinNotFound, .blockNotFound, .shardNotFound,
-            .uploadNotFound, .peerNotFound, .draftNotFound:
+            .uploadNotFound, .peerNotFound, .diskNotFound, .draftNotFound:
             404
         case .methodNotAllowed: 405
         case .notAcceptable: 406
@@ -154,6 +155,7 @@ package enum ErrorCode: String, CaseIterable, Sendable {
         case .shardNotFound: "No such shard"
         case .uploadNotFound: "No such upload"
         case .peerNotFound: "No such peer"
+        case .diskNotFound: "No such disk"
         case .draftNotFound: "No such draft"
         case .methodNotAllowed: "Method not allowed"
         case .notAcceptable: "The requested format is not available"

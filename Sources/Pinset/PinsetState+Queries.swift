@@ -162,24 +162,25 @@ extension PinsetState {
         Set(uses(of: cid).flatMap { roots(ofLayer: $0.upload) }).sorted()
     }
 
-    /// Roots with a shard on `peer` that the other peers cannot restore, ascending.
-    package func roots(lostWithout peer: PeerID) -> [CID] {
-        roots(on: peer, unreadableWithout: [peer])
+    /// Roots with a shard on these holders that the others cannot restore, ascending.
+    package func roots(lostWithout holders: Set<PeerID>) -> [CID] {
+        roots(on: holders, unreadableWithout: holders)
     }
 
     /// Roots with a shard on `peer` that the other online peers cannot serve, ascending.
     package func roots(unreadableWithout peer: PeerID, offline: Set<PeerID> = []) -> [CID] {
-        roots(on: peer, unreadableWithout: downPeers.union(offline).union([peer]))
+        roots(
+            on: withDisks([peer]),
+            unreadableWithout: withDisks(offline.union([peer])).union(downPeers))
     }
 
-    private func roots(on peer: PeerID, unreadableWithout offline: Set<PeerID>) -> [CID] {
-        roots(in: groups(on: peer, unreadableWithout: offline))
-            .filter { !hasOtherLayout($0, readableWithout: withDisks(offline)) }.sorted()
+    private func roots(on own: Set<PeerID>, unreadableWithout offline: Set<PeerID>) -> [CID] {
+        roots(in: groups(on: own, unreadableWithout: offline))
+            .filter { !hasOtherLayout($0, readableWithout: offline) }.sorted()
     }
 
-    func groups(on peer: PeerID, unreadableWithout offline: Set<PeerID>) -> [PlacementGroup] {
-        let (own, offline) = (withDisks([peer]), withDisks(offline))
-        return placements.groups { $0.kind == .data && !own.isDisjoint(with: $0.holders) }
+    func groups(on own: Set<PeerID>, unreadableWithout offline: Set<PeerID>) -> [PlacementGroup] {
+        placements.groups { $0.kind == .data && !own.isDisjoint(with: $0.holders) }
             .filter { strength(of: sample(of: $0), offline: offline) == 0 }
     }
 

@@ -49,6 +49,13 @@ package struct DaemonMetrics: Sendable {
         Gauge(label: family.name, dimensions: labels).record(value)
     }
 
+    /// Sets all series of a gauge whose labels can disappear, such as those of a removed disk.
+    package func replace(
+        _ family: MetricFamily, with values: [(labels: [(String, String)], value: Int)]
+    ) {
+        Self.registry.replace(family.name, with: values)
+    }
+
     /// Sets a gauge to a time with fractions of a second.
     package func set(_ family: MetricFamily, seconds: Double) {
         Gauge(label: family.name).record(seconds)

@@ -48,6 +48,17 @@ final class MetricsRegistry: MetricsFactory {
     func destroyRecorder(_ handler: any RecorderHandler) {}
     func destroyTimer(_ handler: any TimerHandler) {}
 
+    /// Replaces all series of a gauge.
+    func replace(_ name: String, with values: [(labels: [(String, String)], value: Int)]) {
+        var scalars: [[String]: ScalarSeries] = [:]
+        for (dimensions, value) in values {
+            let scalar = ScalarSeries()
+            scalar.record(Double(value))
+            scalars[dimensions.map(Self.label)] = scalar
+        }
+        series.withLock { [scalars] in $0.scalars[name] = scalars }
+    }
+
     private func scalar(_ name: String, _ dimensions: [(String, String)]) -> ScalarSeries {
         let labels = dimensions.map(Self.label)
         return series.withLock { series in

@@ -13,6 +13,10 @@ package struct UploadResult: Sendable {
     package internal(set) var dataset: AddedVersion?
     /// Set for an upload with a target. `entry` is then the new version's root, if there is one.
     package internal(set) var edit: EditDocument?
+    /// The holders of the last new shard; empty if all of them are data directories.
+    package internal(set) var disks: [PeerID] = []
+    /// `nil` for an edit, which has its own.
+    package internal(set) var warning: String?
 }
 
 /// What later requests learn about a committed resumable upload.

@@ -232,10 +232,18 @@ final class UploadSession: BlockSink {
             metadata: [
                 "upload": "\(id)", "root": "\(entry.cid)", "bytes": "\(summary.contentByteCount)",
             ])
-        return UploadResult(
+        let result = UploadResult(
             entry: entry, reuse: hasBase ? (summary.storedByteCount, summary.reusedByteCount) : nil,
-            archive: content.archiveSummary, siblings: siblings,
-            dataset: try await peer.driver.read { [id] in $0.addedVersion(of: id) })
+            archive: content.archiveSummary, siblings: siblings)
+        return try await peer.driver.read { [id] state in
+            var result = result
+            result.dataset = state.addedVersion(of: id)
+            result.warning = state.spreadWarning(ofRoot: entry.cid)
+            let files = newShards.last.flatMap(state.shard).map(state.files(of:)) ?? []
+            let holders = files.flatMap(\.copies).map(\.peer)
+            if holders.contains(where: { state.owner(of: $0) != $0 }) { result.disks = holders }
+            return result
+        }
     }
 
     /// Completes the import and leaves the pinning of its root to `joint`.

@@ -42,7 +42,8 @@ struct IngestCommand: AsyncParsableCommand {
             CommandGroup(
                 name: "Cluster",
                 subcommands: [
-                    StatusCommand.self, HealthCommand.self, PeersCommand.self, ShardsCommand.self,
+                    StatusCommand.self, HealthCommand.self, PeersCommand.self, DisksCommand.self,
+                    ShardsCommand.self,
                     TokensCommand.self, WorkersCommand.self,
                 ]),
             CommandGroup(

@@ -44,8 +44,8 @@ struct RebalanceCommand: AsyncParsableCommand {
         commandName: "rebalance",
         abstract: "Plan, start or pause replica moves that even out disk usage.",
         discussion: """
-            Peers are balanced when their usage differs by less than 5 percentage points. Moves \
-            are limited by cluster.repair-rate and continue until the peers are balanced or you \
+            Disks are balanced when their usage differs by less than 5 percentage points. Moves \
+            are limited by cluster.repair-rate and continue until the disks are balanced or you \
             pause them.
 
             Examples:
@@ -78,9 +78,12 @@ struct RebalanceCommand: AsyncParsableCommand {
     }
 
     private func print(_ plan: BalanceDocument) throws {
-        var table = TextTable(["PEER", "CAPACITY", "USED", "AFTERWARDS"])
+        var table = TextTable([
+            plan.disks == nil ? "PEER" : "DISK", "CAPACITY", "USED", "AFTERWARDS",
+        ])
         table.rightAligned = [1, 2, 3]
-        for peer in plan.peers {
+        let holders = plan.disks ?? plan.peers
+        for peer in holders {
             table.add(
                 [peerText(peer.id, peer.name), Self.text(peer.capacityBytes)]
                     + [peer.bytesBefore, peer.bytesAfter].map {
@@ -88,11 +91,12 @@ struct RebalanceCommand: AsyncParsableCommand {
                     })
         }
         try table.print()
-        let names = Dictionary(uniqueKeysWithValues: plan.peers.map { ($0.id, $0.name) })
+        let names = Dictionary(uniqueKeysWithValues: holders.map { ($0.id, $0.name) })
         for move in plan.moves where moves {
+            let (from, to) = (move.fromDisk ?? move.from, move.toDisk ?? move.to)
             try Console.shared.printLine(
-                "\(move.shard)  \(Self.text(move.bytes))  \(peerText(move.from, names[move.from])) -> "
-                    + peerText(move.to, names[move.to]))
+                "\(move.shard)  \(Self.text(move.bytes))  \(peerText(from, names[from])) -> "
+                    + peerText(to, names[to]))
         }
         let total = plan.moves.reduce(0) { $0 + $1.bytes }
         let what =

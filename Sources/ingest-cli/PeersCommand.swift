@@ -111,24 +111,31 @@ struct PeersCommand: AsyncParsableCommand {
 }
 
 extension ServiceClient {
-    /// As much of an ID as tables show.
-    private static let endCount = 8
-
     /// The ID of the peer that somebody names: by its name, its ID, or the end of that.
     func peerID(_ text: String) async throws -> String {
         if (try? PeerID(text)) != nil { return text }
-        let end = text.drop { $0 == "…" }
-        let found = try await peers().filter { peer in
-            peer.peername == text || end.count >= Self.endCount && peer.id.hasSuffix(end)
-        }
-        guard let peer = found.first, found.count == 1 else {
-            let ids = found.map(\.id).joined(separator: ", ")
-            throw CommandOutcome(
-                .local,
-                found.isEmpty
-                    ? "no peer matches '\(text)'; ingest-cli peers lists them"
-                    : "\(found.count) peers match '\(text)'; use the full ID: \(ids)")
+        guard let peer = try await peers().only(matching: text) else {
+            throw CommandOutcome(.local, "no peer matches '\(text)'; ingest-cli peers lists them")
         }
         return peer.id
+    }
+}
+
+extension [PeerDocument] {
+    /// As much of an ID as tables show.
+    private static let endCount = 8
+
+    var haveDisks: Bool { contains { $0.storage?.disks != nil } }
+
+    /// - Throws: If several peers match.
+    func only(matching text: String) throws -> PeerDocument? {
+        let end = text.drop { $0 == "…" }
+        let found = filter { peer in
+            peer.peername == text || end.count >= Self.endCount && peer.id.hasSuffix(end)
+        }
+        guard found.count > 1 else { return found.first }
+        let ids = found.map(\.id).joined(separator: ", ")
+        throw CommandOutcome(
+            .local, "\(found.count) peers match '\(text)'; use the full ID: \(ids)")
     }
 }

@@ -19,8 +19,8 @@ enum PlacementGraph {
         for table in tables {
             let name = table.name.isEmpty ? "…\(table.root.suffix(8))" : table.name
             lines.append("  \(quoted(table.root)) [label=\(quoted(name)), shape=ellipse];")
-            let counts = table.shards.flatMap(\.peers).reduce(into: [:]) {
-                $0[$1.id, default: 0] += 1
+            let counts = table.shards.flatMap { Set($0.peers.map(\.id)) }.reduce(into: [:]) {
+                $0[$1, default: 0] += 1
             }
             for (peer, count) in counts.sorted(by: { $0.key < $1.key }) {
                 lines.append("  \(quoted(table.root)) -> \(quoted(peer)) [label=\(count)];")

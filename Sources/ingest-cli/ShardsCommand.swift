@@ -25,8 +25,8 @@ struct ShardsCommand: AsyncParsableCommand {
             commandName: "list",
             abstract: "List the shards of a root, file or subtree and the peers that hold them.",
             discussion: """
-                A replica is marked "lost" while its peer is down or unreachable, and "damaged" if its \
-                file is corrupt or missing. #N is the number of an erasure-coded fragment. With a path, \
+                A replica is marked "lost" while its peer or disk is offline, and "damaged" if its \
+                file is corrupt or missing. PEER:PATH names a disk. #N is the number of an erasure-coded fragment. With a path, \
                 BLOCKS and BYTES count only the blocks of that file or subtree.
 
                 Examples:
@@ -138,20 +138,25 @@ struct ShardsCommand: AsyncParsableCommand {
         }
 
         static func table(of why: ShardWhy) -> TextTable {
-            var table = TextTable(["PEER", "HOLDS IT", "VERDICT"])
+            var table = TextTable([why.chosenDisks == nil ? "PEER" : "DISK", "HOLDS IT", "VERDICT"])
+            let (verdicts, chosen) = (
+                why.diskVerdicts ?? why.verdicts, why.chosenDisks ?? why.chosen
+            )
             var seen: Set<String> = []
-            let ids = why.verdicts.map(\.id) + why.chosen + (why.holders ?? []).map(\.id)
+            let ids = verdicts.map(\.holderID) + chosen + (why.holders ?? []).map(\.holderID)
             for id in ids where seen.insert(id).inserted {
-                let verdict = why.verdicts.first { $0.id == id }
-                let replica = why.holders?.first { $0.id == id }
+                let verdict = verdicts.first { $0.holderID == id }
+                let replica = why.holders?.first { $0.holderID == id }
                 let holds = replica.map { holder -> String in
                     let state = holder.state == "stored" ? "yes" : holder.state
                     return holder.fragment.map { "\(state), fragment #\($0)" } ?? state
                 }
                 table.add([
-                    peerText(id, replica?.name ?? verdict?.name),
+                    holderText(
+                        replica?.id ?? verdict?.id ?? id, replica?.name ?? verdict?.name,
+                        replica?.disk ?? verdict?.disk),
                     holds ?? (why.holders == nil ? "unknown" : "no"),
-                    verdict?.verdict ?? (why.chosen.contains(id) ? "chosen" : "-"),
+                    verdict?.verdict ?? (chosen.contains(id) ? "chosen" : "-"),
                 ])
             }
             return table
@@ -177,13 +182,21 @@ struct ShardsCommand: AsyncParsableCommand {
     }
 }
 
+extension ShardTable.Copy {
+    fileprivate var holderID: String { disk?.id ?? id }
+}
+
+extension ShardWhy.PeerVerdict {
+    fileprivate var holderID: String { disk?.id ?? id }
+}
+
 extension ShardTable.Shard {
     /// The PEERS column.
     var holdersText: String {
         let holders = peers.map { holder -> String in
             let fragment = holder.fragment.map { "#\($0) " } ?? ""
             let state = holder.state == "stored" ? "" : " \(holder.state)"
-            return fragment + peerText(holder.id, holder.name) + state
+            return fragment + holderText(holder.id, holder.name, holder.disk) + state
         }
         if holders.isEmpty { return "none" }
         return holders.joined(separator: ", ") + (isMisplaced == true ? " (misplaced)" : "")

@@ -1,11 +1,12 @@
 import IngestAPI
 import IngestClient
+import Multiformats
 
 extension StatusCommand {
     /// Prints one path per line as the daemon finds it. The summary goes to stderr.
     func listUnavailableFiles(of argument: RawArgument, from client: ServiceClient) async throws {
         var failed: [String] = []
-        for peer in without { failed.append(try await client.peerID(peer)) }
+        for name in without { failed += try await Self.ids(named: name, client) }
         var count = 0
         func show(_ file: UnavailableFile) throws {
             count += 1
@@ -32,5 +33,20 @@ extension StatusCommand {
                 .partial, "\(count.counting("path")) of \(subject) cannot be read\(condition)")
         }
         Console.shared.printError("every file of \(subject) can be read\(condition)")
+    }
+
+    /// The ID of a peer or a disk, or the IDs of the peers on a host.
+    private static func ids(named name: String, _ client: ServiceClient) async throws -> [String] {
+        if (try? PeerID(name)) != nil { return [name] }
+        let peers = try await client.peers()
+        if let peer = try peers.only(matching: name) { return [peer.id] }
+        let onHost = peers.filter { $0.storage?.host == name }
+        if !onHost.isEmpty { return onHost.map(\.id) }
+        if peers.haveDisks, let disk = try await client.disks().only(matching: name) {
+            return [disk.id]
+        }
+        throw CommandOutcome(
+            .local,
+            "no peer matches '\(name)', nor does a host or a disk; ingest-cli disks lists them")
     }
 }

@@ -37,7 +37,8 @@ struct StatusCommand: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "With --files: assume that this peer has failed. Repeatable.", valueName: "peer"))
+            "With --files: assume that this peer, host or disk (PEER:PATH) has failed. Repeatable.",
+            valueName: "name"))
     var without: [String] = []
 
     @Option(help: "With --files: check the files that this draft of the dataset has written.")

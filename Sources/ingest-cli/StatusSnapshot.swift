@@ -5,6 +5,8 @@ import IngestClient
 struct StatusSnapshot {
     let peers: [PeerDocument]
     private(set) var pin: GlobalPinInfo?
+    /// Empty if no peer has a disk.
+    private var disks: [DiskDocument] = []
     private var dataset: DatasetDocument?
     private var report: HealthReport?
     /// `nil` for the pin of a shard or cluster DAG, which has no shard table.
@@ -17,6 +19,7 @@ struct StatusSnapshot {
             let report = try await client.healthReport()
             peers = try await listed
             self.report = report
+            if peers.haveDisks { disks = try await client.disks() }
             shards = report?.shards
             if report == nil { count(try await client.shardTables()) }
             return
@@ -61,13 +64,24 @@ struct StatusSnapshot {
         let stalls = report?.issues.filter { $0.code == "drain_stalled" } ?? []
         let stalled = stalls.flatMap(\.peers)
         let draining = peers.filter { $0.storage?.isSpare == false && !stalled.contains($0.id) }
-        return work + stalls.map(\.message)
+        // The disks of a draining peer are covered by its line.
+        let emptying = Set(peers.filter { $0.storage?.isSpare != nil }.map(\.id))
+        let stalledDisks = stalls.flatMap { $0.disks?.map(\.id) ?? $0.peers }
+        let drainingDisks = disks.filter {
+            $0.isSpare == false && !emptying.contains($0.peer) && !stalledDisks.contains($0.id)
+        }
+        return work + stalls.map(\.message) + drainingDisks.map { "\($0.label) is still draining" }
             + draining.map { "\(peerText($0.id, $0.peername)) is still draining" }
     }
 
     var summaryLines: [String] {
         var lines: [String] = []
         if let report { lines = [report.summary] + report.issues.map { "  \($0.line)" } }
+        if let counts = report?.disks {
+            let states = ["up", "draining", "failed", "down"].filter { counts[$0] ?? 0 > 0 }
+            lines.append(
+                "disks: " + states.map { "\(counts[$0] ?? 0) \($0)" }.joined(separator: ", "))
+        }
         if let health = pin?.health { lines.append("health: \(health)") }
         if let redundancy = dataset?.redundancy {
             lines.append(
@@ -76,7 +90,7 @@ struct StatusSnapshot {
         }
         if let conversion { lines.append(conversion) }
         if let tolerated = dataset?.toleratedFailures { lines.append("survives: \(tolerated)") }
-        if let tolerated = report?.toleratedFailures, peers.count > 1 {
+        if let tolerated = report?.toleratedFailures, peers.count > 1 || disks.count > 1 {
             lines.append("all readable data survives: \(tolerated)")
         }
         if let shards {

@@ -109,7 +109,7 @@ struct ReAddTests {
         commit.intent?.setsReplicationMax = false
         try cluster.run(.commitUpload(again, commit))
         let victim = try cluster.holders("t")[0]
-        #expect(cluster.state.roots(lostWithout: victim).isEmpty)
+        #expect(cluster.state.roots(lostWithout: [victim]).isEmpty)
         try cluster.stop([victim])
         for root in cluster.state.rootsWithReplacedLayouts {
             try cluster.run(.releaseReplacedLayouts(root))

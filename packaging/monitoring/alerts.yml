@@ -32,7 +32,7 @@ groups:
           description: Run `ingest-cli health` against this peer to see which voters are missing.
       - alert: IngestdDegraded
         # The excluded codes have their own alerts.
-        expr: max by (code) (ingestd_health_issues{code!~"no_quorum|shards_lost|shards_offline|under_replicated|corrupt_replicas|nearly_full"}) > 0
+        expr: max by (code) (ingestd_health_issues{code!~"no_quorum|shards_lost|shards_offline|under_replicated|corrupt_replicas|nearly_full|disk_failed"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -52,6 +52,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} corrupt or missing replicas"
           description: Check the disk. Repair is automatic where another peer has an intact replica.
+      - alert: IngestdDiskFailed
+        expr: ingestd_disk_failed > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its disk {{ $labels.path }}"
+          description: Run `ingest-cli health` for the cause and the remedy.
+      - alert: IngestdDiskNearlyFull
+        expr: (ingestd_disk_used_bytes{path!=""} + ingestd_disk_reserved_bytes) / ingestd_disk_capacity_bytes > 0.9 unless ingestd_disk_failed > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Disk {{ $labels.path }} of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
+          description: Remove pins, add capacity or run `ingest-cli rebalance`.
       - alert: IngestdNotScrubbed
         expr: time() - ingestd_scrub_end_timestamp_seconds > 14 * 86400 and ingestd_shards > 0 and ingestd_storage_used_bytes > 0
         for: 1d

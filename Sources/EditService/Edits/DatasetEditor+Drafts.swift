@@ -160,6 +160,11 @@ extension DatasetEditor {
         var document = EditDocument(
             dataset: destination.name, draft: destination.draft, changed: result.changeCount > 0)
         document.isDryRun = mode.isDryRun
+        if !mode.isDryRun, document.changed {
+            document.warning = try await peer.driver.read(.applied) { state in
+                state.draft(writtenWith: destination.options).flatMap(state.spreadWarning(of:))
+            }
+        }
         (document.added, document.replaced) = (result.addedCount, result.replacedCount)
         document.removed = result.removedCount
         return EditOutcome(document: document)

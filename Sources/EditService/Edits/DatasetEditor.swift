@@ -206,6 +206,11 @@ package final class DatasetEditor: Sendable {
         }
         document.root = result.root.cid.description
         document.isDryRun = mode.isDryRun
+        if !mode.isDryRun, document.changed {
+            document.warning = try await peer.driver.read(.applied) {
+                $0.spreadWarning(ofRoot: result.root.cid)
+            }
+        }
         if attempt.skippedChangeCount > 0 { document.skipped = attempt.skippedChangeCount }
         (document.added, document.replaced) = (result.addedCount, result.replacedCount)
         document.removed = result.removedCount

@@ -16,6 +16,8 @@ package enum APIPath {
     package static let kuboAdd = "/api/v0/add"
 
     package static func peer(_ id: String) -> String { "\(peers)/\(id)" }
+    package static let disks = "/disks"
+    package static func disk(_ id: String) -> String { "\(disks)/\(id)" }
     package static let plans = "/plans"
     package static let placement = "/placement"
     package static let datasets = "/datasets"

@@ -25,11 +25,15 @@ package struct AddedOutput: Equatable, Sendable, Codable {
     package var dataset: AddedVersion?
     /// Only on the root of an upload with a target.
     package var edit: EditDocument?
+    /// Only on the root: the disks of its newest shard, unless all are data directories.
+    package var disks: [String]?
+    /// Only on the root: the data is stored, but less safely than usual. An edit has its own.
+    package var warning: String?
 
     package typealias Reuse = (storedByteCount: Int, reusedByteCount: Int)
 
     enum CodingKeys: String, CodingKey {
-        case name, cid, bytes, size, allocations, dataset, edit
+        case name, cid, bytes, size, allocations, dataset, edit, disks, warning
         case storedBytes = "stored_bytes"
         case reusedBytes = "reused_bytes"
         case otherRoots = "other_roots"
@@ -54,7 +58,8 @@ package struct AddedOutput: Equatable, Sendable, Codable {
         name: some Collection<UInt8>, cid: CID, base: Multibase = .base32, size: UInt64,
         allocations: [PeerID] = [],
         reuse: Reuse? = nil, otherRoots: [CID] = [], dataset: AddedVersion? = nil,
-        edit: EditDocument? = nil, to output: inout [UInt8]
+        edit: EditDocument? = nil, disks: [PeerID] = [], warning: String? = nil,
+        to output: inout [UInt8]
     ) {
         JSONText.appendRaw("{\"name\":", to: &output)
         JSONText.appendString(name, to: &output)
@@ -65,7 +70,12 @@ package struct AddedOutput: Equatable, Sendable, Codable {
             JSONText.appendRaw(",\"size\":", to: &output)
             JSONText.appendNumber(size, to: &output)
         }
-        if !allocations.isEmpty { append(allocations, to: &output) }
+        if !allocations.isEmpty { append(allocations, as: "allocations", to: &output) }
+        if !disks.isEmpty { append(disks, as: "disks", to: &output) }
+        if let warning {
+            JSONText.appendRaw(",\"warning\":", to: &output)
+            JSONText.appendString(warning.utf8, to: &output)
+        }
         if !otherRoots.isEmpty {
             let list = otherRoots.map { "\"\($0)\"" }.joined(separator: ",")
             output += ",\"other_roots\":[\(list)]".utf8
@@ -103,9 +113,11 @@ package struct AddedOutput: Equatable, Sendable, Codable {
         JSONText.appendRaw("}\n", to: &output)
     }
 
-    private static func append(_ allocations: [PeerID], to output: inout [UInt8]) {
-        JSONText.appendRaw(",\"allocations\":[", to: &output)
-        for (index, peer) in allocations.enumerated() {
+    private static func append(_ ids: [PeerID], as key: StaticString, to output: inout [UInt8]) {
+        JSONText.appendRaw(",\"", to: &output)
+        JSONText.appendRaw(key, to: &output)
+        JSONText.appendRaw("\":[", to: &output)
+        for (index, peer) in ids.enumerated() {
             if index > 0 { output.append(UInt8(ascii: ",")) }
             JSONText.appendString(peer.description.utf8, to: &output)
         }

@@ -10,6 +10,8 @@ package struct BalanceDocument: Equatable, Sendable, Codable {
     /// The next moves in order; all of them where there are fewer than `moveLimit`.
     package var moves: [Move]
     package var peers: [Peer]
+    /// The same figures for each line of `GET /disks`; absent without disks.
+    package var disks: [Peer]?
 
     /// One copy on its way.
     package struct Move: Equatable, Sendable, Codable {
@@ -17,6 +19,15 @@ package struct BalanceDocument: Equatable, Sendable, Codable {
         package var from: String
         package var to: String
         package var bytes: UInt64
+        /// IDs; absent for a data directory.
+        package var fromDisk: String?
+        package var toDisk: String?
+
+        private enum CodingKeys: String, CodingKey {
+            case shard, from, to, bytes
+            case fromDisk = "from_disk"
+            case toDisk = "to_disk"
+        }
 
         package init(shard: String, from: String, to: String, bytes: UInt64) {
             self.shard = shard
@@ -54,7 +65,7 @@ package struct BalanceDocument: Equatable, Sendable, Codable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case moves, peers
+        case moves, peers, disks
         case isOn = "on"
         case leastBytes = "least_bytes"
     }

@@ -87,17 +87,21 @@ package struct RedundancyDocument: Equatable, Sendable, Codable, CustomStringCon
     }
 }
 
-/// How many more hosts, or zones, can fail in the worst case while all data stays readable.
+/// How many more hosts, zones or disks can fail in the worst case while all data stays readable.
 package struct ToleratedFailures: Equatable, Sendable, Codable, CustomStringConvertible {
     package var hosts: Int
     package var zones: Int
+    /// Absent if peers have only data directories.
+    package var disks: Int?
 
-    package init(hosts: Int, zones: Int) {
+    package init(hosts: Int, zones: Int, disks: Int? = nil) {
         self.hosts = hosts
         self.zones = zones
+        self.disks = disks
     }
 
     package var description: String {
-        "\(hosts.counting("host failure")), \(zones.counting("zone failure"))"
+        (disks.map { "\($0.counting("disk failure")), " } ?? "")
+            + "\(hosts.counting("host failure")), \(zones.counting("zone failure"))"
     }
 }

@@ -19,9 +19,12 @@ package struct EditDocument: Equatable, Sendable, Codable {
     package var isDryRun = false
     /// The changes that a commit has left out because their record is lost.
     package var skipped: Int?
+    /// The result is stored, but less safely than usual.
+    package var warning: String?
 
     private enum CodingKeys: String, CodingKey {
-        case dataset, draft, version, root, entry, changed, added, replaced, removed, skipped
+        case dataset, draft, version, root, entry, changed, added, replaced, removed, skipped,
+            warning
         case isDryRun = "dry_run"
     }
 
@@ -35,7 +38,10 @@ package struct EditDocument: Equatable, Sendable, Codable {
         output += ",\"edit\":{\"changed\":\(changed),\"dry_run\":\(isDryRun)".utf8
         output += ",\"added\":\(added),\"replaced\":\(replaced),\"removed\":\(removed)".utf8
         if let version { output += ",\"version\":\(version)".utf8 }
-        let texts = [("dataset", dataset), ("draft", draft), ("root", root), ("entry", entry)]
+        let texts = [
+            ("dataset", dataset), ("draft", draft), ("root", root), ("entry", entry),
+            ("warning", warning),
+        ]
         for case (let key, let text?) in texts {
             output += ",\"\(key)\":".utf8
             JSONText.appendString(text.utf8, to: &output)

@@ -9,6 +9,8 @@ package struct FilePlacement: Codable, Equatable, Sendable {
         package var bytes: UInt64
         /// The peers with a replica or fragment.
         package var peers: [String]
+        /// Those of their disks that hold one; absent if all files are in data directories.
+        package var disks: [String]?
         package var available: Bool
 
         package init(

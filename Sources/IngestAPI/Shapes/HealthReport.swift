@@ -23,9 +23,11 @@ package struct HealthReport: Equatable, Sendable, Codable {
     package var codedShards: Int?
     /// The minimum over all readable shards; `nil` if there are none.
     package var toleratedFailures: ToleratedFailures?
+    /// Number of disks by their state in `GET /disks`; absent if peers have only data directories.
+    package var disks: [String: Int]?
 
     private enum CodingKeys: String, CodingKey {
-        case health, quorum, issues, notes, roots, drafts, shards, voters
+        case health, quorum, issues, notes, roots, drafts, shards, voters, disks
         case clusterVersion = "cluster_version"
         case distinctShards = "distinct_shards"
         case codedShards = "erasure_coded_shards"
@@ -56,6 +58,8 @@ package struct HealthReport: Equatable, Sendable, Codable {
         package var remedy: String
         /// IDs of the affected peers.
         package var peers: [String]
+        /// The affected disks of those peers; absent if there is none.
+        package var disks: [DiskReference]?
         /// Up to 100 affected roots.
         package var roots: [NamedRoot]
         /// Up to 100 affected drafts, as `DRAFT of DATASET`; absent if there is none.

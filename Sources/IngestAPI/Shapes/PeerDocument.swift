@@ -37,6 +37,10 @@ package struct PeerDocument: Equatable, Sendable, Codable {
         package var state: String
         /// Whether everything on a draining peer has its copies elsewhere, so that it can be removed; `nil` for others.
         package var isSpare: Bool?
+        /// The disks whose sizes are summed here; absent for a peer that has only its data directory.
+        package var disks: Int?
+        /// How many of them have a fault; absent if none has.
+        package var failedDisks: Int?
 
         /// What new shards could take.
         package var freeBytes: UInt64 {
@@ -45,7 +49,8 @@ package struct PeerDocument: Equatable, Sendable, Codable {
         }
 
         private enum CodingKeys: String, CodingKey {
-            case zone, host, state
+            case zone, host, state, disks
+            case failedDisks = "failed_disks"
             case isSpare = "spare"
             case capacityBytes = "capacity_bytes"
             case usedBytes = "used_bytes"

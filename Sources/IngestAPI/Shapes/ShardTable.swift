@@ -64,6 +64,8 @@ package struct ShardTable: Equatable, Sendable, Codable {
         package var fragment: Int?
         /// The CID that names the fragment's file.
         package var file: String?
+        /// Absent if the file is in the peer's data directory.
+        package var disk: DiskReference?
 
         package init(id: String, name: String, state: String) {
             self.id = id
@@ -135,7 +137,12 @@ package struct ShardWhy: Equatable, Sendable, Codable {
     /// Bytes the decision was made for.
     package var neededBytes: UInt64
     package var chosen: [String]
+    /// One for each peer.
     package var verdicts: [PeerVerdict]
+    /// The IDs of the chosen disks, as in `GET /disks`. Like `diskVerdicts`, absent without disks.
+    package var chosenDisks: [String]?
+    /// One for each disk, and for each data directory that stores shards.
+    package var diskVerdicts: [PeerVerdict]?
     /// SHA-256 over what was decided upon, in hexadecimal: equal digests, equal decisions.
     package var inputDigest: String
     /// Whether the archived log leads to the same decision again; `nil` when that was not asked.
@@ -156,10 +163,16 @@ package struct ShardWhy: Equatable, Sendable, Codable {
     package struct Cause: Equatable, Sendable, Codable {
         /// Such as `repair`, `drain` or `rebalance`.
         package var kind: String
-        /// The ID of the holder that the new file replaces.
+        /// The ID of the peer whose file the new one replaces.
         package var from: String?
+        package var fromDisk: DiskReference?
         /// A sentence for people.
         package var message: String
+
+        private enum CodingKeys: String, CodingKey {
+            case kind, from, message
+            case fromDisk = "from_disk"
+        }
 
         package init(kind: String, from: String?, message: String) {
             self.kind = kind
@@ -174,9 +187,10 @@ package struct ShardWhy: Equatable, Sendable, Codable {
         package var isChosen: Bool
         /// A sentence for people.
         package var verdict: String
+        package var disk: DiskReference?
 
         private enum CodingKeys: String, CodingKey {
-            case id, name, verdict
+            case id, name, verdict, disk
             case isChosen = "chosen"
         }
 
@@ -191,6 +205,8 @@ package struct ShardWhy: Equatable, Sendable, Codable {
     private enum CodingKeys: String, CodingKey {
         case shard, upload, number, chosen, verdicts, refusal, holders, erasure, cause
         case toleratedFailures = "tolerated_failures"
+        case chosenDisks = "chosen_disks"
+        case diskVerdicts = "disk_verdicts"
         case historyError = "history_error"
         case logIndex = "log_index"
         case decidedAt = "decided_at"
@@ -238,6 +254,8 @@ package struct PlanRequest: Equatable, Sendable, Codable {
 package struct PlanAnswer: Equatable, Sendable, Codable {
     /// IDs of the peers of each shard, in order.
     package var shards: [[String]]
+    /// IDs of the disks of each shard, as in `GET /disks`; absent without disks.
+    package var disks: [[String]]?
 
     package init(shards: [[String]]) {
         self.shards = shards

@@ -316,6 +316,7 @@ package struct SourceUpload: Sendable {
         var outcome = Outcome(root: root, omissions: work.body.omissions, version: plan?.summary)
         outcome.dataset = answer.dataset
         outcome.edit = answer.edit
+        if let warning = answer.warning { context.notify("warning: \(warning)") }
         guard plan == nil else { return outcome }
         outcome.otherRoots = try (answer.otherRoots ?? []).map { try CID($0) }
         if isArchive { outcome.root.cumulativeByteCount = answer.size ?? 0 }

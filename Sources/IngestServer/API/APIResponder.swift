@@ -53,7 +53,7 @@ package struct APIResponder: HTTPResponder {
         } catch  where ClientConnection.current?.isCancelled == true {
             response = Response(status: .clientClosedRequest)
         } catch {
-            response = failure(
+            response = await failure(
                 error, traits: route?.traits ?? [],
                 path: request.head.path.map { RequestTarget.redacted($0) }, requestID: requestID)
         }
@@ -154,7 +154,7 @@ package struct APIResponder: HTTPResponder {
                     subpath: match.subpath, isForwarded: true))
         } catch {
             let path = target.path.map { String(decoding: $0, as: UTF8.self) }
-            response = failure(
+            response = await failure(
                 error, traits: [], path: "/" + path.joined(separator: "/"),
                 requestID: Self.requestID(request.headers[.requestID]))
         }
@@ -205,8 +205,8 @@ package struct APIResponder: HTTPResponder {
 
     private func failure(
         _ error: any Error, traits: Route.Traits, path: String?, requestID: String
-    ) -> Response {
-        let problem = Problem(error)
+    ) async -> Response {
+        let problem = await Problem(error).namingDisks(in: resolver.driver)
         // No room is an answer, not a failure.
         if problem.code.status >= 500, problem.code != .noSpace, problem.code != .notImplemented {
             log.error(

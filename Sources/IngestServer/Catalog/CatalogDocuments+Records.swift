@@ -11,6 +11,7 @@ extension CatalogEntry {
         owner = dataset.owner
         ownerName = state.ownerName(dataset.owner)
         policy = Policy(dataset.policy)
+        policy.allocations = state.owners(of: dataset.policy.allocations).map(\.description)
         (versions, removedVersions) = state.versionCount(of: dataset.id)
         lastVersion = dataset.lastNumber
         skippedVersions = dataset.gaps.map { [$0.lowerBound, $0.upperBound] }
@@ -39,7 +40,6 @@ extension CatalogEntry.Policy {
         case .erasure(let scheme, _): redundancy = RedundancyDocument(erasure: scheme.description)
         case nil: break
         }
-        allocations = policy.allocations.map(\.description)
         shardSize = policy.shardLimitByteCount.map { UInt64(clamping: $0) }
         metadata = policy.metadata.dictionary
         autoCommitSeconds = policy.autoCommitDelay.map { Double($0) / 1000 }

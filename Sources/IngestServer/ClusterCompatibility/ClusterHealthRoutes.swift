@@ -59,7 +59,12 @@ struct ClusterHealthRoutes: Sendable {
             var metric = PeerMetric(
                 name: text, peer: member.peer.description, value: member.name, validSeconds: 30)
             if name == .freespace {
-                (metric.value, metric.weight) = ("\(member.freeByteCount)", member.freeByteCount)
+                let usable = observed.holders.filter {
+                    $0.owner == member.peer && $0.disk?.fault == nil
+                }
+                metric.weight = Int(
+                    clamping: usable.reduce(Int128(0)) { $0 + Int128($1.freeByteCount) })
+                metric.value = "\(metric.weight)"
             }
             return metric
         }

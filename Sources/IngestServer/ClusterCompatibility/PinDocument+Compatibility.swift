@@ -15,7 +15,7 @@ extension PinDocument {
         self.init(compatible: pin)
         guard pin.type == .meta, let root = state.root(pin.root) else { return }
         (type, maxDepth, reference) = (.pin, -1, nil)
-        allocations = state.holders(of: root).keys.sorted().map(\.description)
+        allocations = state.shardCountsByPeer(of: root).keys.sorted().map(\.description)
     }
 
     /// The pin that a fetch will create.

@@ -34,11 +34,13 @@ struct FilePlacementRoutes: Sendable {
     private func placement(_ call: APICall) async throws -> Response {
         let subject = try await subject(of: call, accepting: ["path", "owner"])
         let placement = try await subject.survey.placement(of: subject.cid)
-        let shards = placement.shares.map {
-            FilePlacement.Shard(
-                number: $0.number, cid: $0.shard.description, blocks: $0.blockCount,
-                bytes: UInt64($0.byteCount),
-                peers: $0.peers.map(\.description), available: $0.isAvailable)
+        let shards = placement.shares.map { share in
+            var shard = FilePlacement.Shard(
+                number: share.number, cid: share.shard.description, blocks: share.blockCount,
+                bytes: UInt64(share.byteCount),
+                peers: share.peers.map(\.description), available: share.isAvailable)
+            if !share.disks.isEmpty { shard.disks = share.disks.map(\.description) }
+            return shard
         }
         return try .json(
             FilePlacement(

@@ -21,7 +21,7 @@ import UploadService
 /// where, why and what to do.
 struct Problem: Error, Sendable {
     let code: ErrorCode
-    let message: String
+    var message: String
     var retryAfterSeconds: Int?
     /// How many bytes there are, when the range asked for is outside of them.
     var rangeByteCount: Int?

@@ -18,6 +18,7 @@ struct HealthIssue {
         case erasureUnavailable = "erasure_unavailable"
         case peerDown = "peer_down"
         case peerUnreachable = "peer_unreachable"
+        case diskFailed = "disk_failed"
         case tooFewVoters = "too_few_voters"
         case voterUnreachable = "voter_unreachable"
         case votersOnOneHost = "voters_on_one_host"
@@ -43,6 +44,8 @@ struct HealthIssue {
     var message: String
     var remedy: String
     var peers: [PeerID] = []
+    /// The affected holders. The disks among them are reported, and their peers belong in `peers`.
+    var holders: [PeerRecord] = []
     var roots: [NamedRoot] = []
     /// Labels of drafts.
     var drafts: [String] = []
@@ -60,6 +63,8 @@ struct HealthIssue {
             message: message + affected.map { " in \($0)" }.joined(separator: ", and"),
             remedy: remedy,
             peers: peers.map(\.description), roots: Array(sorted.prefix(100)))
+        let disks = holders.compactMap { DiskReference($0) }
+        if !disks.isEmpty { issue.disks = disks }
         if !drafts.isEmpty { issue.drafts = Array(drafts.prefix(100)) }
         return issue
     }

@@ -1,13 +1,17 @@
 import IngestAPI
 import Pinset
+import ShardPlanner
 
 /// Shards that have enough replicas or fragments, but in places that protect them less.
 extension HealthModel {
     var placementIssues: [HealthIssue] {
+        let down = Array(Set(observed.attachedDisks.map(\.owner)).intersection(offline))
         let remedy =
-            "wait for repair to move them; if it makes no progress, start, extend or remove the peers "
-            + "that are down or full, correct peer.host and peer.zone, or change the allocations "
-            + "with `ingest-cli pin update`"
+            !down.isEmpty
+            ? "start \(labels(down)), so that repair can spread the data that was written meanwhile"
+            : "wait for repair to move them; if it makes no progress, start, extend or remove the peers "
+                + "that are down or full, correct peer.host and peer.zone, or change the allocations "
+                + "with `ingest-cli pin update`"
         let condition = "outside the allocations or needlessly on a shared host or zone"
         return shardIssue(.misplaced, \.misplaced, condition, remedy: remedy).map { [$0] } ?? []
     }
@@ -17,7 +21,12 @@ extension HealthModel {
             observed.roots.shardsSharingAHost, observed.roots.shardsNeedingEveryZone
         )
         var notes: [String] = []
-        if onHost > 0 {
+        if onHost > 0, observed.failureDomain == .disk {
+            notes.append(
+                "\(onHost.counting("shard")) would not survive the loss of a host, and no other "
+                    + "placement would; add a host, or use more parity fragments, such as 8+4 on "
+                    + "three hosts")
+        } else if onHost > 0 {
             notes.append(
                 "\(onHost.counting("shard")) with several replicas or fragments on one host: no "
                     + "other host is allowed or exists; add a host, or correct peer.host")

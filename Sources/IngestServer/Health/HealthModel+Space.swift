@@ -6,10 +6,17 @@ extension HealthModel {
     private static let nearlyFullFraction = 0.9
 
     var spaceIssues: [HealthIssue] {
-        var issues = observed.members.filter(Self.isNearlyFull).map { member in
-            HealthIssue(
-                code: .nearlyFull, message: "peer \(label(member.peer)) is nearly full",
-                remedy: "\(waysToFreeSpace), or run `ingest-cli rebalance`", peers: [member.peer])
+        // The capacity of an offline disk is not current.
+        let unreadable = observed.offlineHolders
+        let usable = observed.holders.filter { $0.isMember || !unreadable.contains($0.peer) }
+        var issues = byPeer(usable.filter(Self.isNearlyFull)).map { peer, full in
+            let isWholePeer = full.count == observed.holders.count { $0.owner == peer }
+            let what = isWholePeer ? "peer \(label(peer))" : subject(full, of: peer)
+            return HealthIssue(
+                code: .nearlyFull,
+                message: "\(what) \(isWholePeer || full.count == 1 ? "is" : "are") nearly full",
+                remedy: "\(waysToFreeSpace), or run `ingest-cli rebalance`", peers: [peer],
+                holders: full)
         }
         if let failure = observed.placementFailure, observed.hasQuorum {
             issues.append(
@@ -22,8 +29,10 @@ extension HealthModel {
 
     /// The remedy for under-replicated shards if a lack of space may be what stops their repair.
     var repairSpaceRemedy: String? {
-        let targets = observed.members.filter { !offline.contains($0.peer) && !$0.isDraining }
-        let full = targets.filter(Self.isNearlyFull).map(\.peer)
+        let unreadable = observed.offlineHolders
+        let targets = observed.holders.filter { !unreadable.contains($0.peer) && !$0.isDraining }
+        // Any disk of a peer can take its share of the repair.
+        let full = byPeer(targets).filter { $1.allSatisfy(Self.isNearlyFull) }.map(\.key)
         guard !full.isEmpty else { return nil }
         return "repair needs free space, and \(labels(full)) \(full.count == 1 ? "is" : "are") "
             + "nearly full; \(waysToFreeSpace)"

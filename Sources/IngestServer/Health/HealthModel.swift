@@ -15,13 +15,14 @@ struct HealthModel {
     var report: HealthReport {
         let groups: [[HealthIssue]] = [
             consensusIssues, etcdStorageIssues, dataIssues, placementIssues, recordIssues,
-            codecIssues, peerIssues, clockIssues, drainIssues, spaceIssues, modeIssues, tokenIssues,
+            codecIssues, peerIssues, diskIssues, clockIssues, drainIssues, spaceIssues, modeIssues,
+            tokenIssues,
             recoveryIssues,
         ]
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
         let notes: [[String]] = [
             voterNotes, replicaNotes, placementNotes, recoveryNotes, unknownFileNotes, clockNotes,
-            versionNotes,
+            versionNotes, diskNotes,
         ]
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
@@ -34,14 +35,19 @@ struct HealthModel {
             })
         report.toleratedFailures = observed.roots.toleratedFailures.map { ToleratedFailures($0) }
         report.drafts = observed.drafts.counts
+        report.disks = diskCounts
         report.distinctShards = observed.distinctShardCount
         report.codedShards = observed.codedShardCount
         return report
     }
 
-    /// A peer's name and the end of its ID, as `ingest-cli peers` shows them.
+    func record(_ id: PeerID) -> PeerRecord? {
+        observed.members.first { $0.peer == id } ?? observed.attachedDisks.first { $0.peer == id }
+    }
+
+    /// The name of a peer or disk and the end of its ID, as `ingest-cli peers` shows them.
     func label(_ peer: PeerID) -> String {
-        let name = observed.members.first { $0.peer == peer }?.name ?? ""
+        let name = record(peer)?.name ?? ""
         return name.isEmpty ? peer.description : "\(name) (…\(peer.description.suffix(8)))"
     }
 
@@ -51,7 +57,7 @@ struct HealthModel {
 
     private var dataIssues: [HealthIssue] {
         let repair =
-            repairSpaceRemedy
+            repairSpaceRemedy ?? serverOutageRemedy
             ?? "wait for repair, which replaces a down peer's replicas after cluster.grace-period; if it makes "
             + "no progress, add peers or capacity, or change the pin with `ingest-cli pin update`"
         let shards = [
@@ -60,18 +66,23 @@ struct HealthModel {
                 remedy: "add the data again from its source, or remove it with `ingest-cli pin rm`"),
             shardIssue(
                 .shardsOffline, \.offline, "unreadable",
-                remedy: "start or reconnect the peers that `ingest-cli shards ROOT` marks as lost"),
+                remedy:
+                    "start or reconnect the peers\(observed.attachedDisks.isEmpty ? "" : " and disks") "
+                    + "that `ingest-cli shards ROOT` marks as lost"),
             shardIssue(
                 .underReplicated, \.underReplicated, "under-replicated",
                 remedy: observed.hasQuorum ? repair : "restore quorum so that repair can run"),
         ]
-        let corrupt = observed.roots.corrupt.sorted { $0.key < $1.key }.map { peer, cids in
-            HealthIssue(
+        let corrupt = observed.roots.corrupt.sorted { $0.key < $1.key }.map { id, cids in
+            let holder = record(id)
+            let (noun, suspect) = holder?.isMember == false ? ("disk", "the") : ("peer", "its")
+            return HealthIssue(
                 code: .corruptReplicas,
                 message:
-                    "peer \(label(peer)) has \(cids.count.counting("corrupt or missing replica"))",
-                remedy: "check its disk; repair is automatic while the shard is readable elsewhere",
-                peers: [peer])
+                    "\(noun) \(label(id)) has \(cids.count.counting("corrupt or missing replica"))",
+                remedy:
+                    "check \(suspect) disk; repair is automatic while the shard is readable elsewhere",
+                peers: [holder?.owner ?? id], holders: holder.map { [$0] } ?? [])
         }
         return shards.compactMap { $0 } + corrupt
     }
@@ -92,7 +103,7 @@ struct HealthModel {
     }
 
     /// What the remedy for roots lacks for a draft.
-    private static func draftRemedy(for code: HealthIssue.Code) -> String {
+    static func draftRemedy(for code: HealthIssue.Code) -> String {
         switch code {
         case .shardsLost:
             "commit a draft and put its lost files again, or remove it with `ingest-cli draft discard`"
@@ -113,7 +124,7 @@ struct HealthModel {
 
     private var replicaNotes: [String] {
         let count = observed.roots.singleReplicaCount
-        guard count > 0, observed.members.count > 1 else { return [] }
+        guard count > 0, observed.holders.count > 1 else { return [] }
         return [
             "\(count.counting("root")) with one replica would not survive a disk failure; add a "
                 + "replica with `ingest-cli pin update ROOT --rmin 2 --rmax 2`"
@@ -151,26 +162,6 @@ struct HealthModel {
                     ? "start it; if it is running, check its cluster.advertise, the firewall and both clocks"
                     : restart,
                 peers: [member.peer])
-        }
-    }
-
-    private var drainIssues: [HealthIssue] {
-        observed.drainStalls.map { stall in
-            let remedy =
-                switch stall.cause {
-                case .allocations:
-                    "allow other peers with `ingest-cli pin update ROOT --no-allocations`"
-                case .noTarget: "start or add peers, add capacity, lower the replication factor"
-                }
-            return HealthIssue(
-                code: .drainStalled,
-                message: "the drain of \(label(stall.peer)) is stalled: no eligible peer for "
-                    + stall.shardCount.counting("shard"),
-                remedy: remedy + ", or cancel the drain with `ingest-cli peers undrain`"
-                    + (stall.drafts.isEmpty ? "" : "; " + Self.draftRemedy(for: .drainStalled)),
-                peers: [stall.peer],
-                roots: stall.roots.map { NamedRoot(cid: $0.key.description, name: $0.value) },
-                drafts: stall.drafts)
         }
     }
 

@@ -70,7 +70,7 @@ struct HealthMonitor: Sendable {
         observed.voters = try await listed
         observed.etcdStorage = try await storage ?? EtcdStorageStatus()
         (observed.roots, observed.drafts) = try await driver.read {
-            [offline = observed.offline] state in
+            [offline = observed.offlineHolders] state in
             let survey = state.surveyNamingVersions(offline: offline)
             return (survey, DraftSurvey(survey, in: state))
         }
@@ -84,16 +84,17 @@ struct HealthMonitor: Sendable {
         return HealthModel(observed).report
     }
 
-    /// Members and probe results only.
+    /// Members, disks and probe results only.
     func reachability(refresh: Bool) async throws -> HealthObservations {
         let probes = try await peerProbe.value(refresh: refresh)
-        let members = try await driver.read { $0.members }
-        return HealthObservations(observer: localID, members: members, probes: probes)
+        var observed = try await driver.read { HealthObservations(observer: localID, in: $0) }
+        observed.probes = probes
+        return observed
     }
 
-    /// Members whose replicas this peer cannot read.
+    /// Members and disks whose replicas this peer cannot read.
     func offlinePeers() async throws -> Set<PeerID> {
-        try await reachability(refresh: false).offline
+        try await reachability(refresh: false).offlineHolders
     }
 
     func voters(refresh: Bool) async throws -> HealthObservations.Voters {
@@ -115,7 +116,7 @@ struct HealthMonitor: Sendable {
         let policy = try defaultPolicy()
         let (lag, jump) = (clock.lagMilliseconds, clock.recentJumpMilliseconds)
         return try await driver.read { [id = localID] state in
-            var observed = HealthObservations(observer: id, members: state.members)
+            var observed = HealthObservations(observer: id, in: state)
             observed.distinctShardCount = state.shardCount
             observed.removedByteCount = state.removedByteCount
             observed.codedShardCount = state.codedShardCount

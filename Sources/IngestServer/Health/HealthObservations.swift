@@ -3,6 +3,7 @@ import Multiformats
 import PeerRuntime
 import Pinset
 import ReplicatedLog
+import ShardPlanner
 
 /// The input of the health model: what one peer knows from its state and its probes.
 struct HealthObservations: Sendable {
@@ -20,6 +21,9 @@ struct HealthObservations: Sendable {
 
     var observer: PeerID
     var members: [PeerRecord]
+    /// The records of all disks. Data directories are in `members`.
+    var attachedDisks: [PeerRecord] = []
+    var failureDomain = FailureDomain.host
     /// Results for the other members that are recorded as up.
     var probes: [PeerID: PeerProbe] = [:]
     var hasQuorum = true
@@ -56,5 +60,24 @@ struct HealthObservations: Sendable {
     var offline: Set<PeerID> {
         let failed = members.filter { $0.status != .up || probes[$0.peer]?.failure != nil }
         return Set(failed.map(\.peer)).subtracting([observer])
+    }
+
+    /// Those members, their disks, and the disks that have a fault.
+    var offlineHolders: Set<PeerID> {
+        let offline = offline
+        let disks = attachedDisks.filter { offline.contains($0.owner) || $0.disk?.fault != nil }
+        return offline.union(disks.map(\.peer))
+    }
+
+    var holders: [PeerRecord] { members.filter(\.storesShards) + attachedDisks }
+}
+
+extension HealthObservations {
+    /// The members and disks of a state.
+    init(observer: PeerID, in state: PinsetState) {
+        self.init(
+            observer: observer, members: state.members,
+            attachedDisks: state.holders.filter { !$0.isMember }, failureDomain: state.failureDomain
+        )
     }
 }

@@ -24,6 +24,6 @@ extension HealthReport.ShardCounts {
 
 extension ToleratedFailures {
     init(_ tolerance: FailureTolerance) {
-        self.init(hosts: tolerance.hosts, zones: tolerance.zones)
+        self.init(hosts: tolerance.hosts, zones: tolerance.zones, disks: tolerance.disks)
     }
 }

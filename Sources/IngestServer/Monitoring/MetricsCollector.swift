@@ -33,16 +33,18 @@ struct MetricsCollector: Sendable {
     }
 
     private func recordState(_ state: PinsetState) {
-        let own = state.peer(localID)
+        let own = state.member(localID).map(state.summary)
+        let holders = state.holders(of: localID)
+        metrics.record(holders)
         metrics.set(.capacity, own?.capacityByteCount ?? 0)
         metrics.set(.used, own?.usedByteCount ?? 0)
         metrics.set(.reserved, own?.reservedByteCount ?? 0)
-        let replicas = state.copyFigures(of: localID)
-        metrics.set(.shortShards, replicas.short)
-        metrics.set(.damagedCopies, replicas.damaged)
+        let replicas = holders.map { state.copyFigures(of: $0.peer) }
+        metrics.set(.shortShards, replicas.reduce(0) { $0 + $1.short })
+        metrics.set(.damagedCopies, replicas.reduce(0) { $0 + $1.damaged })
         metrics.set(.roots, state.rootCount)
         metrics.set(.shards, state.shardCount)
-        metrics.set(.fragments, state.fileCounts(on: localID).fragments)
+        metrics.set(.fragments, holders.reduce(0) { $0 + state.fileCounts(on: $1.peer).fragments })
         metrics.set(.appliedIndex, Int(clamping: state.appliedIndex.rawValue))
         // As in GET /uploads, index and compaction uploads are internal.
         let uploads = state.allOpenUploads.map(\.options).filter {
@@ -50,7 +52,7 @@ struct MetricsCollector: Sendable {
         }
         metrics.set(.openUploads, uploads.count { $0.coordinator == localID })
         for name in ["up", "draining", "down"] {
-            let count = state.members.count { $0.stateName == name }
+            let count = state.members.count { state.summary(of: $0).stateName == name }
             metrics.set(.peers, count, labels: [("state", name)])
         }
     }
@@ -86,5 +88,24 @@ extension DaemonMetrics {
         let tolerated = report.toleratedFailures
         self.set(.toleratedFailures, tolerated?.hosts ?? -1, labels: [("domain", "host")])
         self.set(.toleratedFailures, tolerated?.zones ?? -1, labels: [("domain", "zone")])
+        if report.disks != nil {
+            self.set(.toleratedFailures, tolerated?.disks ?? -1, labels: [("domain", "disk")])
+        }
+    }
+
+    /// - Parameter holders: Those of this peer.
+    func record(_ holders: [PeerRecord]) {
+        func set(_ family: MetricFamily, _ value: (PeerRecord) -> Int) {
+            replace(
+                family,
+                with: holders.map {
+                    ([("disk", $0.peer.description), ("path", $0.disk?.path ?? "")], value($0))
+                })
+        }
+        set(.diskCapacity, \.capacityByteCount)
+        set(.diskUsed, \.usedByteCount)
+        set(.diskReserved, \.reservedByteCount)
+        set(.diskFiles, \.copyCount)
+        set(.diskFailed) { $0.disk?.fault == nil ? 0 : 1 }
     }
 }

@@ -53,9 +53,9 @@ struct KuboNodeRoutes: Sendable {
 
     /// Totals of the cluster, in which an object is a shard.
     private func usage() async throws -> [String: Int] {
-        let (members, shardCount) = try await driver.read { ($0.members, $0.shardCount) }
+        let (holders, shardCount) = try await driver.read { ($0.holders, $0.shardCount) }
         func total(_ field: KeyPath<PeerRecord, Int>) -> Int {
-            Int(clamping: members.reduce(Int128(0)) { $0 + Int128($1[keyPath: field]) })
+            Int(clamping: holders.reduce(Int128(0)) { $0 + Int128($1[keyPath: field]) })
         }
         return [
             "RepoSize": total(\.usedByteCount), "StorageMax": total(\.capacityByteCount),

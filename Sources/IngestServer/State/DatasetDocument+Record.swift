@@ -40,8 +40,8 @@ extension DatasetDocument {
         storedBytes = UInt64(clamping: sizes.referencedByteCount)
         uniqueBytes = UInt64(clamping: sizes.uniqueByteCount)
         files = record.fileCount.map { UInt64(clamping: $0) }
-        for (peer, held) in state.holders(of: record) {
-            shardsByPeer[peer.description] = held.intact + held.corrupt
+        for (peer, count) in state.shardCountsByPeer(of: record) {
+            shardsByPeer[peer.description] = count
         }
         convertingShards = state.convertingShardCount(of: record)
         toleratedFailures = state.toleratedFailures(of: record, offline: offline).map {

@@ -10,20 +10,20 @@ extension GlobalPinInfo {
     init(_ pin: PinRecord, as claim: ClaimID? = nil, in state: PinsetState, offline: Set<PeerID>) {
         let root = state.root(pin.root, as: claim, seenBy: nil)
         var census = ShardCensus()
-        var (held, corrupt): ([PeerID: Int], [PeerID: Int]) = ([:], [:])
+        // Shards by peer, and files by holder.
+        var (held, stored): ([PeerID: Int], [PeerID: HeldFiles]) = ([:], [:])
         switch (pin.type, root) {
         case (.meta, let root?), (.pin, let root?):
             census = state.census(of: root, offline: offline)
-            for (peer, files) in state.holders(of: root) {
-                held[peer] = files.intact + files.corrupt
-                if files.corrupt > 0 { corrupt[peer] = files.corrupt }
-            }
+            (held, stored) = (state.shardCountsByPeer(of: root), state.holders(of: root))
         case (.shard, let root?):
             guard let shard = state.shard(pin.cid) else { break }
             census = state.census(ofShard: shard, in: root, offline: offline)
             for copy in state.files(of: shard).flatMap(\.copies) {
-                held[copy.peer] = 1
-                if !copy.isGood { corrupt[copy.peer] = 1 }
+                held[state.owner(of: copy.peer)] = 1
+                var files = stored[copy.peer] ?? HeldFiles()
+                if copy.isGood { files.intact = 1 } else { files.corrupt = 1 }
+                stored[copy.peer] = files
             }
         // Every peer derives the cluster DAG from its state.
         default: break
@@ -35,9 +35,16 @@ extension GlobalPinInfo {
                 guard let count = held[peer] else { return (.remote, "") }
                 return (.clusterError, "the peer is offline; it holds \(count.counting("shard"))")
             }
-            if let count = corrupt[peer] {
-                return (.pinError, count.counting("corrupt or missing \(noun)"))
+            let own = stored.filter { state.owner(of: $0.key) == peer }
+            let failed = own.keys.filter(offline.contains).compactMap { state.peer($0)?.disk?.path }
+            if !failed.isEmpty {
+                return (
+                    .pinError,
+                    "\(noun)s on failed disks: " + failed.sorted().joined(separator: ", ")
+                )
             }
+            let corrupt = own.values.reduce(0) { $0 + $1.corrupt }
+            if corrupt > 0 { return (.pinError, corrupt.counting("corrupt or missing \(noun)")) }
             if census.unreadable > 0 {
                 let total = census.total.counting("shard")
                 return (.pinError, "\(census.unreadable) of \(total) cannot be read")

@@ -41,28 +41,32 @@ struct MemberRoutes: Sendable {
     }
 
     private func identity() async throws -> PeerDocument {
-        let members = try await driver.read { $0.members }
-        guard let own = members.first(where: { $0.peer == localID }) else {
+        let sign = liveness.lifeSigns[localID]
+        let own = try await driver.read { state in
+            state.member(localID).map { PeerDocument($0, sign, members: state.members, in: state) }
+        }
+        guard let own else {
             throw Problem(.unavailable, "this peer has not joined the cluster yet; retry later")
         }
-        return PeerDocument(own, liveness.lifeSigns[localID], members: members)
+        return own
     }
 
     private func members() async throws -> [PeerDocument] {
-        let (members, spare) = try await driver.read { state in
-            let draining = state.members.filter(\.isDraining).map(\.peer)
-            return (state.members, draining.filter(state.isSpare))
-        }
         let signs = liveness.lifeSigns
         async let listed = monitor.voters(refresh: false)
         let probes = try await monitor.reachability(refresh: true).probes
         let voters = try await listed.members
-        return members.map { member in
-            var document = PeerDocument(member, signs[member.peer], members: members)
-            document.error = probes[member.peer]?.failure ?? ""
-            document.isVoter = voters?.keys.contains(member.peer)
-            if member.isDraining { document.storage?.isSpare = spare.contains(member.peer) }
-            return document
+        return try await driver.read { state in
+            let members = state.members
+            return members.map { member in
+                var document = PeerDocument(member, signs[member.peer], members: members, in: state)
+                document.error = probes[member.peer]?.failure ?? ""
+                document.isVoter = voters?.keys.contains(member.peer)
+                if state.summary(of: member).isDraining {
+                    document.storage?.isSpare = state.isSpare(member.peer)
+                }
+                return document
+            }
         }
     }
 
@@ -79,17 +83,17 @@ struct MemberRoutes: Sendable {
                 .conflict, "peer \(member) cannot remove itself; send the request to another peer")
         }
         let acceptsLoss = query.contains { $0.name == "accept-loss" && $0.value == "true" }
-        let (isUp, files, isSpare, lost, drafts) = try await driver.read { state in
-            (
-                state.peer(member)?.status == .up, state.fileCounts(on: member),
-                state.isSpare(member),
-                state.names(ofRoots: state.roots(lostWithout: member)),
-                state.drafts(lostWithout: member).map(state.label(of:))
-            )
+        let (isUp, loss) = try await driver.read { state in
+            (state.peer(member)?.status == .up, state.lossText(removing: state.withDisks([member])))
         }
-        // A shard that is wanted everywhere lacks nothing where nobody else may have it.
-        guard isSpare && lost.isEmpty && drafts.isEmpty || acceptsLoss else {
-            throw Problem(.conflict, Self.lossText(of: member, isUp: isUp, files, lost, drafts))
+        if let loss, !acceptsLoss {
+            throw Problem(
+                .conflict,
+                """
+                peer \(member) \(loss); \
+                \(isUp ? "drain it" : "start it again or drain it,") and run `ingest-cli status --wait 1h`, or \
+                discard its replicas with `ingest-cli peers rm --accept-loss` (accept-loss=true)
+                """)
         }
         // Nobody else can end them, and what they reserved would keep the peer.
         let (orphans, isPromised) = try await driver.read { state in
@@ -114,29 +118,6 @@ struct MemberRoutes: Sendable {
         }
         try await driver.perform(.forgetPeer(member, acceptingLoss: acceptsLoss))
         return Response(status: .noContent)
-    }
-
-    private static func lossText(
-        of member: PeerID, isUp: Bool, _ files: FileCounts, _ lost: [CID: String],
-        _ drafts: [String]
-    ) -> String {
-        let named = lost.map { NamedRoot(cid: $0.key.description, name: $0.value) }.sorted()
-        let fragments = files.fragments > 0 ? " and \(files.fragments.counting("fragment"))" : ""
-        let held = files.replicas.counting("replica") + fragments
-        var data: [String] = []
-        if !lost.isEmpty {
-            data.append("\(lost.count.counting("root")): \(NamedRoot.list(named, limit: 100))")
-        }
-        if !drafts.isEmpty { data.append(DraftSurvey.text(drafts, limit: 100)) }
-        let loss =
-            data.isEmpty
-            ? "leave shards under-replicated"
-            : "lose data of " + data.joined(separator: ", and of ")
-        return """
-            peer \(member) holds \(held), and removing it would \(loss); \
-            \(isUp ? "drain it" : "start it again or drain it,") and run `ingest-cli status --wait 1h`, or \
-            discard its replicas with `ingest-cli peers rm --accept-loss` (accept-loss=true)
-            """
     }
 
     /// Whoever knows the secret joins by itself; what is sent is judged all the same.

@@ -31,7 +31,9 @@ struct OperationRoutes: Sendable {
             Route(.delete, "/modes/{name}", scopes: [.admin]) {
                 try .json(await setMode($0.argument, isOn: false))
             },
-            Route(.get, "/balance", scopes: [.read]) { _ in try .json(await balance()) },
+            Route(.get, "/balance", scopes: [.read]) { _ in
+                try .json(await driver.read(.plain) { BalanceDocument($0) })
+            },
             Route(.get, "/scrub", scopes: [.read], freshness: .local) { _ in try .json(scrubStatus)
             },
             Route(.post, "/scrub", scopes: [.admin], freshness: .local) { _ in
@@ -78,35 +80,5 @@ struct OperationRoutes: Sendable {
         }
         try await driver.perform(.setMode(mode, isOn: isOn))
         return try await modes()
-    }
-
-    private func balance() async throws -> BalanceDocument {
-        let (plan, members, isOn) = try await driver.read(.plain) { state in
-            (
-                state.balancePlan(limit: BalanceDocument.moveLimit), state.members,
-                state.modes.contains(.balancing)
-            )
-        }
-        var after = Dictionary(
-            uniqueKeysWithValues: members.map { ($0.peer, $0.usedByteCount + $0.reservedByteCount) }
-        )
-        for move in plan.moves {
-            after[move.from, default: 0] -= move.fileByteCount
-            after[move.to, default: 0] += move.fileByteCount
-        }
-        return BalanceDocument(
-            isOn: isOn, leastBytes: UInt64(plan.leastByteCount),
-            moves: plan.moves.map {
-                .init(
-                    shard: $0.shard.description, from: $0.from.description, to: $0.to.description,
-                    bytes: UInt64($0.fileByteCount))
-            },
-            peers: members.map {
-                .init(
-                    id: $0.peer.description, name: $0.name,
-                    capacityBytes: UInt64($0.capacityByteCount),
-                    bytesBefore: UInt64($0.usedByteCount + $0.reservedByteCount),
-                    bytesAfter: UInt64(max(0, after[$0.peer] ?? 0)))
-            })
     }
 }

@@ -5,8 +5,9 @@ import Pinset
 
 extension PeerDocument {
     init(
-        _ record: PeerRecord, _ sign: LifeSign?, members: [PeerRecord]
+        _ member: PeerRecord, _ sign: LifeSign?, members: [PeerRecord], in state: PinsetState
     ) {
+        let record = state.summary(of: member)
         self.init(
             id: record.peer.description, peername: record.name, version: Version.text,
             addresses: record.addresses.map(Self.multiaddress),
@@ -17,6 +18,10 @@ extension PeerDocument {
                 reservedBytes: UInt64(record.reservedByteCount),
                 headroomBytes: sign?.headroomByteCount.map(UInt64.init(clamping:)),
                 zone: record.zone, host: record.host, state: record.stateName))
+        let holders = state.holders(of: member.peer)
+        if holders.map(\.peer) != [member.peer] { storage?.disks = holders.count }
+        let failed = holders.count { $0.disk?.fault != nil }
+        if failed > 0 { storage?.failedDisks = failed }
     }
 
     /// HOST:PORT as ipfs-cluster's clients read it.

@@ -41,14 +41,17 @@ struct ShardRoutes: Sendable {
     ) async throws -> Response {
         // Before the state is read, which may be newer then: it is sent once more, and never too seldom.
         let kept = liveness.lifeSigns.values.reduce(0) { $0 &+ ($1.headroomByteCount ?? 0) }
-        let offline = try await views.monitor.offlinePeers()
+        // The faults of disks are part of the state.
+        let offline = try await views.monitor.reachability(refresh: false).offline
         let suffix = offline.sorted().map { "-\($0)" }.joined()
         let etag = "W/\"\(views.driver.position.applied)-\(kept)\(suffix)\""
         var response = Response(status: .notModified)
         if !EntityTag.matches(etag, request.headers[.ifNoneMatch] ?? "") {
             response = try await body()
             // Reachability can change back, so the tag must not cover a body from another probe.
-            guard try await views.monitor.offlinePeers() == offline else { return response }
+            guard try await views.monitor.reachability(refresh: false).offline == offline else {
+                return response
+            }
         }
         response.headers[.eTag] = etag
         return response

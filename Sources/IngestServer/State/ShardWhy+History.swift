@@ -12,8 +12,9 @@ extension ShardWhy {
             number: decision.shardNumber, logIndex: decision.logIndex.rawValue,
             decidedAt: WallTime(milliseconds: decision.logTime.millisecondsSinceEpoch),
             rulesVersion: decision.rulesVersion, neededBytes: UInt64(decision.shardByteCount),
-            chosen: decision.chosen.map(\.description), verdicts: [],
+            chosen: state.owners(of: decision.chosen).map(\.description), verdicts: [],
             inputDigest: Hexadecimal.text(decision.inputDigest))
+        if state.hasDisks { chosenDisks = decision.chosen.map(\.description) }
         holders = ShardTable.Copy.holders(of: record, in: state, offline: offline)
         erasure = (record.codings.first?.scheme ?? record.fragmentOf?.scheme)?.description
         toleratedFailures = state.toleratedFailures(of: record, offline: offline).map {
@@ -39,16 +40,25 @@ extension ShardWhy {
         // The repairer passes its candidates as allocations, which no user requested.
         // `beginRepair` opens its upload in the same command; version 1 opened it by name before.
         let isRepair = past.upload(decision.upload).map { $0.options.name == "copy of \(shard)" }
-        verdicts = replayed.verdicts.map { entry in
+        let all = replayed.verdicts.map { entry -> PeerVerdict in
             let text =
                 switch entry.verdict {
                 case .notAllowed where isRepair != false: "not a candidate for this repair or move"
                 case .chosen where isRepair != false: "chosen for the new file"
                 default: entry.verdict.description
                 }
-            return .init(
-                id: entry.peer.description, name: past.peer(entry.peer)?.name ?? "",
+            var verdict = PeerVerdict(
+                id: past.owner(of: entry.peer).description, name: past.peerName(of: entry.peer),
                 isChosen: decision.chosen.contains(entry.peer), verdict: text)
+            verdict.disk = DiskReference(past.peer(entry.peer))
+            return verdict
+        }
+        chosen = past.owners(of: decision.chosen).map(\.description)
+        if past.hasDisks { (chosenDisks, diskVerdicts) = (decision.chosen.map(\.description), all) }
+        // A peer has the verdict of its first chosen disk, or else of its first disk.
+        var seen: Set<String> = []
+        verdicts = all.filter {
+            ($0.isChosen || !chosen.contains($0.id)) && seen.insert($0.id).inserted
         }
     }
 }
@@ -70,6 +80,9 @@ extension ShardWhy.Cause {
             case .conversion: "stored by a conversion between replicas and erasure coding"
             case .compaction: "written by compaction"
             }
-        self.init(kind: cause.kind.rawValue, from: cause.source?.description, message: message)
+        self.init(
+            kind: cause.kind.rawValue, from: cause.source.map { state.owner(of: $0).description },
+            message: message)
+        fromDisk = DiskReference(cause.source.flatMap(state.peer))
     }
 }

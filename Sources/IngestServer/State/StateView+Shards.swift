@@ -91,9 +91,10 @@ extension ShardTable.Copy {
         state.files(of: shard).flatMap { file in
             file.copies.map { copy -> Self in
                 var holder = Self(
-                    id: copy.peer.description, name: state.peer(copy.peer)?.name ?? "",
+                    id: state.owner(of: copy.peer).description, name: state.peerName(of: copy.peer),
                     state: !copy.isGood
                         ? "damaged" : offline.contains(copy.peer) ? "lost" : "stored")
+                holder.disk = DiskReference(state.peer(copy.peer))
                 if let position = file.fragmentOf {
                     holder.fragment = position.number
                     holder.file = file.description.cid.description

@@ -20,27 +20,28 @@ struct StateViews: Sendable {
         }
         (view.token, view.claim) = (call?.token, call?.claim)
         guard let names = query?.without, !names.isEmpty else { return view }
-        let members = try await driver.read { $0.members } + (view.past?.members ?? [])
-        for name in names { view.failed.insert(try Self.peer(name, among: members)) }
+        for name in names { view.failed.formUnion(try await holders(named: name, in: view)) }
         return view
     }
 
-    private static func peer(_ text: String, among members: [PeerRecord]) throws -> PeerID {
-        let found = Set(
-            members.filter { $0.name == text || $0.peer.description == text }.map(\.peer))
-        guard let peer = found.first else {
+    /// A past state also accepts the names of the present.
+    private func holders(named text: String, in view: StateView) async throws -> Set<PeerID> {
+        var found = try await view.read { $0.failureCandidates(named: text) }
+        if found.isEmpty { found = try await driver.read { $0.failureCandidates(named: text) } }
+        guard let holders = found.first else {
             throw Problem(
                 .peerNotFound,
-                "no peer has the name or ID '\(text.prefix(80))'; GET /peers lists them")
+                "no peer, host or disk has the name or ID '\(text.prefix(80))'; GET /peers and "
+                    + "GET /disks list them")
         }
         guard found.count == 1 else {
-            throw Problem(.conflict, "\(found.count) peers are named '\(text)'; use a peer ID")
+            throw Problem(.conflict, "\(found.count) peers or disks are named '\(text)'; use an ID")
         }
-        return peer
+        return holders
     }
 }
 
-/// The current or a past state, with the peers that cannot be read in it.
+/// The current or a past state, with the peers and disks that cannot be read in it.
 struct StateView: Sendable {
     /// Roots that are described while the log waits.
     private static let itemsPerRead = 100
@@ -48,7 +49,7 @@ struct StateView: Sendable {
     let driver: any ReplicatedState
     let past: PinsetState?
     let offline: Set<PeerID>
-    /// Peers whose failure the request previews.
+    /// Peers and disks whose failure the request previews.
     var failed: Set<PeerID> = []
     /// Roots are described as this token sees them, or as this version if it is one of theirs.
     var token: TokenRecord?
@@ -79,6 +80,8 @@ struct StateView: Sendable {
 
     func peerDocuments(_ liveness: LivenessMonitor) async throws -> [PeerDocument] {
         let signs = past == nil ? liveness.lifeSigns : [:]
-        return try await read { $0.members }.map { PeerDocument($0, signs[$0.peer], members: []) }
+        return try await read { state in
+            state.members.map { PeerDocument($0, signs[$0.peer], members: [], in: state) }
+        }
     }
 }

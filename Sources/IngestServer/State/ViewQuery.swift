@@ -6,7 +6,7 @@ import Pinset
 struct ViewQuery: Sendable {
     /// A past log index; `nil` for the present.
     private(set) var at: LogIndex?
-    /// IDs or names of peers to treat as failed.
+    /// IDs or names of peers, hosts or disks to treat as failed.
     private(set) var without: [String] = []
     /// The number of the first shard to list.
     private(set) var from = 0

@@ -2,6 +2,7 @@ import HTTPTypes
 import Hummingbird
 import IngestAPI
 import NIOCore
+import PeerRuntime
 import UploadService
 
 /// Drives a single-request upload and writes its response.
@@ -11,6 +12,7 @@ import UploadService
 struct AddResponse: Sendable {
     let upload: AddRequest
     let context: APIContext
+    let driver: any ReplicatedState
 
     /// Whether the response may start while the request body is still arriving.
     ///
@@ -84,7 +86,7 @@ struct AddResponse: Sendable {
         } catch {
             // The client may have to finish sending before it reads the error.
             context.discardBody()
-            return Problem(error)
+            return await Problem(error).namingDisks(in: driver)
         }
     }
 

@@ -44,7 +44,9 @@ struct AddRoute: Sendable {
         let opened = try await SingleRequestUpload(id, form, maker: maker)
         context.acceptBody()
         let upload = AddRequest(body: body, upload: opened, lines: lines, slot: slot)
-        var response = try await AddResponse(upload: upload, context: context).make(
+        var response = try await AddResponse(
+            upload: upload, context: context, driver: maker.peer.driver
+        ).make(
             mayStartEarly: AddResponse.mayStartEarly(request.headers, parameters, dialect))
         response.headers[.uploadID] = id.description
         response.headers[.contentType] = "application/json"

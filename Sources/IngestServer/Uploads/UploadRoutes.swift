@@ -186,16 +186,25 @@ struct UploadRoutes: Sendable {
         // Without a name no dataset is involved, so a restricted token may plan too.
         let policy = try await maker.options(for: pin, by: pin.name.isEmpty ? nil : token).policy
         // The log does not wait for it, nor does who has hung up.
-        var plan = try await driver.read { $0.planner }
+        var (plan, owners) = try await driver.read { state in
+            (
+                state.planner,
+                Dictionary(uniqueKeysWithValues: state.holders.map { ($0.peer, $0.owner) })
+            )
+        }
         let upload = UploadID.random()
-        var shards: [[String]] = []
+        var answer = PlanAnswer(shards: [])
+        if owners.contains(where: { $0 != $1 }) { answer.disks = [] }
         var slice = TimeSlice()
         for (number, byteCount) in sizes.enumerated() {
             try await slice.yieldIfElapsed()
-            let peers = try plan.place(
+            let holders = try plan.place(
                 upload, number: number, fileByteCount: byteCount, policy: policy)
-            shards.append(peers.map(\.description))
+            var seen: Set<PeerID> = []
+            let peers = holders.compactMap { owners[$0] }.filter { seen.insert($0).inserted }
+            answer.shards.append(peers.map(\.description))
+            answer.disks?.append(holders.map(\.description))
         }
-        return try .json(PlanAnswer(shards: shards))
+        return try .json(answer)
     }
 }

@@ -3,14 +3,15 @@ import ShardPlanner
 
 /// Finds the drafts that the loss of a peer affects.
 extension PinsetState {
-    /// Drafts with a shard on `peer` that the other peers cannot restore, ascending.
-    package func drafts(lostWithout peer: PeerID) -> [DraftID] {
-        drafts(in: groups(on: peer, unreadableWithout: [peer]))
+    /// Drafts with a shard on these holders that the others cannot restore, ascending.
+    package func drafts(lostWithout holders: Set<PeerID>) -> [DraftID] {
+        drafts(in: groups(on: holders, unreadableWithout: holders))
     }
 
     /// Drafts with a shard on `peer` that the other online peers cannot serve, ascending.
     package func drafts(unreadableWithout peer: PeerID, offline: Set<PeerID>) -> [DraftID] {
-        drafts(in: groups(on: peer, unreadableWithout: downPeers.union(offline).union([peer])))
+        let unreadable = withDisks(offline.union([peer])).union(downPeers)
+        return drafts(in: groups(on: withDisks([peer]), unreadableWithout: unreadable))
     }
 
     /// How messages name a draft, such as `s3 of photos`.

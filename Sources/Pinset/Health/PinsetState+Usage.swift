@@ -55,6 +55,15 @@ extension PinsetState {
         return held
     }
 
+    /// How many of a root's shards have a file on each peer, on whichever of its disks.
+    package func shardCountsByPeer(of root: RootRecord) -> [PeerID: Int] {
+        samples(of: root).reduce(into: [:]) { counts, sample in
+            for peer in owners(of: files(of: sample.shard).flatMap(\.copies).map(\.peer)) {
+                counts[peer, default: 0] += sample.count
+            }
+        }
+    }
+
     package func sizes(of root: RootRecord) -> RootSizes {
         var sizes = RootSizes(logicalByteCount: root.liveByteCount ?? root.payloadByteCount)
         for sample in samples(of: root) {

@@ -126,7 +126,7 @@ extension PinsetState {
             cid: root.root, name: root.options.name, type: pinType(at: position), maxDepth: 0,
             allocations: [], replicationFactorMin: root.options.policy.replicationMin,
             replicationFactorMax: root.options.policy.replicationMax,
-            userAllocations: root.options.policy.userAllocations, reference: nil,
+            userAllocations: owners(of: root.options.policy.userAllocations), reference: nil,
             shardByteCount: 0, mode: root.options.mode, timestamp: root.pinnedAt,
             expireAt: root.options.expireAt, metadata: root.options.metadata,
             origins: root.options.origins, root: root.root,
@@ -147,7 +147,7 @@ extension PinsetState {
             pin.cid = shard.description.cid
             pin.name += "-shard-\(number)"
             pin.maxDepth = shard.description.depth
-            pin.allocations = Set(files(of: shard).flatMap(\.copies).map(\.peer)).sorted()
+            pin.allocations = owners(of: files(of: shard).flatMap(\.copies).map(\.peer)).sorted()
             pin.reference = self.shard(ofUpload: root.upload, number: number - 1)?.description.cid
             pin.shardByteCount = shard.description.payloadByteCount
         }

@@ -78,7 +78,7 @@ paths:
             schema: {type: object, properties: {file: {type: string, format: binary}}}
       responses:
         "200":
-          description: One JSON line per entry. The last line is the root; with a base it also has stored_bytes and reused_bytes, for CARs with several roots other_roots, with a name dataset (an AddedVersion), and with a target edit (an Edit). With a target and no draft, its CID is the root of the new version.
+          description: One JSON line per entry. The last line is the root; with a base it also has stored_bytes and reused_bytes, for CARs with several roots other_roots, with a name dataset (an AddedVersion), and with a target edit (an Edit). With a target and no draft, its CID is the root of the new version. allocations names peers, and the root also has disks if its last shard is on any. The root has a warning if the data is spread over fewer hosts or zones than usual.
           content: {application/json: {}}
         4XX: &failure
           description: The request was rejected. The body describes the problem and how to fix it.
@@ -707,7 +707,7 @@ paths:
       summary: Get the sizes, redundancy and health of a root.
       security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
       parameters:
-        - &without {name: without, in: query, description: 'Comma-separated IDs or names of peers to treat as failed', schema: {type: string}}
+        - &without {name: without, in: query, description: 'Comma-separated peers, hosts or disks to treat as failed. A peer is an ID or a name and includes its disks. A disk is an ID, PEER:PATH or a unique path', schema: {type: string}}
       responses:
         "200":
           description: The dataset.
@@ -1053,7 +1053,7 @@ paths:
         - *editedName
         - *owner
         - *selectedDraft
-        - {name: without, in: query, description: 'Comma-separated IDs or names of peers to treat as failed', schema: {type: string}}
+        - {name: without, in: query, description: 'Comma-separated peers, hosts or disks to treat as failed. A peer is an ID or a name and includes its disks. A disk is an ID, PEER:PATH or a unique path', schema: {type: string}}
       responses:
         "200":
           description: Lines as for /pins/{cid}/unavailable. An empty path means that a write's list of paths is unreadable.
@@ -1161,7 +1161,7 @@ paths:
         - &path {name: path, in: query, description: 'A path below the root', schema: {type: string}}
       responses:
         "200":
-          description: Each shard has number, cid, blocks, bytes, peers and available. complete is false if some blocks cannot be located.
+          description: Each shard has number, cid, blocks, bytes, peers and available, and disks if a file is on any. complete is false if some blocks cannot be located.
           content: {application/json: {schema: {type: object, required: [root, path, cid, type, files, blocks, bytes, complete, shards]}}}
         4XX: *failure
         5XX: *unable
@@ -1242,7 +1242,7 @@ paths:
       parameters: [{name: replay, in: query, description: 'If true, report replayed_equally, and fail if the history is gone', schema: {type: boolean}}]
       responses:
         "200":
-          description: The latest decision with its original verdicts, and the current holders. If there are no verdicts, history_error gives the reason. If a background job made the decision, cause has its kind, a message and the replaced peer as from.
+          description: The latest decision with its original verdicts, and the current holders. If there are no verdicts, history_error gives the reason. If a background job made the decision, cause has its kind, a message, the replaced peer as from, and its disk as from_disk. chosen and verdicts name peers. With disks, chosen_disks and disk_verdicts name those.
           content: {application/json: {schema: {type: object, required: [shard, chosen, verdicts, holders, log_index]}}}
         4XX: *failure
         5XX: *unable
@@ -1275,7 +1275,7 @@ paths:
       security: [{token: [read]}]
       responses:
         "200":
-          description: The planned moves and each peer's utilization before and after them.
+          description: The planned moves and each peer's utilization before and after them. With disks, disks has the same figures for each, and moves have from_disk and to_disk.
           content: {application/json: {schema: {type: object, required: ['on', least_bytes, moves, peers]}}}
         4XX: *failure
         5XX: *unable
@@ -1399,10 +1399,10 @@ paths:
               properties: {file_bytes: {type: array, maxItems: 100000, items: {type: integer, minimum: 1}}}
       responses:
         "200":
-          description: The peers selected for each shard.
+          description: The peers selected for each shard, and their disks if any peer has disks.
           content:
             application/json:
-              schema: {type: object, properties: {shards: {type: array, items: {type: array, items: {type: string}}}}}
+              schema: {type: object, properties: {shards: &holderLists {type: array, items: {type: array, items: {type: string}}}, disks: *holderLists}}
         4XX: *failure
         5XX: *unable
 
@@ -1456,6 +1456,42 @@ paths:
           content: {application/json: {schema: {type: object, required: [safe, unreadable_roots, root_names, unreadable_drafts, refused_uploads, open_uploads, keeps_quorum, voters_down]}}}
         4XX: *failure
         5XX: *unable
+
+  /disks:
+    get:
+      tags: [peers]
+      operationId: disks
+      summary: List the disks of all peers. A data directory that stores shards is listed as a disk with the ID of its peer.
+      security: [{token: [read]}]
+      responses:
+        "200":
+          description: One JSON line per disk.
+          content: {application/x-ndjson: {schema: {$ref: '#/components/schemas/Disk'}}}
+        4XX: *failure
+        5XX: *unable
+  /disks/{id}:
+    parameters: *peer
+    delete:
+      tags: [peers]
+      operationId: removeDisk
+      summary: Remove a disk from the cluster. Fails while the cluster needs its files.
+      security: [{token: [admin]}]
+      parameters: [{name: accept-loss, in: query, description: 'If true, remove the disk even if a shard cannot be restored without it', schema: {type: boolean}}]
+      responses: {"204": *done, 4XX: *failure, 5XX: *unable}
+  /disks/{id}/drain:
+    parameters: *peer
+    post:
+      tags: [peers]
+      operationId: drainDisk
+      summary: Drain a disk. Its files move to other disks and it receives no new ones. Requires cluster version 4.
+      security: [{token: [admin]}]
+      responses: {"204": *done, 4XX: *failure, 5XX: *unable}
+    delete:
+      tags: [peers]
+      operationId: undrainDisk
+      summary: Stop draining a disk.
+      security: [{token: [admin]}]
+      responses: {"204": *done, 4XX: *failure, 5XX: *unable}
 
   /health/report:
     get:
@@ -1696,7 +1732,7 @@ components:
         cluster_version: {type: integer}
         issues:
           type: array
-          description: Worst first. Each issue has a stable code and lists up to 100 roots by cid and name, and up to 100 drafts if any are affected.
+          description: Worst first. Each issue has a stable code and lists up to 100 roots by cid and name, and up to 100 drafts if any are affected. If disks are affected, disks has the id and path of each, and peers their peers.
           items: {type: object, required: [code, severity, message, remedy, peers, roots]}
         notes: {type: array, items: {type: string}, description: Deployment risks that do not affect health.}
         roots: {type: object, required: [healthy, degraded, unavailable]}
@@ -1704,6 +1740,14 @@ components:
         shards: {type: object, required: [total, unavailable, under_replicated, over_replicated], description: Also has misplaced if any shard is.}
         distinct_shards: {type: integer, description: Counts a shared shard once and includes uploads and restorable roots.}
         erasure_coded_shards: {type: integer}
+        disks: {type: object, required: [up, draining, failed, down], description: The number of disks by state. Absent if peers have only data directories.}
+        repair:
+          type: object
+          description: The files that repair and drains still have to write. Absent if there are none.
+          required: [files, bytes]
+          properties:
+            bytes_per_second: {type: integer, description: The average of the last five minutes. Absent if nothing was written.}
+            remaining_seconds: {type: integer, description: Absent if unknown.}
         tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
         voters: {type: object, additionalProperties: {type: boolean}, description: Whether the etcd member of each voter works.}
     PinInfo:
@@ -1736,6 +1780,23 @@ components:
             zone: {type: string}
             host: {type: string}
             state: {enum: [up, draining, down]}
+            disks: {type: integer, description: The number of disks whose sizes are summed here. Absent for a peer that has only its data directory.}
+            failed_disks: {type: integer, description: Absent if none has a fault.}
+    Disk:
+      type: object
+      required: [id, peer, peername, state, capacity_bytes, used_bytes, reserved_bytes, files]
+      properties:
+        path: {type: string, description: Absent for a data directory.}
+        zone: {type: string}
+        host: {type: string}
+        state: {enum: [up, draining, failed, down], description: A disk is down while its peer is down or unreachable.}
+        fault:
+          type: object
+          required: [kind, detail]
+          properties: {kind: {enum: [missing, read-only, errors, hung, foreign, starting]}}
+        files: {type: integer, description: 'Replicas, fragments and index files.'}
+        spare: {type: boolean, description: Whether its drain is complete. Absent without a drain.}
+        repair_files: {type: integer, description: Its files that repair or a drain still has to write elsewhere. Absent if there are none.}
     Upload:
       type: object
       required: [id, state, coordinator, opened, shards_sealed, reserved_bytes]
@@ -1763,6 +1824,7 @@ components:
         removed: {type: integer}
         skipped: {type: integer, description: The changes that skip-lost left out.}
         dry_run: {type: boolean}
+        warning: {type: string, description: Present if the result is spread over fewer hosts or zones than usual.}
     EditTarget:
       type: object
       required: [dataset, path, exists, cid_options_inferred]
@@ -1844,11 +1906,12 @@ components:
                     state: {enum: [stored, lost, damaged]}
                     fragment: {type: integer, description: From 0 with data before parity. Absent for a replica.}
                     file: {type: string, description: The CID in the name of the fragment file.}
+                    disk: {type: object, required: [id, path], description: The disk of that peer. Absent for its data directory.}
     ToleratedFailures:
       type: object
       description: Further failures that leave the data readable in the worst case. Absent if it is already unreadable.
       required: [hosts, zones]
-      properties: {hosts: {type: integer}, zones: {type: integer}}
+      properties: {hosts: {type: integer}, zones: {type: integer}, disks: {type: integer, description: Absent if peers have only data directories.}}
     Dataset:
       type: object
       required: [root, name, created, logical_bytes, stored_bytes, unique_bytes, redundancy, health, shards, shards_by_peer, converting_shards, prunable]

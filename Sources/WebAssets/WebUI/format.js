@@ -38,7 +38,8 @@ export function redundancy({ erasure, replicas_min: min, replicas_max: max }) {
   return min === max ? counted(min, "replica") : `${min}–${max} replicas`;
 }
 
-export const tolerance = ({ hosts, zones }) => `${counted(hosts, "host failure")}, ${counted(zones, "zone failure")}`;
+export const tolerance = ({ disks, hosts, zones }) => (disks == null ? "" : `${counted(disks, "disk failure")}, `)
+  + `${counted(hosts, "host failure")}, ${counted(zones, "zone failure")}`;
 
 /** "replica", "data" or "parity". */
 export function holderKind(holder, erasure) {
@@ -46,8 +47,11 @@ export function holderKind(holder, erasure) {
   return holder.fragment < parseInt(erasure, 10) ? "data" : "parity";
 }
 
+/** "peer1", or "peer1:/mnt/d1" for a disk. */
+export const holderName = ({ id, name, disk }) => (name || short(id)) + (disk ? `:${disk.path}` : "");
+
 /** "peer1", or "peer1 (fragment 3, damaged)". */
-export function holder({ id, name, fragment, state }) {
+export function holder({ id, name, disk, fragment, state }) {
   const details = [fragment != null && `fragment ${fragment}`, state !== "stored" && state].filter(Boolean);
-  return (name || short(id)) + (details.length ? ` (${details.join(", ")})` : "");
+  return holderName({ id, name, disk }) + (details.length ? ` (${details.join(", ")})` : "");
 }

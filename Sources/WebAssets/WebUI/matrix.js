@@ -63,8 +63,11 @@ function column(shard, peers, isTabStop, hasTick) {
   return make("button", attributes,
     make("span", { class: "tick" }, hasTick && shard.number),
     peers.map((peer) => {
-      const held = shard.peers.find((candidate) => candidate.id === peer.id);
-      return make("span", { class: held ? `cell ${holderKind(held, shard.erasure)} ${held.state}` : "cell" }, held?.fragment);
+      // A peer with several disks can have several files. The cell shows their number and the worst state.
+      const files = shard.peers.filter((candidate) => candidate.id === peer.id);
+      const held = files.find((file) => file.state !== "stored") ?? files[0];
+      const text = files.length > 1 ? `×${files.length}` : held?.fragment;
+      return make("span", { class: held ? `cell ${holderKind(held, shard.erasure)} ${held.state}` : "cell" }, text);
     }),
     shard.state !== "healthy" && make("span", { class: "state" }, STATES[shard.state].symbol));
 }
@@ -84,11 +87,14 @@ function moveFocus(event) {
 function legend(shards) {
   const used = new Set(shards.flatMap((shard) =>
     [shard.state, ...shard.peers.flatMap((held) => [held.state, holderKind(held, shard.erasure)])]));
+  const hasDisks = shards.some((shard) => shard.peers.some((held) => held.disk));
   return make("p", { class: "legend bar note" },
-    Object.entries(CELLS).filter(([name]) => used.has(name)).map(([name, label]) =>
+    Object.entries(hasDisks ? { ...CELLS, lost: "peer or disk offline" } : CELLS).filter(([name]) => used.has(name)).map(([name, label]) =>
       make("span", {}, make("span", { class: `cell ${name}` }), ` ${label}`)),
     Object.entries(STATES).filter(([name, { symbol }]) => symbol && used.has(name)).map(([name, { symbol, label }]) =>
       make("span", {}, make("span", { class: `state ${name}` }, symbol), ` ${label}`)),
+    shards.some((shard) => new Set(shard.peers.map((held) => held.id)).size < shard.peers.length)
+      && make("span", {}, "×N files on one peer"),
     make("span", { class: "push" }, "Click a shard to explain its placement."));
 }
 

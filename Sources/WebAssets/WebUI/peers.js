@@ -64,6 +64,7 @@ function card(peer) {
       segment("used", used), segment("reserved", reserved), segment("headroom", headroom)),
     peer.state === "up" ? `${bytes(free)} free` : make("strong", { class: "alarm" }, peer.state),
     peer.isVoter && " · voter",
+    peer.storage.failed_disks > 0 && [" · ", make("strong", { class: "alarm" }, counted(peer.storage.failed_disks, "failed disk"))],
     level && make("strong", { class: "share" }, level === "full" && "Nearly full: ", `${Math.floor(share * 100)}%`, level !== "full" && " used"));
 }
 
@@ -74,6 +75,7 @@ function details(peer) {
       link(address({ page: "pins", peer: peer.id, ...scenario() }), "Pins on this peer", { class: "push" })),
     facts({
       "State": peer.state + (peer.isVoter ? ", voter" : ""), "Zone": peer.zone, "Host": peer.storage.host,
+      "Disks": peer.storage.disks && number(peer.storage.disks),
       "Capacity": bytes(capacity), "Used": bytes(used), "Reserved": bytes(reserved), "Free": bytes(free),
       "Headroom": headroom && bytes(headroom), "Version": peer.version, "Addresses": peer.addresses?.join(", "),
     }),

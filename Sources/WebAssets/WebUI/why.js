@@ -1,7 +1,7 @@
 // The side panel that explains a shard's placement.
 import { get } from "./api.js";
 import { cell, element, failure, fill, make, note, table } from "./dom.js";
-import { bytes, date, holder, peerName, short, tolerance } from "./format.js";
+import { bytes, date, holder, holderName, peerName, tolerance } from "./format.js";
 import { setView, view } from "./view.js";
 
 let shown = "";
@@ -28,12 +28,12 @@ function explanation(why, peers) {
     why.tolerated_failures && note(`Survives ${tolerance(why.tolerated_failures)}.`),
     make("h3", {}, "Latest decision"),
     why.cause && make("p", {}, `Cause: ${why.cause.message}.`),
-    note(`${date(why.decided_at)}, at log index ${why.log_index}, for ${bytes(why.needed_bytes)} per peer`),
+    note(`${date(why.decided_at)}, at log index ${why.log_index}, for ${bytes(why.needed_bytes)} per ${why.chosen_disks ? "disk" : "peer"}`),
     why.history_error
       ? make("p", {}, `Chosen: ${why.chosen.map((id) => peerName(peers, id)).join(", ")}. `,
         `The reasons are not available: ${why.history_error}.`)
-      : table(["Peer", "Verdict at that time"], why.verdicts.map(({ id, name, verdict }) =>
-        make("tr", {}, cell(name || short(id)), cell(verdict)))),
+      : table([why.disk_verdicts ? "Disk" : "Peer", "Verdict at that time"], (why.disk_verdicts ?? why.verdicts).map((row) =>
+        make("tr", {}, cell(holderName(row)), cell(row.verdict)))),
   ];
 }
 

@@ -18,8 +18,10 @@ struct ReplicaWarning {
     }
 
     private func message(for roots: [CID]) async throws -> String? {
-        guard !roots.isEmpty, pin.erasure == nil, try await client.identity().clusterPeers.count > 1
-        else { return nil }
+        guard !roots.isEmpty, pin.erasure == nil else { return nil }
+        let peer = try await client.identity()
+        guard peer.clusterPeers.count > 1 || peer.storage?.disks ?? 1 > 1 else { return nil }
+        let unit = peer.storage?.disks == nil ? "peer" : "disk"
         var affected: [CID] = []
         do {
             // The pin decides, not the request: adding a root again keeps its replicas.
@@ -28,21 +30,21 @@ struct ReplicaWarning {
                 if stored.replicationFactorMax == 1, stored.erasure == nil { affected.append(root) }
             }
         } catch ClientError.refused(let document) where document.status == 403 {
-            return try await messageWithoutReadScope()
+            return try await messageWithoutReadScope(unit: unit)
         }
         guard let first = affected.first else { return nil }
         let subject = affected.count == 1 ? "this root has" : "\(affected.count) roots have"
         let root = affected.count == 1 ? first.description : "ROOT"
-        return "\(subject) only one replica, so losing a peer can lose data; to add another, "
+        return "\(subject) only one replica, so losing a \(unit) can lose data; to add another, "
             + "run: ingest-cli pin update \(root) --rmin 2 --rmax 2"
     }
 
     /// An ingest-only token cannot read pins, but a plan reveals the dataset's policy or the default.
-    private func messageWithoutReadScope() async throws -> String? {
+    private func messageWithoutReadScope(unit: String) async throws -> String? {
         let query = pin.queryItems.filter { $0.name == "name" || $0.name.hasPrefix("replication") }
         let plan = try await client.plan(fileByteCounts: [1], query)
-        guard plan.shards.first?.count == 1 else { return nil }
-        return "new roots get only one replica with these options, so losing a peer can lose "
+        guard (plan.disks ?? plan.shards).first?.count == 1 else { return nil }
+        return "new roots get only one replica with these options, so losing a \(unit) can lose "
             + "data; add with --rmin 2 --rmax 2"
     }
 }

@@ -30,6 +30,7 @@ struct EditFlags: ParsableArguments {
     }
 
     func print(_ edit: EditDocument, isCommit: Bool = false, _ service: ServiceOptions) throws {
+        if let warning = edit.warning { Console.shared.warn(warning) }
         guard quieter, !service.isJSON else {
             return try service.report(edit, as: Self.summary(edit, isCommit: isCommit))
         }

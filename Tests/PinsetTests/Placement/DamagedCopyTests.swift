@@ -77,9 +77,9 @@ struct DamagedCopyTests {
 
     @Test func aPeerWithTheLastGoodCopyIsNotSpare() {
         let cluster = cluster(["a", "b"])
-        #expect(cluster.state.roots(lostWithout: Names.peer("a")) == [Names.cid("root")])
+        #expect(cluster.state.roots(lostWithout: [Names.peer("a")]) == [Names.cid("root")])
         #expect(cluster.state.roots(unreadableWithout: Names.peer("a")) == [Names.cid("root")])
-        #expect(cluster.state.roots(lostWithout: Names.peer("b")) == [])
+        #expect(cluster.state.roots(lostWithout: [Names.peer("b")]) == [])
     }
 
     // MARK: Without a whole copy

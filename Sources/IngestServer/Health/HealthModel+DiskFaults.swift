@@ -1,0 +1,89 @@
+import IngestAPI
+import Multiformats
+import Pinset
+import ShardPlanner
+
+/// Issues and notes about the disks that peers have besides their data directories.
+extension HealthModel {
+    /// The disks of an offline peer are covered by that peer's issue.
+    var diskIssues: [HealthIssue] {
+        let failed = observed.attachedDisks.filter { DiskState($0, offline: offline) == .failed }
+        let starting = failed.filter { $0.disk?.fault?.kind == .starting }
+        let broken = failed.filter { $0.disk?.fault?.kind != .starting }
+        return broken.sorted { $0.name < $1.name }.compactMap { disk in
+            disk.disk?.fault.map { issue(of: [disk], on: disk.owner, $0) }
+        } + byPeer(starting).map { issue(of: $1, on: $0, DiskFailure(.starting)) }
+    }
+
+    var diskCounts: [String: Int]? {
+        guard !observed.attachedDisks.isEmpty else { return nil }
+        let states = observed.holders.map { DiskState($0, offline: offline) }
+        return Dictionary(
+            uniqueKeysWithValues: DiskState.allCases.map { state in
+                (state.rawValue, states.count { $0 == state })
+            })
+    }
+
+    var diskNotes: [String] { failureDomainNotes }
+
+    /// Repair does not crowd the remaining hosts with the files of a server that may return.
+    var serverOutageRemedy: String? {
+        let down = Set(observed.attachedDisks.filter { !$0.isDraining }.map(\.owner))
+            .intersection(offline)
+        guard observed.failureDomain == .disk, !down.isEmpty else { return nil }
+        return "start \(labels(Array(down))); if the other hosts already have their share of a "
+            + "shard, repair restores it only until it survives one more disk failure, and then "
+            + "waits until the peer returns or is drained with `ingest-cli peers drain`"
+    }
+
+    /// Holders by their peers, in a stable order.
+    func byPeer(_ holders: [PeerRecord]) -> [(key: PeerID, value: [PeerRecord])] {
+        Dictionary(grouping: holders, by: \.owner).sorted { $0.key < $1.key }
+    }
+
+    /// Such as `disks /mnt/d1, /mnt/d2 of peer a (…Xy12abcd)`.
+    func subject(_ holders: [PeerRecord], of peer: PeerID) -> String {
+        let paths = holders.map { $0.disk?.path ?? "(data directory)" }.sorted()
+        return "\(paths.count == 1 ? "disk" : "disks") \(paths.joined(separator: ", ")) of peer "
+            + label(peer)
+    }
+
+    private func issue(of disks: [PeerRecord], on peer: PeerID, _ fault: DiskFailure) -> HealthIssue
+    {
+        let (condition, fix) =
+            switch fault.kind {
+            case .missing: ("is missing", "mount it at that path")
+            case .readOnly: ("is read-only", "check its file system and remount it for writing")
+            case .errors: ("returns I/O errors", "check the kernel log, the disk and its cabling")
+            case .hung: ("does not respond", "check the kernel log, the disk and its controller")
+            case .foreign: ("holds another disk", "mount the right disk at that path")
+            case .starting: ("\(disks.count == 1 ? "is" : "are") still being checked", "")
+            }
+        let name = disks[0].name
+        let replacement =
+            disks[0].isDraining
+            ? "once `ingest-cli disks ls` shows it as drained, run"
+            : "if it is permanently lost, run `ingest-cli disks drain \(name) --wait 48h`, then"
+        return HealthIssue(
+            code: .diskFailed,
+            message: "\(subject(disks, of: peer)) \(condition)"
+                + (fault.detail.isEmpty ? "" : " (\(fault.detail))"),
+            remedy: fault.kind == .starting
+                ? "wait; the peer uses a disk once it has compared its files with the state"
+                : "\(fix), and the peer uses it again automatically; \(replacement) "
+                    + "`ingest-cli disks rm \(name)`",
+            peers: [peer], holders: disks)
+    }
+
+    private var failureDomainNotes: [String] {
+        func declaring(_ domain: FailureDomain) -> [PeerID] {
+            observed.members.filter { $0.failureDomain == domain }.map(\.peer)
+        }
+        let (host, disk) = (declaring(.host), declaring(.disk))
+        guard !host.isEmpty, !disk.isEmpty else { return [] }
+        return [
+            "cluster.failure-domain is host on \(labels(host)) but disk on \(labels(disk)), so host "
+                + "applies and no host gets two fragments of a shard; set the same value on all peers"
+        ]
+    }
+}

@@ -1,0 +1,41 @@
+import IngestAPI
+import Multiformats
+import Pinset
+
+extension BalanceDocument {
+    init(_ state: PinsetState) {
+        let plan = state.balancePlan(limit: Self.moveLimit)
+        var growth: [PeerID: Int] = [:]
+        for move in plan.moves {
+            growth[move.from, default: 0] -= move.fileByteCount
+            growth[move.to, default: 0] += move.fileByteCount
+        }
+        func usage(of record: PeerRecord, on holders: Set<PeerID>) -> Peer {
+            let before = record.usedByteCount + record.reservedByteCount
+            let after = holders.reduce(before) { $0 + (growth[$1] ?? 0) }
+            return Peer(
+                id: record.peer.description, name: record.name,
+                capacityBytes: UInt64(record.capacityByteCount), bytesBefore: UInt64(before),
+                bytesAfter: UInt64(max(0, after)))
+        }
+        self.init(
+            isOn: state.modes.contains(.balancing), leastBytes: UInt64(plan.leastByteCount),
+            moves: plan.moves.map { Move($0, in: state) },
+            peers: state.members.map {
+                usage(of: state.summary(of: $0), on: state.withDisks([$0.peer]))
+            })
+        guard state.hasDisks else { return }
+        disks = state.holders.map { usage(of: $0, on: [$0.peer]) }
+            .sorted { ($0.name, $0.id) < ($1.name, $1.id) }
+    }
+}
+
+extension BalanceDocument.Move {
+    fileprivate init(_ move: CopyMove, in state: PinsetState) {
+        self.init(
+            shard: move.shard.description, from: state.owner(of: move.from).description,
+            to: state.owner(of: move.to).description, bytes: UInt64(move.fileByteCount))
+        fromDisk = DiskReference(state.peer(move.from))?.id
+        toDisk = DiskReference(state.peer(move.to))?.id
+    }
+}

@@ -1,0 +1,57 @@
+import IngestAPI
+import Multiformats
+import Pinset
+
+extension DiskDocument {
+    /// - Parameter offline: The members that cannot be reached.
+    init(_ holder: PeerRecord, in state: PinsetState, offline: Set<PeerID> = []) {
+        self.init(
+            id: holder.peer.description, peer: holder.owner.description,
+            peername: state.member(holder.owner)?.name ?? "", path: holder.disk?.path)
+        (zone, host) = (holder.zone, holder.host)
+        self.state = DiskState(holder, offline: offline).rawValue
+        fault = holder.disk?.fault.map { Fault(kind: $0.kind.rawValue, detail: $0.detail) }
+        capacityBytes = UInt64(clamping: holder.capacityByteCount)
+        usedBytes = UInt64(clamping: holder.usedByteCount)
+        reservedBytes = UInt64(clamping: holder.reservedByteCount)
+        files = holder.copyCount
+    }
+}
+
+/// The raw values appear in responses.
+enum DiskState: String, CaseIterable {
+    case up, draining, failed, down
+
+    init(_ holder: PeerRecord, offline: Set<PeerID>) {
+        if offline.contains(holder.owner) {
+            self = .down
+        } else {
+            self = holder.disk?.fault != nil ? .failed : holder.isDraining ? .draining : .up
+        }
+    }
+}
+
+extension DiskReference {
+    /// `nil` for a data directory.
+    init?(_ holder: PeerRecord?) {
+        guard let holder, let disk = holder.disk else { return nil }
+        self.init(id: holder.peer.description, path: disk.path)
+    }
+}
+
+extension PinsetState {
+    /// The name of the peer that serves a holder; empty if the holder is unknown.
+    func peerName(of holder: PeerID) -> String { peer(owner(of: holder))?.name ?? "" }
+
+    /// What can fail together under a name: a peer with its disks, else all peers of a host, else
+    /// one disk. Several results mean that the name is ambiguous.
+    func failureCandidates(named text: String) -> [Set<PeerID>] {
+        let named = members.filter { $0.name == text || $0.peer.description == text }
+        guard named.isEmpty else { return named.map { withDisks([$0.peer]) } }
+        let onHost = members.filter { $0.host == text }.map(\.peer)
+        guard onHost.isEmpty else { return [withDisks(Set(onHost))] }
+        let disks = holders.filter { !$0.isMember }
+        let found = disks.map { DiskDocument($0, in: self) }.matching(text).map(\.id)
+        return disks.filter { found.contains($0.peer.description) }.map { [$0.peer] }
+    }
+}

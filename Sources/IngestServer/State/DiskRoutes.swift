@@ -1,0 +1,84 @@
+import ClusterCore
+import Hummingbird
+import IngestAPI
+import Multiformats
+import PeerRuntime
+import Pinset
+
+/// Lists, drains and removes disks. A data directory that stores shards counts as one.
+struct DiskRoutes: Sendable {
+    let driver: any ReplicatedState
+    let versions: VersionGate
+    let monitor: HealthMonitor
+
+    var routes: [Route] {
+        [
+            Route(.get, APIPath.disks, scopes: [.read], traits: .filtersByToken) { _ in
+                try .lines(await disks())
+            },
+            Route(.delete, "/disks/{id}", scopes: [.admin], freshness: .current) {
+                try await remove($0.argument, $0.query())
+            },
+            Route(.post, "/disks/{id}/drain", scopes: [.admin]) {
+                try await setDraining($0.argument, true)
+            },
+            Route(.delete, "/disks/{id}/drain", scopes: [.admin]) {
+                try await setDraining($0.argument, false)
+            },
+        ]
+    }
+
+    private func disks() async throws -> [DiskDocument] {
+        let offline = try await monitor.reachability(refresh: true).offline
+        let disks = try await driver.read { state in
+            state.holders.map { holder in
+                var disk = DiskDocument(holder, in: state, offline: offline)
+                if holder.isDraining { disk.isSpare = state.areSpare([holder.peer]) }
+                return disk
+            }
+        }
+        return disks.sorted {
+            // The length of the path puts /mnt/d2 before /mnt/d10.
+            ($0.peername, $0.peer, $0.path?.count ?? 0, $0.path ?? "", $0.id)
+                < ($1.peername, $1.peer, $1.path?.count ?? 0, $1.path ?? "", $1.id)
+        }
+    }
+
+    private func setDraining(_ text: String, _ isDraining: Bool) async throws -> Response {
+        let holder = try await holder(text)
+        try await versions.require(version: 4, for: "draining a disk")
+        try await driver.perform(.disk(.setDraining(holder.peer, isDraining)))
+        return Response(status: .noContent)
+    }
+
+    private func remove(_ text: String, _ query: [QueryItem]) async throws -> Response {
+        let holder = try await holder(text)
+        let acceptsLoss = query.contains { $0.name == "accept-loss" && $0.value == "true" }
+        let subject =
+            holder.isMember ? "the data directory of \(holder.name)" : "disk \(holder.name)"
+        let obstacle = try await driver.read { state -> String? in
+            if holder.isMember, state.holders(of: holder.peer).count == 1 {
+                return
+                    "\(subject) is the peer's only disk; remove the peer with `ingest-cli peers rm`"
+            }
+            if !acceptsLoss, let loss = state.lossText(removing: [holder.peer]) {
+                return
+                    "\(subject) \(loss); run `ingest-cli disks drain --wait 48h` first, or discard "
+                    + "its files with `ingest-cli disks rm --accept-loss` (accept-loss=true)"
+            }
+            return holder.reservedByteCount == 0
+                ? nil : "uploads in progress have reserved space on \(subject); retry later"
+        }
+        if let obstacle { throw Problem(.conflict, obstacle) }
+        try await driver.perform(.disk(.remove(holder.peer, acceptingLoss: acceptsLoss)))
+        return Response(status: .noContent)
+    }
+
+    private func holder(_ text: String) async throws -> PeerRecord {
+        let id = try PeerID(text)
+        guard let holder = try await driver.read({ $0.peer(id) }), holder.storesShards else {
+            throw Problem(.diskNotFound, "there is no disk \(id); GET /disks lists the disks")
+        }
+        return holder
+    }
+}

@@ -1,0 +1,59 @@
+import IngestAPI
+import ShardPlanner
+
+/// The output of `disks ls`: a row for each disk, their total, and the details of faults.
+struct DiskTable {
+    private let disks: [DiskDocument]
+
+    init(_ disks: [DiskDocument]) { self.disks = disks }
+
+    var lines: [String] {
+        var table = TextTable([
+            "DISK", "PEER", "HOST", "PATH", "STATE", "CAPACITY", "USED", "RESERVED", "FREE", "USE%",
+            "FILES",
+        ])
+        table.rightAligned = Set(5...10)
+        for disk in disks {
+            let peer = disk.peername.isEmpty ? "…\(disk.peer.suffix(8))" : disk.peername
+            let place = [peer, disk.host ?? "", disk.path ?? "(data directory)"]
+            table.add(
+                ["…\(disk.id.suffix(8))"] + place + [Self.state(of: disk)] + Self.usage(of: [disk]))
+        }
+        if disks.count > 1 {
+            table.add(["total", "", "", disks.count.counting("disk"), ""] + Self.usage(of: disks))
+        }
+        let faults = disks.compactMap { disk in
+            disk.fault.flatMap { $0.detail.isEmpty ? nil : "\(disk.name): \($0.detail)" }
+        }
+        return table.lines + faults.map { TerminalText.escaped($0) }
+    }
+
+    private static func state(of disk: DiskDocument) -> String {
+        var words = disk.state == "draining" ? [] : [disk.state]
+        if disk.state == "failed", let fault = disk.fault { words = ["failed (\(fault.kind))"] }
+        if let isSpare = disk.isSpare { words.append(isSpare ? "drained" : "draining") }
+        return words.joined(separator: ", ")
+    }
+
+    /// The free space of a disk that takes no new files is not counted.
+    private static func usage(of disks: [DiskDocument]) -> [String] {
+        func total(_ value: (DiskDocument) -> UInt64) -> Int {
+            Int(clamping: disks.reduce(UInt128(0)) { $0 + UInt128(value($1)) })
+        }
+        let (capacity, used) = (total(\.capacityBytes), total(\.usedBytes))
+        let free = total { $0.state == "up" ? $0.freeBytes : 0 }
+        let share = capacity == 0 ? "-" : "\(Int(Double(used) / Double(capacity) * 100))%"
+        return [capacity, used, total(\.reservedBytes), free].map { ByteCountText.text($0) }
+            + [share, "\(disks.reduce(0) { $0 + $1.files })"]
+    }
+}
+
+extension DiskDocument {
+    var label: String { peerText(id, name) }
+}
+
+/// Where a file is: a peer as in `peerText`, or `PEER:PATH` for a disk.
+func holderText(_ id: String, _ name: String?, _ disk: DiskReference?) -> String {
+    guard let disk else { return peerText(id, name) }
+    return "\(name.flatMap { $0.isEmpty ? nil : $0 } ?? id):\(disk.path)"
+}
