@@ -54,20 +54,6 @@ package final class PeerClient: PeerNetwork {
         silent.withLock { $0.contains(peer, at: .now) }
     }
 
-    /// Sends a shard, and waits until it is durable there.
-    package func put(
-        _ shard: OutgoingShard, allocationVersion: Int, minimumIndex: LogIndex, on peer: PeerRecord
-    ) async throws -> Receipt {
-        let cid = shard.description.cid
-        let transfer = ShardTransfer(
-            upload: shard.upload, number: shard.number, shard: cid,
-            blockCount: shard.description.blockCount, allocationVersion: allocationVersion,
-            minimumIndex: minimumIndex)
-        let body = ShardPieces(shard: shard.file, workers: workers)
-        return try await send(transfer, body: body, to: peer)
-            .verified(shard: cid, upload: shard.upload, number: shard.number, from: peer.peer)
-    }
-
     package func send<Body: AsyncSequence & Sendable>(
         _ transfer: ShardTransfer, body: Body, to peer: PeerRecord
     ) async throws -> SignedReceipt where Body.Element == ByteBuffer {
@@ -229,27 +215,30 @@ package final class PeerClient: PeerNetwork {
     ) async throws -> ByteBuffer {
         guard let address = peer.addresses.first else { throw PeerError.noAddress(peer.peer) }
         return try await stream(
-            message, on: peer.peer, at: address, body: body, timeout: timeout
+            message, on: peer.owner, for: peer, at: address, body: body, timeout: timeout
         ) { try await $0.collect(upTo: limit) }
     }
 
     /// - Parameters:
+    ///   - record: The peer's own, or that of one of its disks.
     ///   - mayPause: The peer has much to do before it answers.
     ///   - take: Reads the answer, unless it is a refusal.
     private func stream<Result>(
-        _ message: PeerRequest, on peer: PeerID, at address: String,
+        _ message: PeerRequest, on peer: PeerID, for record: PeerRecord? = nil, at address: String,
         body: HTTPClientRequest.Body? = nil, timeout: Duration, mayPause: Bool = false,
         take: (HTTPClientResponse.Body) async throws -> Result
     ) async throws -> Result {
         let (line, base) = try route(to: peer, at: address)
-        var request = HTTPClientRequest(url: base + message.target)
+        let holder = record?.peer ?? peer
+        var request = HTTPClientRequest(
+            url: base + (record.map(message.target(on:)) ?? message.target))
         request.method = HTTPMethod(rawValue: message.method)
         request.body = body
         do {
             let response = try await (mayPause ? line.waiting : line.calling)
                 .execute(request, timeout: TimeAmount(timeout))
-            silent.withLock { $0.remove(peer) }
-            guard response.status == .ok else { throw await Self.failure(response, of: peer) }
+            silent.withLock { for responder in [peer, holder] { $0.remove(responder) } }
+            guard response.status == .ok else { throw await Self.failure(response, of: holder) }
             return try await take(response.body)
         } catch let error as OutgoingBodyError {
             throw error.cause
@@ -259,8 +248,10 @@ package final class PeerClient: PeerNetwork {
             throw error
         } catch {
             if Task.isCancelled { throw CancellationError() }
-            if SilentPeers.isSilence(error) { silent.withLock { $0.insert(peer, at: .now) } }
-            throw PeerError.unreachable(peer, cause: String(describing: error))
+            // A hung disk must not count against the other disks of its daemon.
+            let culprit = SilentPeers.isStalledRequest(error) ? holder : peer
+            if SilentPeers.isSilence(error) { silent.withLock { $0.insert(culprit, at: .now) } }
+            throw PeerError.unreachable(culprit, cause: String(describing: error))
         }
     }
 

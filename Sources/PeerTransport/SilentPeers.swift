@@ -25,6 +25,11 @@ struct SilentPeers {
     /// The peer has answered.
     mutating func remove(_ peer: PeerID) { forgotten[peer] = nil }
 
+    /// Whether a request timed out on an established connection.
+    static func isStalledRequest(_ error: any Error) -> Bool {
+        [.readTimeout, .writeTimeout, .deadlineExceeded].contains(error as? HTTPClientError)
+    }
+
     /// Whether an error is one of waiting in vain. A refusal to connect or a reset costs no time, and the
     /// process behind it may be back at once.
     static func isSilence(_ error: any Error) -> Bool {

@@ -36,7 +36,7 @@ package struct StateAudit: Sendable {
 
     private mutating func look(at state: PinsetState) throws {
         commandCount += 1
-        for peer in state.members {
+        for peer in state.holders {
             let level = peer.usedByteCount + peer.reservedByteCount
             defer { levels[peer.peer] = level }
             // A capacity may shrink below what is there; then no command may add to it.

@@ -10,6 +10,8 @@ struct BackgroundJobs {
     let compactor: Compactor
     let drafts: DraftServices
     private(set) var repairer: Repairer?
+    /// Runs for each disk while it is online.
+    private(set) var maintain: DiskMaintenance = { _, _ in }
     private(set) var all: [any BackgroundWorker]
 
     init(_ configuration: DaemonConfiguration, peer: LocalPeer, reader: BlockReader) throws {

@@ -37,6 +37,7 @@ struct Daemon: Sendable {
     let tracer: RequestTracer?
     /// Started once the peer is ready.
     private let workers: [any BackgroundWorker]
+    private let maintain: DiskMaintenance
 
     /// - Parameter replacesStorage: What this peer had is lost; it goes on with an empty disk.
     init(
@@ -76,8 +77,9 @@ struct Daemon: Sendable {
         let driver = try await PinsetDriver.open(
             path: DataOption.stateFile(in: directory), log: cluster?.makeLog() ?? SoloLog(),
             logger: log)
+        let segments = SegmentPool(spareCount: budget.scaled(16))
         let store = try ShardStore(
-            dataDirectory: directory, pool: SegmentPool(spareCount: budget.scaled(16)),
+            dataDirectory: directory, pool: segments,
             workers: disk, scratch: scratch)
         let storage = LocalStorage(
             store: store, roots: try RootRecords(dataDirectory: directory, workers: disk),
@@ -91,8 +93,10 @@ struct Daemon: Sendable {
                 name: configuration.peerName,
                 storageID: try Self.storageID(in: directory, replacing: replacesStorage),
                 replacesStorage: replacesStorage,
-                gracePeriod: configuration.cluster?.gracePeriod ?? .zero,
-                maxVersion: configuration.maxVersion, timers: configuration.timers), driver: driver,
+                gracePeriod: configuration.gracePeriod,
+                maxVersion: configuration.maxVersion, timers: configuration.timers,
+                disks: DiskSettings(configuration, peer: identity.peer, segments: segments)),
+            driver: driver,
             history: LogArchive(
                 id: identity.peer, driver: driver,
                 snapshots: try SnapshotFiles(dataDirectory: directory), client: client,
@@ -109,6 +113,7 @@ struct Daemon: Sendable {
         reader = BlockReader(
             peer: peer.id, driver: driver, storage: storage, network: client, log: log)
         let jobs = try BackgroundJobs(configuration, peer: peer, reader: reader)
+        maintain = jobs.maintain
         let s3Settings = S3Settings(configuration, identity: identity)
         api = APIService(
             peer: peer, settings: APISettings(configuration, s3: s3Settings), reader: reader,
@@ -127,7 +132,7 @@ struct Daemon: Sendable {
             ]
             + [api.retention, api.revocations].compactMap { $0 }
         let reads = PeerReadService(
-            reader: reader, makeReadable: { [peer] in try await peer.reconciler.makeReadable() })
+            reader: reader, makeReadable: { [peer] in try await peer.makeReadable() })
         responder = cluster.map { [peer, api, reader] cluster in
             PeerResponder(
                 peer: peer, intake: ShardIntake(peer.transfers), reader: reader,
@@ -159,7 +164,7 @@ struct Daemon: Sendable {
         if let etcd = cluster?.managed { services.append(EtcdService(etcd: etcd, peer: peer)) }
         services.append(
             PeerService(
-                peer: peer, places: places.stream, work: workBesides,
+                peer: peer, places: places.stream, work: workBesides, maintain: maintain,
                 beforeLeaving: { [etcd = cluster?.managed, peer] in
                     try await etcd?.leave(by: peer.driver)
                 },

@@ -9,6 +9,7 @@ struct PeerService: Service {
     let places: AsyncStream<PeerPlace>
     /// Done once the peer is ready.
     let work: @Sendable () async throws -> Void
+    let maintain: DiskMaintenance
     /// Done when others have removed the peer.
     let beforeLeaving: @Sendable () async throws -> Void
     let whenReady: @Sendable () -> Void
@@ -20,7 +21,8 @@ struct PeerService: Service {
                 // The wait also ends when the group does.
                 guard let place = await known.next() else { return }
                 try await peer.run(
-                    at: place, besides: work, whenReady: whenReady, whenReadable: whenReady,
+                    at: place, besides: work, maintain: maintain, whenReady: whenReady,
+                    whenReadable: whenReady,
                     beforeLeaving: beforeLeaving)
             } catch is CancellationError {}
         }

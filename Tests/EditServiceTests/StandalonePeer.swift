@@ -69,10 +69,12 @@ struct StandalonePeer: Sendable {
             received: try ReceivedShards(dataDirectory: directory, store: store, workers: workers),
             journals: try UploadJournals(dataDirectory: directory), scratch: scratch,
             workers: workers, hashers: workers)
+        let storageID = StorageID.random()
+        try storageID.save(to: directory)
         peer = LocalPeer(
             identity: identity,
             settings: PeerSettings(
-                name: "peer", storageID: .random(), replacesStorage: false, gracePeriod: .zero,
+                name: "peer", storageID: storageID, replacesStorage: false, gracePeriod: .zero,
                 maxVersion: ClusterVersion.newest, timers: Timers()),
             driver: driver,
             history: LogArchive(

@@ -25,7 +25,7 @@ extension CommitMachine {
         // An earlier session may have got further than its last acknowledged offset.
         if let sealed = state.sealedShard(plan.upload, number: number) {
             openShard = OpenShard(
-                number: number, peers: sealed.copies.map(\.peer), isSealed: true,
+                number: number, peers: state.owners(of: sealed.copies.map(\.peer)), isSealed: true,
                 reservedByteCount: 0)
             return [.startWriter(number: number, .replay)]
         }
@@ -34,7 +34,9 @@ extension CommitMachine {
                 try checkQuota(adding: Charge(overheadByteCount: Charge.itemByteCount), in: state)
                 return try startReservedShard(fileByteCount, in: state)
             }
-            open(on: reservation.peers, fileByteCount: fileByteCount(coveredBy: reservation))
+            open(
+                on: reservation.peers, fileByteCount: fileByteCount(coveredBy: reservation),
+                in: state)
             return [.startWriter(number: number, isReplay ? .replay : .replace)]
         }
         guard !isReplay else { throw .notReserved(shard: number) }
@@ -51,7 +53,7 @@ extension CommitMachine {
         guard let reservation = state.reservation(plan.upload, number: shards.count) else {
             throw .aborted(plan.upload)
         }
-        open(on: reservation.peers, fileByteCount: fileByteCount)
+        open(on: reservation.peers, fileByteCount: fileByteCount, in: state)
         return [.startWriter(number: shards.count, .create)]
     }
 
@@ -61,7 +63,7 @@ extension CommitMachine {
         let target = isExtended ? extendedReservation(atLeast: needed) : shard.reservedByteCount
         var actions: [Action] = []
         // The spool comes first, because a reservation in the state cannot be lowered again.
-        if needsSpool(shard.peers) {
+        if shard.needsSpool {
             actions.append(.reserveSpool(number: shard.number, byteCount: target))
         }
         if isExtended {
@@ -92,14 +94,13 @@ extension CommitMachine {
         return actions + [.deliver(number: shard.number)]
     }
 
-    private mutating func open(on peers: [PeerID], fileByteCount: Int) {
+    private mutating func open(on holders: [PeerID], fileByteCount: Int, in state: PinsetState) {
+        let needsSpool =
+            plan.options.policy.erasure != nil || !holders.contains(plan.options.coordinator)
         openShard = OpenShard(
-            number: shards.count, peers: peers, isSealed: false, reservedByteCount: fileByteCount,
-            writableByteCount: needsSpool(peers) ? 0 : fileByteCount)
-    }
-
-    private func needsSpool(_ peers: [PeerID]) -> Bool {
-        plan.options.policy.erasure != nil || !peers.contains(plan.options.coordinator)
+            number: shards.count, peers: state.owners(of: holders), isSealed: false,
+            reservedByteCount: fileByteCount, writableByteCount: needsSpool ? 0 : fileByteCount,
+            needsSpool: needsSpool)
     }
 
     // MARK: Sizes

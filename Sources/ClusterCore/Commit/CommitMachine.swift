@@ -10,6 +10,7 @@ package struct CommitMachine: Sendable {
     /// The shard that receives the next block.
     package struct OpenShard: Equatable, Sendable {
         package let number: Int
+        /// The daemons that serve its holders.
         package let peers: [PeerID]
         /// An earlier session sealed it, so its blocks are only compared.
         package let isSealed: Bool
@@ -17,6 +18,8 @@ package struct CommitMachine: Sendable {
         package var reservedByteCount: Int
         /// The file length that is covered both by the reservation and on the local disk.
         package var writableByteCount = 0
+        /// Whether the local file takes space that no reservation covers.
+        var needsSpool = false
     }
 
     /// What the next `done` continues.

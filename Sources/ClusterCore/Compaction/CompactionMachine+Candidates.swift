@@ -47,7 +47,7 @@ extension CompactionMachine {
             }
         let users = Dictionary(
             uniqueKeysWithValues: state.users(of: shards).map { ($0, User($0, in: state)) })
-        let offline = Set(state.members.filter { $0.status != .up }.map(\.peer))
+        let offline = Set(state.holders.filter { $0.status != .up }.map(\.peer))
         var candidates: [ShardRecord] = []
         for shard in shards {
             let (cid, own) = (shard.description.cid, shard.uses.compactMap { users[$0.upload] })

@@ -123,7 +123,7 @@ final class CompactionRound {
         self.shards = shards
         // On a full peer, the previous round has filled the reserve until its shards are deleted.
         try await peer.driver.wait(atMost: Self.waitLimit) { state in
-            state.members.allSatisfy {
+            state.holders.allSatisfy {
                 $0.droppingByteCount == 0 || $0.status != .up
                     || $0.freeByteCount >= options.expectedByteCount ?? 0
             }

@@ -26,6 +26,20 @@ package struct CapacityGauge: Sendable {
         self.etcd = etcd
     }
 
+    /// The gauge of a disk, to which the same limit and headroom apply.
+    func forDisk(at path: String) -> CapacityGauge {
+        CapacityGauge(
+            dataDirectory: path, limitByteCount: limitByteCount,
+            headroomByteCount: headroomByteCount, etcd: nil)
+    }
+
+    /// The gauge of a data directory that stores no shards. Its free space limits only spools.
+    var spoolingOnly: CapacityGauge {
+        CapacityGauge(
+            dataDirectory: dataDirectory, limitByteCount: 0, headroomByteCount: headroomByteCount,
+            etcd: etcd)
+    }
+
     /// Free bytes that are never lent.
     private var keptByteCount: Int { max(headroomByteCount, Self.ownByteCount) }
 
@@ -123,6 +137,7 @@ package struct SpoolFull: Error, CustomStringConvertible {
 
     package var description: String {
         "spooling shards for other peers needs up to \(neededByteCount) bytes, "
-            + "but \(max(0, freeByteCount)) are free on this peer's disk; upload through another peer"
+            + "but \(max(0, freeByteCount)) are free on this peer's disk; upload through another "
+            + "peer, free space in its data directory, or use smaller shards"
     }
 }

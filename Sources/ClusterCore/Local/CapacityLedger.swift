@@ -123,9 +123,12 @@ package final class CapacityLedger: Sendable {
     func measuredCapacity() async throws -> Int {
         let (room, written) = try await measuredRoom()
         return try await workers.run { [self] in
-            try capacity.capacityByteCount(
+            let byteCount = try capacity.capacityByteCount(
                 beside: room,
                 taking: spool.waitingByteCount(beside: written) + missingLogByteCount())
+            // Otherwise that was the file system below the mount point.
+            try reconciler.watch.check()
+            return byteCount
         }
     }
 
@@ -138,14 +141,17 @@ package final class CapacityLedger: Sendable {
         let returning = reconciler.keptCopies.map(\.shard)
         let removed = reconciler.removedFiles
         let spooled = spool.names
-        let (room, unsealed, ended) = try await driver.read { [id] state in
+        let (room, unsealed, ended) = try await driver.read { [id, reconciler] state in
             // Others are on their way to other peers.
             let own = written.filter { file, _ in
                 state.reservation(file.upload, number: file.number)?.peers.contains(id) == true
             }
-            // The staged file of a coded shard is spool; the reservation covers only a fragment.
+            // In the data directory, the staged file of a coded shard is spool; the reservation
+            // covers only a fragment.
             let replicas = own.filter { file, _ in
-                state.reservation(file.upload, number: file.number)?.fragmentNumbers.isEmpty == true
+                reconciler.isDisk
+                    || state.reservation(file.upload, number: file.number)?.fragmentNumbers.isEmpty
+                        == true
             }
             let record = state.peer(id)
             let removedByteCount = removed.reduce(0) { sum, drop in
@@ -175,6 +181,7 @@ package final class CapacityLedger: Sendable {
 
     /// What of it has no disk space yet.
     func missingLogByteCount() throws(IOError) -> Int {
+        if reconciler.isDisk { return 0 }
         let taken = try FileSystem.loadStatus(driver.statePath + "-wal")?.allocatedByteCount ?? 0
         return max(0, Self.logByteCount - taken)
     }
@@ -196,7 +203,7 @@ package final class CapacityLedger: Sendable {
     /// Tells the operator that nothing more fits here, where a disk may seem to have space.
     func warnIfFull() async throws {
         let record = try await driver.read { [id] in $0.peer(id) }
-        guard let record, record.freeByteCount == 0 else { return }
+        guard let record, record.storesShards, record.freeByteCount == 0 else { return }
         log.warning(
             "no shard fits on this peer: its free space is reserved for uploads or by storage.headroom",
             metadata: [
@@ -212,6 +219,7 @@ package final class CapacityLedger: Sendable {
                 try await capacityTurns.withLock { try await self.reportCapacityOnce() }
                 monitor.recordSuccess()
             } catch let error as IOError {
+                reconciler.watch.requestProbe()
                 monitor.recordFailure(error)
                 log.warning("cannot report disk capacity", metadata: ["error": "\(error)"])
             } catch let error as LogError where error.isPassing {
@@ -228,7 +236,8 @@ package final class CapacityLedger: Sendable {
         let measured = try await measuredCapacity()
         let record = try await driver.read { [id] in $0.peer(id) }
         let known = record?.capacityByteCount ?? 0
-        guard CapacityGauge.isNoticeable(from: known, to: measured) else { return }
+        guard record?.storesShards != false, CapacityGauge.isNoticeable(from: known, to: measured)
+        else { return }
         try await driver.perform(.setCapacity(id, byteCount: measured))
         if record?.freeByteCount != 0 { try await warnIfFull() }
     }

@@ -15,8 +15,8 @@ package enum PeerProbe: Equatable, Sendable {
 }
 
 extension LivenessMonitor {
-    /// What a probe of this peer would report about its disk.
-    package var localDisk: DiskStatus { reconciler.diskStatus }
+    /// What a probe of this peer would report about its disks.
+    package var localDisk: DiskStatus { diskStatus() }
 
     /// Concurrently probes the other members that are recorded as up. Needs no quorum.
     package func probeMembers(timeout: Duration) async throws -> [PeerID: PeerProbe] {

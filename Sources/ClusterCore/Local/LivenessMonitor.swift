@@ -14,6 +14,7 @@ package final class LivenessMonitor: Sendable {
     let client: (any PeerNetwork)?
     let workers: WorkerPool
     let reconciler: Reconciler
+    let diskStatus: @Sendable () -> DiskStatus
     let capacity: CapacityGauge
     let maxVersion: Int
     let timers: Timers
@@ -25,7 +26,8 @@ package final class LivenessMonitor: Sendable {
 
     package init(
         id: PeerID, driver: any ReplicatedState, client: (any PeerNetwork)?, workers: WorkerPool,
-        reconciler: Reconciler, capacity: CapacityGauge, maxVersion: Int,
+        reconciler: Reconciler, diskStatus: @escaping @Sendable () -> DiskStatus,
+        capacity: CapacityGauge, maxVersion: Int,
         timers: Timers, log: Logger
     ) {
         self.id = id
@@ -33,6 +35,7 @@ package final class LivenessMonitor: Sendable {
         self.client = client
         self.workers = workers
         self.reconciler = reconciler
+        self.diskStatus = diskStatus
         self.capacity = capacity
         self.maxVersion = maxVersion
         self.timers = timers
@@ -77,7 +80,7 @@ package final class LivenessMonitor: Sendable {
     }
 
     func isMember() async throws -> Bool {
-        try await driver.read { [id] in $0.peer(id) != nil }
+        try await driver.read { [id] in $0.member(id) != nil }
     }
 
     /// Tells the operator, every now and then, why this peer does not start yet.
@@ -98,7 +101,8 @@ package final class LivenessMonitor: Sendable {
     /// Copies count on whoever is up, so nobody is before the state knows which of them are there.
     func sayUp() async throws {
         guard reconciler.hasSwept else { return }
-        let isDown = try await driver.read { [id] in $0.peer(id).map { $0.status != .up } ?? false }
+        let isDown = try await driver.read { [id] in $0.member(id).map { $0.status != .up } ?? false
+        }
         if isDown { try await driver.appendPersistently(.setPeerStatus(id, .up), logger: log) }
     }
 

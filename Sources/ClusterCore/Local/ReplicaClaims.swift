@@ -32,7 +32,7 @@ package struct ReplicaClaims: Sendable {
     }
 
     /// An upload is about to be opened here; as long as it is under way nobody aborts it.
-    package func uploadBegins(_ upload: UploadID) { live.insert(upload) }
+    package func uploadBegins(_ upload: UploadID) { live.insert(upload, of: id) }
 
     /// Whether `uploadEnded` has not been said of an upload that has begun, or gone on, here.
     package func isLive(_ upload: UploadID) -> Bool { live.contains(upload) }

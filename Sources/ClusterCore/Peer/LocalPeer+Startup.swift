@@ -1,7 +1,4 @@
 import Logging
-import Pinset
-import PosixIO
-import ShardStorage
 import Synchronization
 
 /// What a peer can serve at the current point of its life.
@@ -40,8 +37,8 @@ extension LocalPeer {
             defer { group.cancelAll() }
             while let hasRecovered = try await group.next(), !hasRecovered {}
         }
-        try await indexLocalShards()
         let wasWaiting = phase == .awaitingQuorum
+        try await reconciler.indexShards(isOpen: wasWaiting)
         currentPhase.withLock { $0 = .ready }
         if wasWaiting { log.notice("quorum restored; accepting writes") }
     }
@@ -55,24 +52,10 @@ extension LocalPeer {
             try await Task.sleep(for: Self.quorumTimeout)
         } while await driver.probeLog()
         try Task.checkCancellation()
-        try await indexLocalShards()
+        disks.openForReading()
+        try await reconciler.indexShards(isOpen: false)
         currentPhase.withLock { $0 = .awaitingQuorum }
         log.warning("no quorum; serving reads from the local state and rejecting writes")
         return true
-    }
-
-    private func indexLocalShards() async throws {
-        let readable = try await driver.read { [id] state in
-            state.holdings(of: id).copies
-                .filter { state.isNeededByRoot($0.shard) }
-                .map { ShardCopyID(shard: $0.shard, generation: $0.generation) }
-        }
-        let isOpen = phase == .awaitingQuorum
-        let damage = try await storage.workers.run { [store = storage.store] in
-            try isOpen ? store.makeReadable(readable) : store.openCatalogue(readable: readable)
-        }
-        for error in damage {
-            log.error("local shard is corrupt", metadata: ["error": "\(error)"])
-        }
     }
 }

@@ -28,6 +28,7 @@ package final class LocalPeer: Sendable {
     package let transfers: TransferEnvironment
     package let workers = WorkerRegistry()
     package let log: Logger
+    let disks: DiskSet
     let currentPhase = Mutex(PeerPhase.starting)
 
     package var id: PeerID { identity.peer }
@@ -47,21 +48,27 @@ package final class LocalPeer: Sendable {
         self.storage = storage
         self.client = client
         self.log = log
-        let live = LiveUploads()
-        reconciler = Reconciler(
-            peer: identity.peer, driver: driver, storage: storage, live: live,
+        let directory = storage.store.dataDirectory
+        let ownGauge = settings.disks.storesShards ? gauge : gauge.spoolingOnly
+        transfers = TransferEnvironment(
+            id: identity.peer, storageID: settings.storageID, storage: storage, gauge: ownGauge,
+            watch: DiskWatch(
+                dataDirectory: directory, storageID: settings.storageID, workers: storage.workers),
+            identity: identity, driver: driver,
+            router: TransferRouter(peer: identity.peer, network: client, timers: settings.timers),
             timers: settings.timers, log: log)
-        claims = ReplicaClaims(
-            id: identity.peer, driver: driver, store: storage.store, received: storage.received,
-            live: live, workers: storage.workers, reconciler: reconciler, log: log)
-        capacity = CapacityLedger(
-            id: identity.peer, driver: driver, store: storage.store, workers: storage.workers,
-            reconciler: reconciler, capacity: gauge, timers: settings.timers, log: log)
+        (reconciler, claims, capacity) = (
+            transfers.reconciler, transfers.claims, transfers.capacity
+        )
+        let disks = DiskSet(
+            DiskEnvironment(
+                daemon: transfers, settings: settings.disks, gauge: gauge, registry: workers,
+                timers: settings.timers, isClustered: client != nil))
+        self.disks = disks
         liveness = LivenessMonitor(
             id: identity.peer, driver: driver, client: client, workers: storage.workers,
-            reconciler: reconciler, capacity: gauge, maxVersion: settings.maxVersion,
-            timers: settings.timers, log: log)
-        let directory = storage.store.dataDirectory
+            reconciler: reconciler, diskStatus: { disks.status }, capacity: gauge,
+            maxVersion: settings.maxVersion, timers: settings.timers, log: log)
         clock = ClusterClock(
             id: identity.peer, driver: driver, client: client,
             local: LocalClock(
@@ -70,11 +77,24 @@ package final class LocalPeer: Sendable {
         revokedTokens = RevokedTokens(
             directory: directory, driver: driver, workers: storage.workers, log: log)
         versions = VersionGate(driver: driver, maxVersion: settings.maxVersion, log: log)
-        transfers = TransferEnvironment(
-            identity: identity, storageID: settings.storageID, driver: driver, storage: storage,
-            network: client, claims: claims, capacity: capacity, reconciler: reconciler, log: log)
         receipts = ReceiptIssuer(
-            identity: identity, driver: driver, client: client, store: storage.store, log: log)
+            identity: identity, driver: driver, client: client, store: storage.store,
+            disks: storage.disks, log: log)
+    }
+
+    /// The problems of the data directory and the disks that the state does not show.
+    package var diskStatus: DiskStatus { disks.status }
+
+    /// Makes the blocks of all committed roots findable. Readers call it after a miss.
+    package func makeReadable() async throws {
+        try await reconciler.makeReadable()
+        try await disks.makeReadable()
+    }
+
+    /// Deletes the files that a pending recovery has kept, and resumes automatic deletions.
+    package func finishRecovery() async throws {
+        try await reconciler.finishRecovery()
+        try await disks.note(nil)
     }
 
     /// Applies the log, puts the disk in order, and then keeps state and disk in agreement until
@@ -83,23 +103,31 @@ package final class LocalPeer: Sendable {
     /// - Parameters:
     ///   - place: Where this peer is, for the others.
     ///   - work: Done beside the rest once the peer is ready, until it is cancelled.
+    ///   - maintain: Runs for each disk while it is online.
     ///   - whenReadable: Called if the peer serves reads while it waits for quorum.
     ///   - whenReady: Called once the peer can take uploads and answer reads.
     ///   - beforeLeaving: What a peer that others have removed still does, while it applies the log.
     /// - Throws: `PeerRemoved` when others have removed this peer, and what the log ends with.
     package func run(
         at place: PeerPlace, besides work: @escaping @Sendable () async throws -> Void = {},
+        maintain: @escaping DiskMaintenance = { _, _ in },
         whenReady: @escaping @Sendable () async throws -> Void,
         whenReadable: @escaping @Sendable () -> Void = {},
         beforeLeaving: @escaping @Sendable () async throws -> Void = {}
     ) async throws {
         let held = OneShot<Void, LogError>()
+        transfers.router.insert(transfers)
+        defer { transfers.router.remove(id) }
         do {
             try await reconciler.recovery.start()
             try await clock.local.start()
             let wasMember = try await hasBeenMember()
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { try await self.history.applyLog() }
+                group.addTask { try await self.disks.run(maintain: maintain) }
+                group.addTask {
+                    try await self.transfers.watch.verify(every: self.settings.timers.diskScan)
+                }
                 group.addTask { try await self.liveness.stayAlive(at: place, held) }
                 group.addTask {
                     do {
@@ -146,14 +174,14 @@ package final class LocalPeer: Sendable {
         try await withThrowingDiscardingTaskGroup { loops in
             loops.addTask { try await self.workers.run(self.makeWorkers()) }
             loops.addTask { try await work() }
+            loops.addTask { try await self.disks.reportChanges() }
             loops.addTask { try await self.liveness.watchMembership() }
         }
     }
 
     private func makeWorkers() -> [any BackgroundWorker] {
-        [
-            reconciler, reconciler.recorder, reconciler.fileCheck,
-            ClosureWorker(name: "capacity", capacity.reportCapacity),
+        transfers.workers + [
+            reconciler.recorder,
             ClosureWorker(name: "liveness", liveness.reportLostPeers),
             ClosureWorker(name: "log-trim") { [history, settings, log] monitor in
                 while true {
@@ -184,7 +212,8 @@ package final class LocalPeer: Sendable {
             id: id, driver: driver, store: storage.store, roots: storage.roots,
             journals: storage.journals, workers: storage.workers, log: log, isAlone: client == nil)
         try await check.checkState()
-        if wasMember, try await driver.read({ [id] in $0.peer(id) == nil && !$0.members.isEmpty }) {
+        if wasMember, try await driver.read({ [id] in $0.member(id) == nil && !$0.members.isEmpty })
+        {
             throw PeerRemoved(peer: id)
         }
         try await reconciler.resumeRecovery(isStateOfOthers: client != nil)
@@ -200,7 +229,10 @@ package final class LocalPeer: Sendable {
             try store.staging.sweep(keeping: Set(resumable.map(\.description)))
         }
         await capacity.takeSpaceForLog()
-        try await reconciler.sweep(isStateOfOthers: client != nil)
+        let isStateNew = try client != nil && !driver.isSettled()
+        // Before the sweep of the data directory, after which this peer can be marked as up.
+        try await disks.start(isStateNew: isStateNew)
+        try await reconciler.sweep(isStateOfOthers: client != nil, isStateNew: isStateNew)
         try await liveness.sayUp()
     }
 
@@ -213,7 +245,7 @@ package final class LocalPeer: Sendable {
                     capacityByteCount: try await capacity.measuredCapacity(),
                     replacesStorage: settings.replacesStorage)), logger: log)
         if let refusal = outcome.refusal { throw CommandRefused(refusal: refusal) }
-        try await capacity.warnIfFull()
+        if settings.disks.storesShards { try await capacity.warnIfFull() }
         guard client != nil else { return }
         do {
             try await storage.workers.run { [membership] in try membership.save() }

@@ -12,10 +12,11 @@ package struct PeerSettings: Sendable {
     /// The highest cluster version that the peer advertises.
     package let maxVersion: Int
     package let timers: Timers
+    package let disks: DiskSettings
 
     package init(
         name: String, storageID: StorageID, replacesStorage: Bool, gracePeriod: Duration,
-        maxVersion: Int, timers: Timers
+        maxVersion: Int, timers: Timers, disks: DiskSettings = DiskSettings()
     ) {
         self.name = name
         self.storageID = storageID
@@ -23,5 +24,6 @@ package struct PeerSettings: Sendable {
         self.gracePeriod = gracePeriod
         self.maxVersion = maxVersion
         self.timers = timers
+        self.disks = disks
     }
 }

@@ -8,13 +8,19 @@ import Synchronization
 final class FileCheck: BackgroundWorker {
     let monitor = WorkerMonitor(name: "file-check")
     private let storage: LocalStorage
-    private let recorder: RootRecorder
+    private let watch: DiskWatch
+    /// `nil` for a disk.
+    private let recorder: RootRecorder?
     private let interval: Duration
     private let log: Logger
     private let unknownCount = Atomic(0)
 
-    init(storage: LocalStorage, recorder: RootRecorder, interval: Duration, log: Logger) {
+    init(
+        storage: LocalStorage, watch: DiskWatch, recorder: RootRecorder?, interval: Duration,
+        log: Logger
+    ) {
         self.storage = storage
+        self.watch = watch
         self.recorder = recorder
         self.interval = interval
         self.log = log
@@ -33,10 +39,11 @@ final class FileCheck: BackgroundWorker {
     }
 
     private func check() async throws {
+        try await watch.verify()
         // The scrubber confirms each loss and reports it to the cluster.
         let count = try await storage.workers.run { try self.storage.store.noteMissingFiles() }
         if count > 0 { log.error("shard files are missing", metadata: ["count": "\(count)"]) }
-        try await recorder.noteDeletedFiles()
+        try await recorder?.noteDeletedFiles()
         let unknown = try await UnknownFiles(storage: storage, log: log).countShards()
         unknownCount.store(unknown, ordering: .relaxed)
     }

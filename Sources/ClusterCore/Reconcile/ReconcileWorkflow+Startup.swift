@@ -48,15 +48,20 @@ extension ReconcileWorkflow {
         } else if !unaccounted.isEmpty {
             actions.append(.setAside(unaccounted))
         }
-        return actions + report(missing, at: max(state.logTime, time))
+        return actions + report(missing, at: max(state.logTime, time), in: state)
     }
 
-    /// Marks the peer as down first, so that no upload relies on a replica not yet reported.
-    private func report(_ missing: [CID: Int], at time: LogTime) -> [Action] {
+    /// Marks the holder as down first, so that no upload relies on a replica not yet reported.
+    private func report(_ missing: [CID: Int], at time: LogTime, in state: PinsetState) -> [Action]
+    {
         if missing.isEmpty { return [] }
         let marks = missing.sorted { $0.key < $1.key }.map {
             Action.propose(.markDamaged(peer, shard: $0.key, generation: $0.value))
         }
-        return [.propose(.setPeerStatus(peer, .down(since: time)))] + marks
+        guard let record = state.peer(peer), !record.isMember else {
+            return [.propose(.setPeerStatus(peer, .down(since: time)))] + marks
+        }
+        let fault = DiskFailure(.starting, detail: "its missing files are being reported")
+        return [.propose(.disk(.setFault(peer, by: record.owner, fault)))] + marks
     }
 }

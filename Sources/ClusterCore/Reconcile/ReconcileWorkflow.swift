@@ -45,6 +45,20 @@ package struct ReconcileWorkflow: Sendable {
         dirtyShards.count + dropping.count + postponedShards.count + postponedFiles.count
     }
 
+    /// The changes that concern a disk's files, or `nil` if there are none.
+    ///
+    /// - Parameter listed: The changed shards that the state lists on this disk.
+    package func part(of changes: ChangeSet, listed: Set<CID>, in state: PinsetState) -> ChangeSet?
+    {
+        var part = changes
+        part.shards = listed.union(kept.keys.filter(changes.shards.contains))
+        if state.peer(peer)?.droppingByteCount != 0 {
+            part.shards.formUnion(
+                changes.shards.filter { state.pendingDrop(of: $0, on: peer) != nil })
+        }
+        return part.shards.isEmpty && (kept.isEmpty || !changes.membership) ? nil : part
+    }
+
     /// Whether readers may be served from a local file.
     package static func isPublishable(
         _ copy: ShardCopyID, on peer: PeerID, in state: PinsetState
@@ -84,7 +98,7 @@ package struct ReconcileWorkflow: Sendable {
 
     // MARK: Selecting work
 
-    private mutating func note(_ changes: ChangeSet?) {
+    mutating func note(_ changes: ChangeSet?) {
         guard let changes else {
             needsFullCheck = true
             return
@@ -147,7 +161,10 @@ package struct ReconcileWorkflow: Sendable {
         let drops = beginDrops(among: shards, reads: activity.rootsBeingRead, in: state)
         // A root's new shards must be findable and recorded before its previous ones are deleted.
         var actions = isFull || !drops.isEmpty ? [.publishAll] : publication(of: shards, in: state)
-        actions += isFull ? [.removeUnusedRecords] : recordRemoval(in: state)
+        // Records belong to the daemon. A disk attends to them only for the sake of its drops.
+        if state.peer(peer)?.isMember != false || !drops.isEmpty {
+            actions += isFull ? [.removeUnusedRecords] : recordRemoval(in: state)
+        }
         actions += drops
         actions += dirtyFiles.inFileOrder.map { Action.reassess($0) }
         (dirtyShards, dirtyRecords, dirtyFiles) = ([], [], [])
@@ -189,8 +206,11 @@ package struct ReconcileWorkflow: Sendable {
 
     private func checkUploads(_ activity: Activity, in state: PinsetState) -> [Action] {
         let ended = activity.receivedUploads.filter { state.upload($0)?.isOpen != true }
-        let orphans = state.allOpenUploads.filter {
-            $0.options.coordinator == peer && !activity.liveUploads.contains($0.id)
+        // A daemon also aborts the repairs of its disks, which may be offline.
+        let orphans = state.allOpenUploads.filter { upload in
+            let coordinator = upload.options.coordinator
+            return (coordinator == peer || state.peer(coordinator)?.owner == peer)
+                && !activity.liveUploads.contains(upload.id)
         }
         let reason = "the daemon stopped, or lost the log, during the upload"
         return ended.sorted().map { Action.releaseUpload($0) }

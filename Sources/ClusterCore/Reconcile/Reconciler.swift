@@ -7,11 +7,13 @@ import ShardPlanner
 import ShardStorage
 import Synchronization
 
-/// Drives `ReconcileWorkflow`, which keeps the local files in agreement with the state.
+/// Drives `ReconcileWorkflow`, which keeps the files of one holder in agreement with the state.
 package final class Reconciler: BackgroundWorker {
     private typealias Action = ReconcileWorkflow.Action
 
     private static let auditInterval = Duration.seconds(5)
+    /// A daemon has many disks, and each audit wakes it.
+    private static let diskAuditInterval = Duration.seconds(30)
     private static let retryDelay = Duration.seconds(1)
     private static let confirmationDelay = Duration.milliseconds(50)
 
@@ -20,11 +22,14 @@ package final class Reconciler: BackgroundWorker {
     package let recorder: RootRecorder
     package let recovery: PendingRecovery
     let fileCheck: FileCheck
+    let watch: DiskWatch
+    let live: LiveUploads
+    /// Whether the holder is a disk, and not the data directory.
+    let isDisk: Bool
     private let unknownFiles: UnknownFiles
     private let peer: PeerID
     private let driver: any ReplicatedState
     private let storage: LocalStorage
-    private let live: LiveUploads
     private let log: Logger
     /// Uploads step it too, when they release claims. The lock is never held across I/O.
     private let workflow: Mutex<ReconcileWorkflow>
@@ -36,20 +41,27 @@ package final class Reconciler: BackgroundWorker {
     private let publishedIndex = Mutex(LogIndex.beforeFirst)
     private let isSwept = Mutex(false)
 
+    /// - Parameter daemon: For a disk, the reconciler of the data directory. It shares its root
+    ///   records, recovery marker and uploads.
     init(
-        peer: PeerID, driver: any ReplicatedState, storage: LocalStorage, live: LiveUploads,
-        timers: Timers, log: Logger
+        peer: PeerID, driver: any ReplicatedState, storage: LocalStorage, watch: DiskWatch,
+        beside daemon: Reconciler? = nil, timers: Timers, log: Logger
     ) {
         self.peer = peer
         self.driver = driver
         self.storage = storage
-        self.live = live
+        self.watch = watch
         self.log = log
-        recorder = RootRecorder(peer: peer, driver: driver, roots: storage.roots, log: log)
-        recovery = PendingRecovery(driver: driver, storage: storage)
+        isDisk = daemon != nil
+        live = daemon?.live ?? LiveUploads()
+        recorder =
+            daemon?.recorder
+            ?? RootRecorder(peer: peer, driver: driver, roots: storage.roots, log: log)
+        recovery = daemon?.recovery ?? PendingRecovery(driver: driver, storage: storage)
         unknownFiles = UnknownFiles(storage: storage, log: log)
         fileCheck = FileCheck(
-            storage: storage, recorder: recorder, interval: timers.housekeeping * 4, log: log)
+            storage: storage, watch: watch, recorder: isDisk ? nil : recorder,
+            interval: timers.housekeeping * 4, log: log)
         workflow = Mutex(ReconcileWorkflow(peer: peer))
     }
 
@@ -61,18 +73,35 @@ package final class Reconciler: BackgroundWorker {
 
     var keptCopies: Set<ShardCopyID> { workflow.withLock { $0.keptCopies } }
 
-    package var diskStatus: DiskStatus {
+    var diskStatus: DiskStatus {
         let (count, error) = recorder.overdue
         return DiskStatus(
             missingRecordCount: count, recordError: error,
             unknownShardCount: fileCheck.unknownShardCount, recovery: recovery.status)
     }
 
+    /// Opens the block catalogue with the files that committed roots need.
+    ///
+    /// - Parameter isOpen: An earlier call has opened it, so only the missing files are added.
+    func indexShards(isOpen: Bool) async throws {
+        let readable = try await driver.read { [peer] state in
+            state.holdings(of: peer).copies
+                .filter { state.isNeededByRoot($0.shard) }
+                .map { ShardCopyID(shard: $0.shard, generation: $0.generation) }
+        }
+        let damage = try await storage.workers.run { [store = storage.store] in
+            try isOpen ? store.makeReadable(readable) : store.openCatalogue(readable: readable)
+        }
+        for error in damage {
+            log.error("local shard is corrupt", metadata: ["error": "\(error)"])
+        }
+    }
+
     /// Schedules a check.
     package func wake() { wakeups.continuation.yield() }
 
     /// Deletes the files that a pending recovery has kept, and resumes automatic deletions.
-    package func finishRecovery() async throws {
+    func finishRecovery() async throws {
         guard recovery.isPending else { return }
         try await recovery.finish()
         log.notice("the recovery is finished; automatic deletions resume")
@@ -98,16 +127,17 @@ package final class Reconciler: BackgroundWorker {
 
     /// Compares the files with the state, and reports missing replicas.
     ///
-    /// - Parameter isStateOfOthers: The state comes from a cluster.
-    func sweep(isStateOfOthers: Bool) async throws {
-        let isStateNew = try isStateOfOthers && !driver.isSettled()
+    /// - Parameters:
+    ///   - isStateOfOthers: The state comes from a cluster.
+    ///   - isStateNew: It has never been compared with these files.
+    func sweep(isStateOfOthers: Bool, isStateNew: Bool) async throws {
         let files = storage.store.copies
         let claimed = Set(files.filter { storage.store.isClaimed($0) })
         let steps = try await step(
             .started(files: files, claimed: claimed, time: .wallClock(), isStateNew: isStateNew))
         let hasUnknownShards = steps.contains { if case .setAside = $0 { true } else { false } }
         // Otherwise such records belong to pins that were deleted while this peer was down.
-        if isStateNew || !isStateOfOthers || hasUnknownShards || recovery.isPending {
+        if !isDisk, isStateNew || !isStateOfOthers || hasUnknownShards || recovery.isPending {
             let records = storage.roots.uploads
             let unknown = try await driver.read { state in records.filter { !state.knowsRecord($0) }
             }
@@ -122,7 +152,7 @@ package final class Reconciler: BackgroundWorker {
                 log.error("cannot move unknown shard files aside", metadata: ["error": "\(error)"])
             }
         }
-        if isStateNew { try driver.markSettled() }
+        if isStateNew, !isDisk { try driver.markSettled() }
         isSwept.withLock { $0 = true }
         // The catalogue is not open yet, and a full disk must not prevent the start.
         let actions = try await step(.check(ReconcileWorkflow.Activity(liveUploads: self.live.all)))
@@ -134,6 +164,8 @@ package final class Reconciler: BackgroundWorker {
     package func run() async throws {
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask {
+                // A disk receives its changes through `note`.
+                if self.isDisk { return try await self.notify(.changed(nil)) }
                 for await hints in await self.driver.effects() {
                     let changes = hints.isIncomplete ? nil : hints.changes
                     self.recorder.note(changes)
@@ -148,7 +180,8 @@ package final class Reconciler: BackgroundWorker {
             }
             group.addTask {
                 while true {
-                    try await Task.sleep(for: Self.auditInterval)
+                    try await Task.sleep(
+                        for: self.isDisk ? Self.diskAuditInterval : Self.auditInterval)
                     try await self.notify(.audit)
                 }
             }
@@ -163,8 +196,32 @@ package final class Reconciler: BackgroundWorker {
         }
     }
 
+    /// Schedules a check of a disk, if the changes concern it.
+    ///
+    /// - Parameters:
+    ///   - changes: `nil` if anything may have changed.
+    ///   - listed: The changed shards that the state lists on the disk.
+    func note(_ changes: ChangeSet?, listed: Set<CID>, in state: PinsetState) {
+        let isConcerned = workflow.withLock { workflow in
+            let part = changes.flatMap { workflow.part(of: $0, listed: listed, in: state) }
+            guard changes == nil || part != nil else { return false }
+            workflow.note(part)
+            return true
+        }
+        let ended = changes?.endedUploads ?? []
+        if isConcerned || !ended.isEmpty && !ended.isDisjoint(with: storage.received.uploads) {
+            wake()
+        }
+    }
+
+    /// Whether `makeReadable` may have work.
+    var hasUnreadableFiles: Bool {
+        let applied = driver.position.applied
+        return publishedIndex.withLock { $0 < applied } && !storage.store.unreadableCopies.isEmpty
+    }
+
     /// Makes the blocks of all committed roots findable. Readers call it after a miss.
-    package func makeReadable() async throws {
+    func makeReadable() async throws {
         let applied = driver.position.applied
         guard publishedIndex.withLock({ $0 < applied }) else { return }
         let unreadable = storage.store.unreadableCopies
@@ -239,7 +296,8 @@ package final class Reconciler: BackgroundWorker {
             monitor.recordSuccess(count: 0)
             return true
         } catch {
-            if error.stopsWorker { throw error }
+            if error.stopsWorker || error is DiskOffline { throw error }
+            if error is IOError { watch.requestProbe() }
             monitor.recordFailure(error)
             log.error("cannot reconcile local storage; retrying", metadata: ["error": "\(error)"])
             return false
@@ -295,7 +353,8 @@ package final class Reconciler: BackgroundWorker {
     private func publish(_ copies: [ShardCopyID]) async throws {
         if copies.isEmpty { return }
         let store = storage.store
-        let damage = try await storage.workers.run { try store.makeReadable(copies) }
+        // A reader that gives up on a hung disk does not wait for the job.
+        let damage = try await storage.workers.runUnlessCancelled { try store.makeReadable(copies) }
         for error in damage { log.error("\(error)") }
     }
 

@@ -18,18 +18,11 @@ struct RepairTransfers: Sendable {
     let reader: BlockReader
 
     private var storage: LocalStorage { environment.storage }
-    private var peer: PeerID { environment.identity.peer }
+    private var peer: PeerID { environment.id }
 
     func send(_ copy: ShardCopyID, to target: PeerRecord, _ slot: Slot) async throws -> Receipt {
-        let shard = OutgoingShard(
-            upload: slot.upload, number: 0, description: slot.file, file: try await open(copy))
-        do {
-            return try await network.put(
-                shard, allocationVersion: slot.allocationVersion, minimumIndex: slot.minimumIndex,
-                on: target)
-        } catch {
-            throw RepairWorkflow.Failure(cause: error, sendingTo: target.peer)
-        }
+        let body = ShardPieces(shard: try await open(copy), workers: storage.workers)
+        return try await store(body, as: slot.file, on: target, slot)
     }
 
     func assemble(_ slot: Slot) async throws -> Receipt {
@@ -109,11 +102,13 @@ struct RepairTransfers: Sendable {
             minimumIndex: slot.minimumIndex)
         guard let target, target.peer != peer else {
             return try await ShardIntake(environment).take(transfer, body: body)
-                .verified(shard: file.cid, upload: slot.upload, number: 0, from: peer)
+                .verified(
+                    shard: file.cid, upload: slot.upload, number: 0, from: peer,
+                    signedBy: environment.identity.peer)
         }
         do {
-            return try await network.send(transfer, body: body, to: target)
-                .verified(shard: file.cid, upload: slot.upload, number: 0, from: target.peer)
+            return try await environment.router.store(
+                transfer, body: body, as: file.cid, on: target)
         } catch {
             throw RepairWorkflow.Failure(cause: error, sendingTo: target.peer)
         }

@@ -29,6 +29,8 @@ extension DeliveryMachine {
         case start
         case stored(Receipt)
         case sendFailed(PeerID)
+        /// Like `sendFailed`, but the cause is the daemon that serves this holder.
+        case peerFailed(PeerID)
         case applied
         case refused(Refusal)
     }
@@ -39,7 +41,8 @@ extension DeliveryMachine {
         case install
         /// Move the coordinator's replica to a later generation. Yields `stored`.
         case renew(generation: Int)
-        /// Yields `stored` or `sendFailed`. The coordinator sends its own fragment to itself.
+        /// Yields `stored`, `sendFailed` or `peerFailed`. The coordinator sends its own fragment to
+        /// itself.
         case send(Send)
         /// Yields `applied` or `refused`.
         case perform(Command)

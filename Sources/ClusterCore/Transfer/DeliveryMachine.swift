@@ -25,6 +25,10 @@ package struct DeliveryMachine: Sendable {
     private var pending: [PeerID: Target] = [:]
     private var receipts: [Target: Receipt] = [:]
     private var failed: Set<PeerID> = []
+    /// The holders of daemons that have failed. Trying them one by one would exhaust the rounds.
+    private var suspected: Set<PeerID> = []
+    private var roundFailedOwners: Set<PeerID> = []
+    private var roundRespondingOwners: Set<PeerID> = []
     private var roundLostPeer = false
     private var roundLostStream = false
     private var hasRetriedFailedPeers = false
@@ -56,7 +60,7 @@ package struct DeliveryMachine: Sendable {
         }
     }
 
-    /// - Parameter unreachable: Members whose last request timed out.
+    /// - Parameter unreachable: Holders whose last request timed out.
     package mutating func step(
         _ event: Event, in state: PinsetState, unreachable: Set<PeerID> = []
     ) -> [Action] {
@@ -67,11 +71,15 @@ package struct DeliveryMachine: Sendable {
             guard let target = pending.removeValue(forKey: receipt.peer) else { return [] }
             streams.remove(target)
             receipts[target] = receipt
-            if let actions = continueRound() { return actions }
-        case .sendFailed(let peer):
+            roundRespondingOwners.formUnion(state.owners(of: [target.peer]))
+            if let actions = continueRound(in: state) { return actions }
+        case .sendFailed(let peer), .peerFailed(let peer):
             guard let target = pending.removeValue(forKey: peer) else { return [] }
+            if case .peerFailed = event, !streams.contains(target) {
+                roundFailedOwners.formUnion(state.owners(of: [peer]))
+            }
             recordFailure(of: target)
-            if let actions = continueRound() { return actions }
+            if let actions = continueRound(in: state) { return actions }
         case .refused(let refusal):
             if let actions = recover(from: refusal, in: state) { return actions }
         }
@@ -89,7 +97,7 @@ package struct DeliveryMachine: Sendable {
         targets = Self.allTargets(of: reservation)
         if fragments.isEmpty, let scheme = state.upload(upload)?.options.policy.erasure {
             // The shard was reserved as fragments but turned out too small for coding.
-            let avoided = failed.union(unreachable)
+            let avoided = excludedHolders.union(unreachable)
             let peers =
                 reservation.peers.filter { !avoided.contains($0) }
                 + reservation.peers.filter { avoided.contains($0) }
@@ -110,6 +118,7 @@ package struct DeliveryMachine: Sendable {
         phase = .storing
         roundLostPeer = false
         roundLostStream = false
+        (roundFailedOwners, roundRespondingOwners) = ([], [])
         for target in missing { pending[target.peer] = target }
         return missing.map { target in
             if target == Target(peer: coordinator) { return .install }
@@ -132,10 +141,12 @@ package struct DeliveryMachine: Sendable {
     }
 
     /// - Returns: `nil` to begin another round.
-    private mutating func continueRound() -> [Action]? {
+    private mutating func continueRound(in state: PinsetState) -> [Action]? {
         guard pending.isEmpty else { return [] }
         guard phase == .storing else { return nil }
         if roundLostPeer {
+            suspected.formUnion(
+                state.withDisks(roundFailedOwners.subtracting(roundRespondingOwners)))
             phase = .replacingFailed
             return reallocate(excluding: [])
         }
@@ -152,7 +163,7 @@ package struct DeliveryMachine: Sendable {
         case (.replacingFailed, .noSpace) where !hasRetriedFailedPeers:
             // The only candidates may just have paused for longer than the connect timeout.
             hasRetriedFailedPeers = true
-            failed = []
+            (failed, suspected) = ([], [])
         case (.sealing, .receiptOutdated(coordinator, _, let dropped)) where receipts[own] != nil:
             // The same shard was unpinned meanwhile, so this file is a new replica of it.
             pending[coordinator] = own
@@ -172,8 +183,12 @@ package struct DeliveryMachine: Sendable {
 
     private var aborted: [Action] { [.fail(.undeliverable(.noReservation(number: number)))] }
 
+    private var excludedHolders: Set<PeerID> {
+        failed.union(suspected.subtracting(receipts.keys.map(\.peer)))
+    }
+
     private func reallocate(excluding peers: Set<PeerID>) -> [Action] {
-        let excluded = failed.union(peers).sorted()
+        let excluded = excludedHolders.union(peers).sorted()
         return [.perform(.reallocateShard(upload, number: number, excluding: excluded))]
     }
 

@@ -13,9 +13,9 @@ package final class ShardDelivery: Sendable {
     /// The sealed shard and what is needed to send it.
     private struct Source: Sendable {
         let staged: StagedShard
-        var spool: ShardFile?
-        var scheme: ErasureScheme?
-        var fragments: [ShardDescription] = []
+        let spool: ShardFile
+        let scheme: ErasureScheme?
+        let fragments: [ShardDescription]
     }
 
     private let upload: UploadID
@@ -44,14 +44,18 @@ package final class ShardDelivery: Sendable {
     /// Sends the shard to the peers of its reservation while `writer` fills it. A resumed shard is
     /// not streamed.
     package func stream(from writer: ShardWriter) async throws {
-        guard environment.network != nil, writer.canAttachTap else { return }
-        let (opened, scheme) = try await environment.driver.read { [self] state in
-            (makeStreams(in: state), state.upload(upload)?.options.policy.erasure)
+        guard writer.canAttachTap else { return }
+        let (opened, scheme, storesShards) = try await environment.driver.read { [self] state in
+            (
+                makeStreams(in: state), state.upload(upload)?.options.policy.erasure,
+                state.peer(environment.id)?.storesShards != false
+            )
         }
         guard !opened.isEmpty else { return }
         streams.withLock { $0 = opened }
+        // The spool will not become a replica, so it need not be durable.
+        if !isResumable, scheme != nil || !storesShards { writer.makeTransient() }
         guard let scheme else { return writer.attach(ReplicaTap(streams: Array(opened.values))) }
-        if !isResumable { writer.makeTransient() }
         var numbered: [Int: ShardStream] = [:]
         for (target, stream) in opened {
             if let fragment = target.fragment { numbered[fragment] = stream }
@@ -92,7 +96,7 @@ package final class ShardDelivery: Sendable {
         guard let reservation = state.reservation(upload, number: number) else { return [:] }
         let targets = DeliveryMachine.streamTargets(
             of: reservation, coordinator: environment.id, in: state,
-            unreachable: unreachablePeers(in: state))
+            unreachable: environment.router.unreachableHolders(in: state))
         return targets.reduce(into: [:]) { streams, target in
             streams[target] = sender.makeStream(
                 to: target, streamCount: targets.count,
@@ -101,13 +105,7 @@ package final class ShardDelivery: Sendable {
         }
     }
 
-    private func unreachablePeers(in state: PinsetState) -> Set<PeerID> {
-        guard let network = environment.network else { return [] }
-        return Set(state.members.map(\.peer).filter { network.isSilent($0) })
-    }
-
     private func open(_ staged: StagedShard) async throws -> Source {
-        guard environment.network != nil else { return Source(staged: staged) }
         let workers = environment.storage.workers
         // Opened now, because installing the local replica renames the file.
         let spool = try await workers.run { try staged.open() }
@@ -135,7 +133,7 @@ package final class ShardDelivery: Sendable {
             let (next, actions) = try await environment.driver.read {
                 [self, machine, events] state -> (DeliveryMachine, [DeliveryMachine.Action]) in
                 var next = machine
-                let unreachable = unreachablePeers(in: state)
+                let unreachable = environment.router.unreachableHolders(in: state)
                 let actions = events.flatMap { next.step($0, in: state, unreachable: unreachable) }
                 return (next, actions)
             }

@@ -22,11 +22,13 @@ package struct ShardIntake: Sendable {
         hashers = environment.storage.hashers
     }
 
-    /// Stores the fragments that this peer encodes. It has just computed their CIDs from the same
+    /// Stores the files that this daemon's uploads produce. It has just computed their CIDs from the same
     /// memory, so the blocks are not hashed again.
-    init(forOwnFragments environment: TransferEnvironment) {
+    init(forOwnBlocks environment: TransferEnvironment) {
         self.environment = environment
-        staging = environment.storage.store.staging.ownFragments
+        // In the data directory, the spool of the shard has the plain name.
+        let area = environment.storage.store.staging
+        staging = environment.reconciler.isDisk ? area : area.ownFragments
         hashers = nil
     }
 
@@ -55,15 +57,20 @@ package struct ShardIntake: Sendable {
             let place = ReceivedShards.Place(upload: transfer.upload, number: transfer.number)
             // The reconciler skips an upload that ends while one of its shards is arriving.
             defer { environment.reconciler.wake() }
-            guard try await storage.received.begin(place, shard: transfer.framing.shard) else {
-                throw ShardIntakeError.busy(transfer.upload, number: transfer.number)
-            }
             do {
-                let staged = try await receive(
-                    transfer, body, on: executor, reservedByteCount: byteCount)
-                return try await store(staged, of: transfer, at: place)
-            } catch {
-                storage.received.failed(place)
+                guard try await storage.received.begin(place, shard: transfer.framing.shard) else {
+                    throw ShardIntakeError.busy(transfer.upload, number: transfer.number)
+                }
+                do {
+                    let staged = try await receive(
+                        transfer, body, on: executor, reservedByteCount: byteCount)
+                    return try await store(staged, of: transfer, at: place)
+                } catch {
+                    storage.received.failed(place)
+                    throw error
+                }
+            } catch let error as PosixIO.IOError {
+                environment.watch.requestProbe()
                 throw error
             }
         }
@@ -140,6 +147,8 @@ package struct ShardIntake: Sendable {
 
     private func removeStagedFile(of transfer: ShardTransfer) async throws {
         try await storage.workers.run {
+            // The writer would create its directories below the mount point of a missing disk.
+            try environment.watch.check()
             try staging.remove(upload: transfer.upload.description, number: transfer.number)
         }
     }

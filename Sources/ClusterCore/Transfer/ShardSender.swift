@@ -23,27 +23,31 @@ struct ShardSender: Sendable {
         ) { try await transmit(transfer, body: $0, to: target.peer) }
     }
 
-    /// - Parameter spool: `nil` for a standalone daemon, which cannot reach any peer.
     func perform(
-        _ send: DeliveryMachine.Send, stream: ShardStream?, spool: ShardFile?,
+        _ send: DeliveryMachine.Send, stream: ShardStream?, spool: ShardFile,
         scheme: ErasureScheme?
     ) async -> DeliveryMachine.Event {
         let peer = send.target.peer
+        var owner = peer
         do {
+            owner = try await record(of: peer).owner
             let signed: SignedReceipt
             if send.usesStream, let stream {
                 signed = try await stream.finish(as: send.file.cid)
             } else {
-                guard let spool else { throw PeerError.noAddress(peer) }
                 signed = try await transmit(spool, scheme: scheme, for: send)
             }
             let receipt = try signed.verified(
-                shard: send.file.cid, upload: upload, number: number, from: peer)
+                shard: send.file.cid, upload: upload, number: number, from: peer, signedBy: owner)
             TransferMetrics.countDelivery(wasStreamed: send.usesStream)
             return .stored(receipt)
         } catch {
             if !Task.isCancelled { report(error, of: send) }
-            return .sendFailed(peer)
+            switch error {
+            case PeerError.unreachable(owner, _), PeerError.refused(_, status: 503, _):
+                return .peerFailed(peer)
+            default: return .sendFailed(peer)
+            }
         }
     }
 
@@ -77,12 +81,16 @@ struct ShardSender: Sendable {
     private func transmit<Body: AsyncSequence & Sendable>(
         _ transfer: ShardTransfer, body: Body, to peer: PeerID
     ) async throws -> SignedReceipt where Body.Element == ByteBuffer {
-        if peer == environment.id {
-            return try await ShardIntake(forOwnFragments: environment).take(transfer, body: body)
-        }
-        let record = try await environment.driver.read { $0.peer(peer) }
-        guard let network = environment.network, let record else { throw PeerError.noAddress(peer) }
-        return try await network.send(transfer, body: body, to: record)
+        // Only an archive is read back from the spool without being hashed.
+        try await environment.router.send(
+            transfer, body: body, isHashed: transfer.framing == .stream, to: record(of: peer))
+    }
+
+    private func record(of holder: PeerID) async throws -> PeerRecord {
+        // The reservation that names the holder is already applied.
+        let record = try await environment.driver.read(.applied) { $0.peer(holder) }
+        guard let record else { throw PeerError.noAddress(holder) }
+        return record
     }
 
     private func makeTransfer(

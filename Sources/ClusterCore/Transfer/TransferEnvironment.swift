@@ -5,15 +5,17 @@ import Pinset
 import PosixIO
 import ShardStorage
 
-/// The parts of a peer that delivery and intake use. Create one per peer: copies share the registry
-/// of incoming transfers and the budget of outgoing streams.
+/// The parts that delivery and intake use. Create one per holder: copies share the registry of
+/// incoming transfers and the budget of outgoing streams.
 package struct TransferEnvironment: Sendable {
+    /// The holder: a disk, or the daemon for its data directory.
+    let id: PeerID
+    /// The daemon, which signs for all its holders.
     let identity: PeerIdentity
     let storageID: StorageID
     let driver: any ReplicatedState
     let storage: LocalStorage
-    /// `nil` for a standalone daemon.
-    let network: (any PeerNetwork)?
+    package let router: TransferRouter
     let claims: ReplicaClaims
     let capacity: CapacityLedger
     let reconciler: Reconciler
@@ -23,23 +25,41 @@ package struct TransferEnvironment: Sendable {
     /// Bytes for the batches of rows that uploads encode concurrently, beyond one each.
     let encodingBudget = Quota(MemoryBudget.current.scaled(10 << 20))
 
-    package init(
-        identity: PeerIdentity, storageID: StorageID, driver: any ReplicatedState,
-        storage: LocalStorage, network: (any PeerNetwork)?, claims: ReplicaClaims,
-        capacity: CapacityLedger, reconciler: Reconciler, log: Logger
+    /// Creates the holder's reconciler, claims and capacity ledger.
+    ///
+    /// - Parameter daemon: For a disk, the reconciler of the data directory.
+    init(
+        id: PeerID, storageID: StorageID, storage: LocalStorage, gauge: CapacityGauge,
+        watch: DiskWatch, beside daemon: Reconciler? = nil, identity: PeerIdentity,
+        driver: any ReplicatedState, router: TransferRouter, timers: Timers, log: Logger
     ) {
+        self.id = id
         self.identity = identity
         self.storageID = storageID
         self.driver = driver
         self.storage = storage
-        self.network = network
-        self.claims = claims
-        self.capacity = capacity
-        self.reconciler = reconciler
+        self.router = router
         self.log = log
+        reconciler = Reconciler(
+            peer: id, driver: driver, storage: storage, watch: watch, beside: daemon,
+            timers: timers, log: log)
+        claims = ReplicaClaims(
+            id: id, driver: driver, store: storage.store, received: storage.received,
+            live: reconciler.live, workers: storage.workers, reconciler: reconciler, log: log)
+        capacity = CapacityLedger(
+            id: id, driver: driver, store: storage.store, workers: storage.workers,
+            reconciler: reconciler, capacity: gauge, timers: timers, log: log)
     }
 
-    var id: PeerID { identity.peer }
+    var watch: DiskWatch { reconciler.watch }
+
+    /// The workers that every holder runs.
+    var workers: [any BackgroundWorker] {
+        [
+            reconciler, reconciler.fileCheck,
+            ClosureWorker(name: "capacity", capacity.reportCapacity),
+        ]
+    }
 
     func receipt(for copy: ShardCopyID, of staged: StagedShard) -> Receipt {
         Receipt(

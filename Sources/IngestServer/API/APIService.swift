@@ -66,7 +66,7 @@ package struct APIService: Sendable {
             maker: maker, reader: content, slots: slots, slabs: slabs, access: access, rates: rates,
             hostNames: settings.hostNames, phase: { peer.phase }, metrics: metrics)
         let resolver = RootResolver(driver: driver, reader: content) {
-            try await peer.reconciler.makeReadable()
+            try await peer.makeReadable()
         }
         let editor = ClaimEditor(
             driver: driver, clock: peer.clock, versions: peer.versions,
@@ -162,7 +162,7 @@ package struct APIService: Sendable {
             names: access == nil ? settings.hostNames : nil,
             cors: CORSPolicy(origins: settings.corsOrigins))
         let freshness = FreshnessGate(driver: peer.driver) {
-            try await peer.reconciler.makeReadable()
+            try await peer.makeReadable()
         }
         return APIResponder(
             table: table, pages: pages, access: access,

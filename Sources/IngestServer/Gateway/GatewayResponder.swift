@@ -39,7 +39,7 @@ package struct GatewayResponder: HTTPResponder {
                 ).routes)
         rates = requestRate.map(RequestRates.init)
         phase = { peer.phase }
-        let gate = FreshnessGate(driver: peer.driver) { try await peer.reconciler.makeReadable() }
+        let gate = FreshnessGate(driver: peer.driver) { try await peer.makeReadable() }
         freshness = peer.client == nil ? nil : gate
         log = peer.log
     }

@@ -31,7 +31,7 @@ struct RecoveryRoutes: Sendable {
 
     private func finish(_ parameters: RecoveryParameters) async throws -> FinishedRecovery {
         var observed = try await monitor.reachability(refresh: true)
-        observed.disk = peer.reconciler.diskStatus
+        observed.disk = peer.diskStatus
         let model = HealthModel(observed)
         if !parameters.isForced, let issue = try await obstacle(in: model) {
             throw Problem(
@@ -40,7 +40,7 @@ struct RecoveryRoutes: Sendable {
         let pending = model.recoveringPeers
         for member in observed.members where pending.contains(member.peer) {
             if member.peer == peer.id {
-                try await peer.reconciler.finishRecovery()
+                try await peer.finishRecovery()
             } else {
                 try await peer.client?.finishRecovery(on: member)
             }

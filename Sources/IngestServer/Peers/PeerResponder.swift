@@ -67,11 +67,13 @@ package struct PeerResponder: HTTPResponder {
         switch message {
         case .clusterInfo:
             var info = self.info()
-            info.stateFormat = UInt64(try await peer.driver.read { $0.clusterVersion })
-            info.disk = peer.reconciler.diskStatus
+            (info.stateFormat, info.failureDomain) = try await peer.driver.read {
+                (UInt64($0.clusterVersion), $0.failureDomain.rawValue)
+            }
+            info.disk = peer.diskStatus
             return try .json(info)
         case .finishRecovery:
-            try await peer.reconciler.finishRecovery()
+            try await peer.finishRecovery()
             return Self.ok(ByteBuffer())
         case .state: return try await state().paced(on: context.channel)
         case .appliedIndex: return Self.ok(ByteBuffer(string: "\(peer.driver.position.applied)"))
@@ -81,7 +83,8 @@ package struct PeerResponder: HTTPResponder {
         case .store(let transfer):
             let start = ContinuousClock.now
             let body = GatedBody(body: request.body, channel: context.channel)
-            let receipt = try await store(transfer, body)
+            let holder = try PeerRequest.disk(in: request.head.path ?? "") ?? peer.id
+            let receipt = try await store(transfer, body, on: holder)
             TransferMetrics.record(.receive, since: start)
             return try .json(receipt)
         case .forwarded(_, let text):
@@ -93,7 +96,10 @@ package struct PeerResponder: HTTPResponder {
 
     // MARK: Handlers
 
-    private func store(_ transfer: ShardTransfer, _ body: GatedBody) async throws -> SignedReceipt {
+    private func store(
+        _ transfer: ShardTransfer, _ body: GatedBody, on holder: PeerID
+    ) async throws -> SignedReceipt {
+        let intake = try peer.transfers.router.intake(of: holder)
         let executor = EventLoopTaskExecutor(body.channel.eventLoop)
         guard transfer.framing == .stream else {
             return try await intake.take(transfer, body: body, on: executor)
@@ -148,7 +154,7 @@ package struct PeerResponder: HTTPResponder {
                 throw Problem(.unavailable, "this peer cannot catch up without quorum")
             }
             try await intake.catchUp(to: minimumIndex)
-            try await peer.reconciler.makeReadable()
+            try await peer.makeReadable()
             return try await reader.localBlock(cid)
         }
     }
@@ -160,7 +166,8 @@ package struct PeerResponder: HTTPResponder {
     }
 
     private func rejection(for error: any Error) -> Response {
-        let problem = Problem(error)
+        // To another peer, 503 means that the whole daemon is unavailable.
+        let problem = error is DiskOffline ? Problem(.internalError, "\(error)") : Problem(error)
         // A search for a block gets 404 from most peers.
         let level: Logger.Level = problem.status == .notFound ? .debug : .info
         log.log(level: level, "rejected a peer request", metadata: ["error": "\(problem.message)"])
@@ -187,10 +194,10 @@ package struct PeerResponder: HTTPResponder {
     }
 
     private func checkMembership(of caller: PeerID) async throws {
-        var isMember = try await peer.driver.read(.committed) { $0.peer(caller) != nil }
+        var isMember = try await peer.driver.read(.committed) { $0.member(caller) != nil }
         if !isMember {
             // It may have joined a moment ago.
-            isMember = try await peer.driver.read(.linearizable) { $0.peer(caller) != nil }
+            isMember = try await peer.driver.read(.linearizable) { $0.member(caller) != nil }
         }
         guard isMember else {
             throw Problem(.forbidden, "peer \(caller) is not a member of this cluster")
@@ -200,6 +207,10 @@ package struct PeerResponder: HTTPResponder {
 
 extension HTTPField.Name {
     fileprivate static let peerFailure = Self(PeerFailureKind.headerName)!
+}
+
+extension DiskOffline: CodedError {
+    package var errorCode: ErrorCode { .unavailable }
 }
 
 extension PeerRequestError: CodedError {

@@ -1,4 +1,4 @@
-/// The problems of a peer's data directory that the replicated state does not show.
+/// The problems of a peer's data directory and disks that the replicated state does not show.
 package struct DiskStatus: Codable, Equatable, Sendable {
     /// Root records that could not be written, or that have been waiting for a long time.
     package var missingRecordCount: Int
@@ -8,6 +8,12 @@ package struct DiskStatus: Codable, Equatable, Sendable {
     package var unknownShardCount: Int
     /// `nil` unless a recovery is pending.
     package var recovery: RecoveryStatus?
+    /// Configured disks that cannot be attached before cluster version 4.
+    package var waitingPaths: [String]?
+    /// Why each configured disk that is not in the state cannot be attached, by path.
+    package var rejectedPaths: [String: String]?
+    /// Groups of disks that are on the same file system.
+    package var sharedFileSystems: [[String]]?
 
     package init(
         missingRecordCount: Int = 0, recordError: String? = nil, unknownShardCount: Int = 0,
@@ -24,5 +30,8 @@ package struct DiskStatus: Codable, Equatable, Sendable {
         case recordError = "record_error"
         case unknownShardCount = "unknown_shards"
         case recovery
+        case waitingPaths = "waiting_paths"
+        case rejectedPaths = "rejected_paths"
+        case sharedFileSystems = "shared_file_systems"
     }
 }

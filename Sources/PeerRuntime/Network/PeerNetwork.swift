@@ -3,19 +3,16 @@ import NIOCore
 import Pinset
 
 /// Sends `PeerRequest`s to other peers. `PeerClient` implements it. Failures are `PeerError`s.
+///
+/// A request for a disk's record goes to the daemon that serves the disk.
 package protocol PeerNetwork: Sendable {
-    /// Whether a recent request to the peer timed out, so that other peers should be tried first.
+    /// Whether a recent request to the peer or disk timed out, so that others should be tried first.
     func isSilent(_ peer: PeerID) -> Bool
 
     /// Sends a shard and returns the unverified receipt. Errors of `body` are rethrown unchanged.
     func send<Body: AsyncSequence & Sendable>(
         _ transfer: ShardTransfer, body: Body, to peer: PeerRecord
     ) async throws -> SignedReceipt where Body.Element == ByteBuffer
-
-    /// Sends a sealed shard file and verifies the receipt.
-    func put(
-        _ shard: OutgoingShard, allocationVersion: Int, minimumIndex: LogIndex, on peer: PeerRecord
-    ) async throws -> Receipt
 
     /// Returns an unverified block, or `nil` if the peer does not have it at `minimumIndex`.
     func block(_ cid: CID, minimumIndex: LogIndex, limit: Int, from peer: PeerRecord) async throws

@@ -50,6 +50,18 @@ package enum PeerRequest: Equatable, Sendable {
         }
     }
 
+    /// The path and query of a request for one holder. Only `store` names a disk in its query.
+    package func target(on holder: PeerRecord) -> String {
+        guard case .store = self, !holder.isMember else { return target }
+        return target + "&disk=\(holder.peer)"
+    }
+
+    /// The disk that a target names; `nil` for the data directory.
+    package static func disk(in target: String) throws(PeerRequestError) -> PeerID? {
+        guard let text = Query(of: target)["disk"] else { return nil }
+        do { return try PeerID(text) } catch { throw .invalid("disk") }
+    }
+
     /// A peer that is still joining needs the cluster info and the state.
     package var requiresMembership: Bool { self != .clusterInfo && self != .state }
 
@@ -69,7 +81,7 @@ package enum PeerRequest: Equatable, Sendable {
             return
         }
         let path = target.prefix { $0 != "?" }
-        let query = Query(items: target[path.endIndex...].dropFirst().split(separator: "&"))
+        let query = Query(of: target)
         let words = path.split(separator: "/").map { String($0) }
         guard words.count >= 2, words[0] == "peer" else { throw .unknown }
         switch (method, words[1], words.count) {
@@ -128,6 +140,10 @@ package enum PeerRequest: Equatable, Sendable {
     /// The protocol's values are alphanumeric, so they need no percent-decoding.
     private struct Query {
         let items: [Substring]
+
+        init(of target: String) {
+            items = target.drop { $0 != "?" }.dropFirst().split(separator: "&")
+        }
 
         subscript(name: String) -> String? {
             items.first { $0.hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }

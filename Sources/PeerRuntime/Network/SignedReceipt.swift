@@ -36,9 +36,10 @@ package struct SignedReceipt: Codable, Sendable {
 
     /// What the receipt proves.
     ///
+    /// - Parameter owner: The daemon that serves `peer`, if that is a disk.
     /// - Throws: `PeerError.badReceipt` unless that peer signed it for this shard of this upload.
     package func verified(
-        shard: CID, upload: UploadID, number: Int, from peer: PeerID
+        shard: CID, upload: UploadID, number: Int, from peer: PeerID, signedBy owner: PeerID? = nil
     ) throws -> Receipt {
         guard let storageID = StorageID(storage), generation >= 0, fileBytes >= 0,
             let signature = Data(base64Encoded: signature)
@@ -49,7 +50,7 @@ package struct SignedReceipt: Codable, Sendable {
         let receipt = Receipt(
             peer: peer, storageID: storageID, generation: generation, fileByteCount: fileBytes)
         let message = Self.message(receipt, shard: shard, upload: upload, number: number)
-        guard peer.signed(message, for: .receipt, signature: Array(signature)) else {
+        guard (owner ?? peer).signed(message, for: .receipt, signature: Array(signature)) else {
             throw PeerError.badReceipt(peer, "its signature does not match this shard")
         }
         return receipt

@@ -21,5 +21,15 @@ package struct Timers: Sendable {
     /// Limit for connecting to another peer, including the TLS handshake.
     package var connect: Duration = .seconds(2)
 
+    /// Between the writes that test a disk.
+    package var diskProbe: Duration = .seconds(15)
+    /// Without progress, before a disk is taken offline.
+    package var diskTimeout: Duration = .seconds(30)
+
     package init() {}
+
+    /// Between checks for disks that were added, or that have returned.
+    package var diskScan: Duration { diskProbe / 5 }
+    /// Without progress, before work avoids a disk where it has a choice.
+    package var diskStall: Duration { diskTimeout / 6 }
 }

@@ -1,25 +1,61 @@
 import Synchronization
 
 /// Runs the background workers of a daemon and lists their status.
+///
+/// Each disk has its own instance of some workers. They are reported as one, under their name.
 package final class WorkerRegistry: Sendable {
-    /// Workers start at different stages of startup while requests read.
-    private let monitors = Mutex<[String: WorkerMonitor]>([:])
+    private struct State {
+        var running: [ObjectIdentifier: WorkerMonitor] = [:]
+        /// The counts of workers that have exited, by name.
+        var totals: [String: WorkerStatus] = [:]
+    }
+
+    /// Workers start and exit while requests read.
+    private let state = Mutex(State())
 
     package init() {}
 
     /// Ordered by name.
     package var statuses: [WorkerStatus] {
-        monitors.withLock { Array($0.values) }.map(\.status).sorted { $0.name < $1.name }
+        let all = state.withLock { $0.running.values.map(\.status) + $0.totals.values }
+        return Dictionary(all.map { ($0.name, $0) }) { $0.merged(with: $1) }
+            .values.sorted { $0.name < $1.name }
     }
 
     /// Registers and runs workers. The first one that throws cancels the others.
     package func run(_ workers: [any BackgroundWorker]) async throws {
-        for monitor in workers.map({ $0.monitor }) {
-            let name = monitor.status.name
-            monitors.withLock { $0[name] = monitor }
+        let monitors = workers.map { $0.monitor }
+        state.withLock { for monitor in monitors { $0.running[.init(monitor)] = monitor } }
+        do {
+            try await withThrowingDiscardingTaskGroup { group in
+                for worker in workers { group.addTask { try await worker.run() } }
+            }
+        } catch {
+            monitors.forEach(retire)
+            throw error
         }
-        try await withThrowingDiscardingTaskGroup { group in
-            for worker in workers { group.addTask { try await worker.run() } }
+    }
+
+    private func retire(_ monitor: WorkerMonitor) {
+        var status = monitor.status
+        (status.backlog, status.progress, status.isFailing) = (0, nil, false)
+        state.withLock { state in
+            state.running[ObjectIdentifier(monitor)] = nil
+            state.totals.merge([status.name: status]) { $0.merged(with: $1) }
         }
+    }
+}
+
+extension WorkerStatus {
+    fileprivate func merged(with other: WorkerStatus) -> WorkerStatus {
+        var sum = self
+        sum.backlog += other.backlog
+        sum.progress = progress ?? other.progress
+        sum.completedCount += other.completedCount
+        sum.errorCount += other.errorCount
+        sum.lastError = [lastError, other.lastError].compactMap(\.self).max { $0.time < $1.time }
+        sum.isFailing = isFailing || other.isFailing
+        sum.isDisabled = isDisabled && other.isDisabled
+        return sum
     }
 }

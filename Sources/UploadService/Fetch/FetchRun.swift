@@ -174,9 +174,9 @@ struct FetchRun: Sendable {
         if case UploadServiceError.logUnreachable = error { return false }
         if error is LogError || code == .readOnly || code == .tooManyUploads { return false }
         guard code.status < 500 || code == .noSpace else { return isOverdue }
-        // While a peer is down, its capacity and its replicas are missing only temporarily.
+        // While a peer or disk is down, its capacity and its replicas are missing only temporarily.
         let areAllUp = try await driver.read { state in
-            state.members.allSatisfy { $0.status == .up }
+            state.holders.allSatisfy { $0.status == .up }
         }
         return areAllUp || isOverdue
     }

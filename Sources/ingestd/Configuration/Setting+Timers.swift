@@ -19,6 +19,10 @@ extension Setting {
                 "housekeeping", \.housekeeping,
                 "Interval between checks for expired pins and abandoned uploads."),
             timer("capacity", \.capacity, "Interval between measurements of free disk space."),
+            timer("disk-probe", \.diskProbe, "Interval between test writes to each disk."),
+            timer(
+                "disk-timeout", \.diskTimeout,
+                "Time without progress before a disk is taken offline."),
             timer("history", \.history, "Interval between checks for log snapshots and trimming."),
             timer("voters", \.voters, "Interval between checks of etcd membership."),
             timer(
