@@ -135,7 +135,7 @@ extension ManagedEtcd {
         let found = try await client.range(EtcdRange(.beginning(keys.voters)))
         // The keys first: who has one was a member before.
         let (records, version) = try await driver.read(.linearizable) {
-            ($0.members, $0.clusterVersion)
+            ($0.members.map($0.summary), $0.clusterVersion)
         }
         var candidates: [VoterCandidate] = []
         for keyValue in found.keyValues {

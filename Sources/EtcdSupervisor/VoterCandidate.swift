@@ -5,8 +5,8 @@ import Pinset
 package struct VoterCandidate: Equatable, Sendable {
     package enum Status: Sendable {
         case up
-        /// Keeps a vote, but receives none.
-        case draining
+        /// Draining or in maintenance: it keeps a vote, but receives none.
+        case restricted
         case down
         /// Down beyond the grace period, so that its vote may move.
         case lost
@@ -27,16 +27,14 @@ package struct VoterCandidate: Equatable, Sendable {
 }
 
 extension VoterCandidate {
-    package init(
-        _ peer: PeerRecord, url: String, clusterVersion: Int = ClusterVersion.first,
-        isLost: Bool = false
-    ) {
+    package init(_ peer: PeerRecord, url: String, clusterVersion: Int, isLost: Bool) {
         self.init(
             peer: peer.peer, peerURL: url, site: VoterSite(peer, clusterVersion: clusterVersion))
         if peer.status != .up {
             status = isLost ? .lost : .down
-        } else if peer.isDraining {
-            status = .draining
+        } else if peer.isDraining || peer.isInMaintenance {
+            status = .restricted
         }
+        isDemoted = peer.isDemoted
     }
 }

@@ -13,7 +13,7 @@ extension Command {
     package var requiredVersion: Int {
         switch self {
         case .activateVersion(let version, _): max(2, version)
-        case .restoreDates, .disk: 4
+        case .restoreDates, .disk, .setMaintenance, .expireMaintenance, .setDemoted: 4
         case .confirmLayout: 3
         case .catalog(let command): command.requiredVersion
         case .openUpload(_, let options) where options.request != nil || !options.sources.isEmpty:

@@ -17,6 +17,13 @@ package enum Command: Equatable, Sendable {
     /// Ends a membership. Refused while the peer holds shards, unless their loss is accepted.
     case forgetPeer(PeerID, acceptingLoss: Bool)
 
+    /// Suspends the grace period of members or, with `nil`, resumes it.
+    case setMaintenance([PeerID], until: LogTime?)
+    /// Ends a member's maintenance, unless its end has changed.
+    case expireMaintenance(PeerID, until: LogTime)
+    /// Excludes a member from voting, or allows it again.
+    case setDemoted(PeerID, Bool)
+
     /// Adds, changes or removes a disk of a member.
     indirect case disk(DiskCommand)
 

@@ -135,6 +135,10 @@ package struct PinsetState: Sendable {
             case .setPeerStatus(let peer, let status): return try setStatus(peer, status)
             case .drainPeer(let peer): return try setDraining(peer, true)
             case .undrainPeer(let peer): return try setDraining(peer, false)
+            case .setMaintenance(let peers, let end): return try setMaintenance(peers, until: end)
+            case .expireMaintenance(let peer, let end):
+                return try expireMaintenance(peer, until: end)
+            case .setDemoted(let peer, let isDemoted): return try setDemoted(peer, isDemoted)
             case .forgetPeer(let peer, let acceptingLoss):
                 return try forgetPeer(peer, acceptingLoss: acceptingLoss)
             case .openUpload(let id, let options): return try openUpload(id, options)

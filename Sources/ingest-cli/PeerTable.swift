@@ -13,13 +13,15 @@ enum PeerTable {
             "VOTER",
         ])
         table.rightAligned = [2, 3, 4, 5]
-        for peer in peers.sorted(by: { ($0.peername, $0.id) < ($1.peername, $1.id) }) {
+        let sorted = peers.sorted { ($0.peername, $0.id) < ($1.peername, $1.id) }
+        for peer in sorted {
             guard let storage = peer.storage else {
                 let blanks = [String](repeating: "", count: 8)
                 table.add([peerText(peer.id, peer.peername), "unknown"] + blanks)
                 continue
             }
-            let voter = peer.isVoter.map { $0 ? "yes" : "no" } ?? "-"
+            let voter =
+                peer.isVoter.map { $0 ? "yes" : peer.isDemoted == true ? "demoted" : "no" } ?? "-"
             let sizes = [
                 storage.capacityBytes, storage.usedBytes, storage.reservedBytes, storage.freeBytes,
             ].map { ByteCountText.text(Int(clamping: $0)) }
@@ -28,6 +30,11 @@ enum PeerTable {
             table.add([peerText(peer.id, peer.peername), state(of: peer, storage)] + sizes + place)
         }
         try table.print()
+        for peer in sorted {
+            guard let end = peer.maintenanceUntil else { continue }
+            try Console.shared.printLine(
+                "\(peerText(peer.id, peer.peername)) is in maintenance until \(end)")
+        }
     }
 
     private static func state(of peer: PeerDocument, _ storage: PeerDocument.Storage) -> String {

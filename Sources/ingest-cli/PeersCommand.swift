@@ -12,7 +12,10 @@ struct PeersCommand: AsyncParsableCommand {
               ingest-cli peers
               ingest-cli peers drain peer3
             """,
-        subcommands: [List.self, Remove.self, Drain.self, Undrain.self, SafeToStop.self],
+        subcommands: [
+            List.self, Remove.self, Drain.self, Undrain.self, SafeToStop.self, Maintenance.self,
+            Demote.self,
+        ],
         defaultSubcommand: List.self)
 
     struct List: AsyncParsableCommand {

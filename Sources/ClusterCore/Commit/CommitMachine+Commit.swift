@@ -91,7 +91,9 @@ extension CommitMachine {
     private func checkHolders(in state: PinsetState, at now: LogTime) throws(CommitError) {
         let grace = UInt64(gracePeriod / .milliseconds(1))
         let members = state.holders.filter { member in
-            guard case .down(let since) = member.status else { return false }
+            guard case .down(let since) = member.status, !member.isInMaintenance else {
+                return false
+            }
             return now.millisecondsSinceEpoch >= since.millisecondsSinceEpoch + grace
         }
         guard !members.isEmpty else { return }

@@ -54,10 +54,19 @@ package struct Housekeeper: BackgroundWorker {
         try await clock.restoreDates()
         guard try await driver.read(.plain, { $0.firstPeerUp }) == peer else { return }
         try await versions.activateVersion()
+        try await expireMaintenance()
         try await releaseReplacedLayouts()
         try await expirePins()
         try await releaseShards()
         try await forgetUploads(at: clock.local.estimate.earliest)
+    }
+
+    private func expireMaintenance() async throws {
+        let now = LogTime.wallClock()
+        for command in try await driver.read({ $0.maintenanceExpiries(at: now) }) {
+            try await driver.perform(command)
+            log.notice("a peer's maintenance has expired")
+        }
     }
 
     /// Continues the removal of roots that have more shards than one command releases.

@@ -15,6 +15,9 @@ package struct PeerDocument: Equatable, Sendable, Codable {
     package var storage: Storage?
     /// Whether the peer votes in etcd; `nil` if that is unknown or peers do not manage etcd.
     package var isVoter: Bool?
+    /// `true` if the peer is excluded from voting, and otherwise absent.
+    package var isDemoted: Bool?
+    package var maintenanceUntil: WallTime?
 
     /// Where ipfs-cluster shows the IPFS daemon behind a peer. There is none here.
     package struct IPFS: Equatable, Sendable, Codable {
@@ -77,6 +80,8 @@ package struct PeerDocument: Equatable, Sendable, Codable {
     private enum CodingKeys: String, CodingKey {
         case id, addresses, version, commit, error, ipfs, peername, storage
         case isVoter = "voter"
+        case isDemoted = "demoted"
+        case maintenanceUntil = "maintenance_until"
         case clusterPeers = "cluster_peers"
         case clusterPeersAddresses = "cluster_peers_addresses"
         case rpcProtocolVersion = "rpc_protocol_version"
@@ -146,6 +151,15 @@ package struct StateDigestDocument: Equatable, Sendable, Codable {
     package init(appliedIndex: String, digest: String) {
         self.appliedIndex = appliedIndex
         self.digest = digest
+    }
+}
+
+/// The response of `POST /peers/{id}/maintenance`.
+package struct MaintenanceDocument: Equatable, Sendable, Codable {
+    package var until: WallTime
+
+    package init(until: WallTime) {
+        self.until = until
     }
 }
 

@@ -144,6 +144,7 @@ package struct APIService: Sendable {
             DatasetRoutes(views: views, liveness: liveness).routes,
             MemberRoutes(localID: id, driver: driver, liveness: liveness, monitor: monitor).routes,
             DiskRoutes(driver: driver, versions: peer.versions, monitor: monitor).routes,
+            MaintenanceRoutes(driver: driver, versions: peer.versions, monitor: monitor).routes,
             OperationRoutes(
                 localID: id, localName: peer.settings.name, driver: driver, scrubber: scrubber
             ).routes,

@@ -31,6 +31,13 @@ extension HealthModel {
                     + "a third peer gives the cluster three voters"
             ]
         }
+        if voters.count == 1, observed.members.contains(where: \.isDemoted) {
+            let demoted = observed.members.filter(\.isDemoted).map(\.peer)
+            return [
+                "\(labels(Array(voters.keys))) is the only voter, so writes stop if it fails; "
+                    + "`ingest-cli peers demote --cancel` lets \(labels(demoted)) vote again"
+            ]
+        }
         guard voters.count > 1, hosts.count == 1, let host = hosts.keys.first else { return [] }
         return ["all peers and voters run on host \(host), so the cluster stops if that host fails"]
     }
@@ -54,11 +61,12 @@ extension HealthModel {
     }
 
     private func shortage(among voters: [PeerID: Bool]) -> HealthIssue? {
-        let expected = VoterPlan.wantedCount(sites: observed.members.map(site))
+        let eligible = observed.members.filter { !$0.isDemoted }
+        let expected = VoterPlan.wantedCount(sites: eligible.map(site))
         guard voters.count < expected else { return nil }
         let failed = voters.filter { !$0.value || offline.contains($0.key) }.keys.sorted()
         let tolerated = max(0, (voters.count - 1) / 2 - failed.count)
-        let others = observed.members.map(\.peer).filter { voters[$0] == nil }
+        let others = eligible.map(\.peer).filter { voters[$0] == nil }
         let remedy =
             failed.isEmpty
             ? "wait a minute after a join; if it persists, check that \(labels(others)) can run "

@@ -22,7 +22,7 @@ struct HealthModel {
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
         let notes: [[String]] = [
             voterNotes, replicaNotes, placementNotes, recoveryNotes, unknownFileNotes, clockNotes,
-            versionNotes, diskNotes,
+            versionNotes, diskNotes, maintenanceNotes,
         ]
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
@@ -141,8 +141,25 @@ struct HealthModel {
         ]
     }
 
+    private var maintenanceNotes: [String] {
+        observed.members.compactMap { member in
+            member.maintenanceEnd.map {
+                "peer \(label(member.peer)) is in maintenance until "
+                    + "\(WallTime(milliseconds: $0.millisecondsSinceEpoch)); if it is down, its files "
+                    + "and its vote are not replaced before then"
+            }
+        }
+    }
+
     private var peerIssues: [HealthIssue] {
         observed.members.filter { offline.contains($0.peer) }.map { member in
+            if observed.hasQuorum, member.isInMaintenance, member.status != .up {
+                return HealthIssue(
+                    code: .peerDown, message: "peer \(label(member.peer)) is down for maintenance",
+                    remedy:
+                        "start it, or let repair begin with `ingest-cli peers maintenance --end`",
+                    peers: [member.peer])
+            }
             // Without quorum the recorded status is stale, and peers cannot be removed.
             let restart = "start it, or restore the network connection to it"
             guard member.status == .up, let cause = observed.probes[member.peer]?.failure else {

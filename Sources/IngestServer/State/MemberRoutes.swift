@@ -36,7 +36,6 @@ struct MemberRoutes: Sendable {
             Route(.delete, "/peers/{id}/drain", scopes: [.admin]) {
                 try await setDraining($0.argument, false)
             },
-            SafeToStopRoute(driver: driver, monitor: monitor).route,
         ]
     }
 

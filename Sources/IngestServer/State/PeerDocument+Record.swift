@@ -18,6 +18,10 @@ extension PeerDocument {
                 reservedBytes: UInt64(record.reservedByteCount),
                 headroomBytes: sign?.headroomByteCount.map(UInt64.init(clamping:)),
                 zone: record.zone, host: record.host, state: record.stateName))
+        if member.isDemoted { isDemoted = true }
+        maintenanceUntil = member.maintenanceEnd.map {
+            WallTime(milliseconds: $0.millisecondsSinceEpoch)
+        }
         let holders = state.holders(of: member.peer)
         if holders.map(\.peer) != [member.peer] { storage?.disks = holders.count }
         let failed = holders.count { $0.disk?.fault != nil }

@@ -18,6 +18,9 @@ extension Command {
         case undrainPeer = 5
         case forgetPeer = 6
         case disk = 7
+        case setMaintenance = 8
+        case expireMaintenance = 9
+        case setDemoted = 10
         case openUpload = 16
         case reserveShard = 17
         case extendReservation = 18
@@ -108,6 +111,12 @@ extension Command {
         case .confirmLayout:
             self = .confirmLayout(try fields.take("root"), layout: try fields.take("layout"))
         case .releaseShards: self = .releaseShards
+        case .setMaintenance:
+            self = .setMaintenance(
+                try fields.take("peers"), until: try fields.takeOptional("until"))
+        case .expireMaintenance:
+            self = .expireMaintenance(try fields.take("peer"), until: try fields.take("until"))
+        case .setDemoted: self = .setDemoted(try fields.take("peer"), try fields.take("demoted"))
         case .disk: self = .disk(try fields.take("command"))
         case .catalog: self = .catalog(try fields.take("command"))
         case .switchLayouts:
@@ -231,6 +240,18 @@ extension Command {
         case .resetTime(let time):
             number = .resetTime
             fields.put("to", time)
+        case .setMaintenance(let peers, let end):
+            number = .setMaintenance
+            fields.put("peers", peers)
+            fields.put("until", optional: end)
+        case .expireMaintenance(let peer, let end):
+            number = .expireMaintenance
+            fields.put("peer", peer)
+            fields.put("until", end)
+        case .setDemoted(let peer, let isDemoted):
+            number = .setDemoted
+            fields.put("peer", peer)
+            fields.put("demoted", isDemoted)
         case .disk(let command):
             number = .disk
             fields.put("command", command)

@@ -20,6 +20,8 @@ extension PeerRecord {
         fields.put("disk", optional: disk)
         fields.put("storesNoShards", flag: !storesShards)
         fields.put("failureDomain", optional: failureDomain)
+        fields.put("maintenanceEnd", optional: maintenanceEnd)
+        fields.put("demoted", flag: isDemoted)
         return fields.wire
     }
 
@@ -41,6 +43,8 @@ extension PeerRecord {
         disk = try fields.takeOptional("disk")
         storesShards = try fields.takeOptional("storesNoShards") != true
         failureDomain = try fields.takeOptional("failureDomain")
+        maintenanceEnd = try fields.takeOptional("maintenanceEnd")
+        isDemoted = try fields.takeOptional("demoted") == true
         try fields.finish()
     }
 }

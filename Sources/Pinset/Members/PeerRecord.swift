@@ -49,6 +49,10 @@ package struct PeerRecord: Equatable, Sendable {
     package var capacityByteCount: Int
     package var status: PeerStatus = .up
     package var isDraining = false
+    /// When its maintenance, or that of its owner, expires, by the clock of the peer that declared it.
+    package var maintenanceEnd: LogTime?
+    /// The member is excluded from voting.
+    package var isDemoted = false
     /// `nil` for a member.
     package var disk: DiskAttachment?
     /// False for a member whose data directory holds no shards.

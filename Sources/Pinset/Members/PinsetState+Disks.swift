@@ -36,13 +36,14 @@ extension PinsetState {
         return .done
     }
 
-    /// Copies a member's labels, addresses and status to its disks.
+    /// Copies a member's labels, addresses, maintenance and status to its disks.
     mutating func refreshDisks(of member: PeerID) {
         guard let owner = peers[member] else { return }
         for former in allRecords where former.disk?.owner == member {
             var record = former
             record.name = "\(owner.name):\(record.disk?.path ?? "")"
             (record.addresses, record.zone, record.host) = (owner.addresses, owner.zone, owner.host)
+            record.maintenanceEnd = owner.maintenanceEnd
             if owner.isUp, record.disk?.fault == nil {
                 record.status = .up
             } else if record.isUp {
@@ -80,7 +81,7 @@ extension PinsetState {
             insertRecord(record)
         }
         updatePeer(join.disk) {
-            ($0.disk, $0.failureDomain) = (join.attachment, nil)
+            ($0.disk, $0.failureDomain, $0.isDemoted) = (join.attachment, nil, false)
             $0.capacityByteCount = join.capacityByteCount
         }
         refreshDisks(of: owner.peer)

@@ -1456,6 +1456,40 @@ paths:
           content: {application/json: {schema: {type: object, required: [safe, unreadable_roots, root_names, unreadable_drafts, refused_uploads, open_uploads, keeps_quorum, voters_down]}}}
         4XX: *failure
         5XX: *unable
+  /peers/{id}/maintenance:
+    parameters: *peers
+    post:
+      tags: [peers]
+      operationId: beginMaintenance
+      summary: Postpone the repair of the peers' files and the replacement of their votes. Requires cluster version 4.
+      security: [{token: [admin]}]
+      parameters: [{name: for, in: query, required: true, description: 'The duration, from 1s to 24h', schema: {type: string, examples: [1h]}}]
+      responses:
+        "200":
+          description: When the maintenance expires.
+          content: {application/json: {schema: {type: object, required: [until], properties: {until: {type: string, format: date-time}}}}}
+        4XX: *failure
+        5XX: *unable
+    delete:
+      tags: [peers]
+      operationId: endMaintenance
+      summary: End the maintenance of peers.
+      security: [{token: [admin]}]
+      responses: {"204": *done, 4XX: *failure, 5XX: *unable}
+  /peers/{id}/demote:
+    parameters: *peer
+    post:
+      tags: [peers]
+      operationId: demotePeer
+      summary: Exclude a peer from voting. Its vote moves in the background. Requires managed etcd and cluster version 4.
+      security: [{token: [admin]}]
+      responses: {"204": *done, 4XX: *failure, 5XX: *unable}
+    delete:
+      tags: [peers]
+      operationId: cancelDemotion
+      summary: Allow a peer to vote again.
+      security: [{token: [admin]}]
+      responses: {"204": *done, 4XX: *failure, 5XX: *unable}
 
   /disks:
     get:
@@ -1768,6 +1802,8 @@ components:
         id: {type: string}
         peername: {type: string}
         voter: {type: boolean, description: Absent if the voters are unknown or peers do not manage etcd.}
+        demoted: {type: boolean, description: Absent unless the peer is excluded from voting.}
+        maintenance_until: {type: string, format: date-time, description: Absent unless the peer is in maintenance.}
         error: {type: string, description: Why the responding peer cannot reach this peer. Empty if it is reachable.}
         storage:
           type: object

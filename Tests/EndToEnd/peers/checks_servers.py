@@ -1,6 +1,6 @@
 """Servers with several daemons: their votes, and stopping them."""
 from catalog import mark
-from client import LOCAL, PARTIAL, Client
+from client import LOCAL, PARTIAL, REFUSED, Client
 from cluster import Cluster, VotingCluster, copies
 from daemon import eventually, expect
 
@@ -48,4 +48,45 @@ def safe_to_stop_considers_a_whole_host(bench):
         expect("no peer has the peer.host 'x'" in error, 'the error is %s', error)
 
 
-CHECKS = [a_dead_voter_is_replaced_within_its_host, safe_to_stop_considers_a_whole_host]
+@mark('ci')
+def a_demoted_leader_can_be_stopped(bench):
+    with servers(bench, 'abcc') as cluster:
+        voters = wait_for_voters(cluster, lambda found: set(cluster.ids[:2]) < found)
+        leaving = cluster.leader
+        client = Client(bench, next(peer for peer in cluster.peers if peer is not leaving).api)
+        expect(leaving.id in voters, 'the leader does not vote')
+        client.run('peers', 'demote', leaving.id)
+        expect('demoted' in client.run('peers')[0], 'the listing does not show the demotion')
+        eventually(lambda: not (leaving.directory / 'etcd/data').exists(), 'the demoted peer keeps its etcd data')
+        leaving.stop()
+        expect(set(cluster.expect_voters(3)) == set(cluster.ids) - {leaving.id}, 'the vote has not moved')
+
+
+@mark('ci')
+def maintenance_postpones_repair_until_it_expires(bench):
+    with servers(bench, 'abc', Cluster, INGESTD_CLUSTER_GRACE_PERIOD='1s') as cluster:
+        root = cluster.add({'small': b'on two of three'}, **copies(2))
+        holders, = cluster.allocations().values()
+        absent = next(peer for peer in cluster.peers if peer.id in holders)
+        spare = next(peer for peer in cluster.peers if peer.id not in holders)
+        client, host = Client(bench, spare.api), 'abc'[cluster.peers.index(absent)]
+        client.run('peers', 'maintenance', '--host', host, '--for', '25h', status=REFUSED)
+        client.run('peers', 'maintenance', '--host', host, '--for', '1h')
+        client.run('peers', 'maintenance', '--host', host, '--end')
+        expect('maintenance' not in client.run('peers')[0], 'the maintenance has not ended')
+
+        client.run('peers', 'maintenance', absent.id, '--for', '1h')
+        expect('is in maintenance until' in client.run('peers')[0], 'the listing does not show the maintenance')
+        absent.stop()
+        eventually(lambda: 'down for maintenance' in client.run('health', status=PARTIAL)[0], 'the peer is not down')
+        client.run('status', root, '--wait', '4s', status=PARTIAL)
+        expect(not spare.names('shards'), 'the shard was repaired during the maintenance')
+
+        client.run('peers', 'maintenance', absent.id, '--for', '1s')
+        client.run('status', root, '--wait', '1m')
+        expect('maintenance' not in client.run('peers')[0], 'the maintenance has not expired')
+
+
+CHECKS = [
+    a_dead_voter_is_replaced_within_its_host, safe_to_stop_considers_a_whole_host, a_demoted_leader_can_be_stopped,
+    maintenance_postpones_repair_until_it_expires]

@@ -24,6 +24,12 @@ struct OutageTests {
         #expect(try refused(by: cluster, without: "e", offline: "f", default: "2+1").count == 1)
     }
 
+    @Test func aServerTakesItsDisksWithIt() throws {
+        let cluster = try DatasetCluster(servers: "abc", disks: 4)
+        #expect(try refused(by: cluster, without: "c", default: "4+2").isEmpty)
+        #expect(try refused(by: cluster, without: "c", default: "8+4").count == 1)
+    }
+
     @Test func datasetsAreGroupedByTheirOwnPolicy() throws {
         var cluster = try DatasetCluster(hosts: "xyz", version: 4)
         for (name, redundancy) in [("one", "3"), ("two", "2"), ("three", "3")] {

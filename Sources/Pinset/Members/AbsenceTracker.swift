@@ -1,5 +1,4 @@
 import Multiformats
-import Pinset
 
 /// Decides which peers have been down for so long that their files and votes are replaced.
 ///
@@ -12,7 +11,7 @@ package struct AbsenceTracker: Sendable {
 
     private let gracePeriod: Duration
     private var absences: [PeerID: Absence] = [:]
-    /// Peers that have been down for the grace period.
+    /// Peers that have been down for the grace period, and are not in maintenance.
     package private(set) var expired: Set<PeerID> = []
 
     package init(gracePeriod: Duration) {
@@ -28,7 +27,9 @@ package struct AbsenceTracker: Sendable {
             let known = absences[peer.peer].flatMap { $0.status == peer.status ? $0 : nil }
             let absence = known ?? Absence(status: peer.status, since: now)
             current[peer.peer] = absence
-            if now - absence.since >= gracePeriod { expired.insert(peer.peer) }
+            if now - absence.since >= gracePeriod, !peer.isInMaintenance {
+                expired.insert(peer.peer)
+            }
         }
         absences = current
     }
