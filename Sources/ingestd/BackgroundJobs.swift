@@ -9,22 +9,23 @@ struct BackgroundJobs {
     let scrubber: Scrubber
     let compactor: Compactor
     let drafts: DraftServices
-    private(set) var repairer: Repairer?
-    /// Runs for each disk while it is online.
-    private(set) var maintain: DiskMaintenance = { _, _ in }
+    let repairer: Repairer
     private(set) var all: [any BackgroundWorker]
+
+    /// Runs for each disk while it is online.
+    var maintain: DiskMaintenance { { [repairer] in try await repairer.maintain($1) } }
 
     init(_ configuration: DaemonConfiguration, peer: LocalPeer, reader: BlockReader) throws {
         let (timers, log) = (configuration.timers, peer.log)
         let budget = RepairBudget(bytesPerSecond: configuration.repairBytesPerSecond)
         scrubber = try Scrubber(
-            peer: peer.id, driver: peer.driver, store: peer.storage.store, claims: peer.claims,
-            bytesPerSecond: configuration.scrubBytesPerSecond, period: configuration.scrubPeriod,
-            log: log)
+            peer.transfers, bytesPerSecond: configuration.scrubBytesPerSecond,
+            period: configuration.scrubPeriod)
+        repairer = Repairer(peer, reader: reader, scrubber: scrubber, budget: budget)
         compactor = Compactor(
             peer.commits, reader: reader, budget: budget, interval: timers.housekeeping)
         all = [
-            scrubber, compactor,
+            scrubber, repairer, compactor,
             LayerMerger(peer.commits, reader: reader, interval: timers.housekeeping),
             LostShardRemover(peer.commits, reader: reader, interval: timers.repair),
             Housekeeper(
@@ -41,12 +42,6 @@ struct BackgroundJobs {
         ]
         drafts = DraftServices(peer.commits, reader: reader, interval: timers.housekeeping)
         all += drafts.workers
-        if let network = peer.client {
-            repairer = Repairer(
-                peer.transfers, network: network, reader: reader, scrubber: scrubber,
-                budget: budget, gracePeriod: peer.settings.gracePeriod, timers: timers)
-        }
-        if let repairer { all.append(repairer) }
         if let settings = configuration.backups {
             all.append(
                 RegularBackups(

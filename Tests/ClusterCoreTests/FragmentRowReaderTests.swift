@@ -18,7 +18,7 @@ private final class MemoryFragments: FragmentFiles {
     /// Each fragment in `ShardFraming.stream`.
     let streams: [[UInt8]]
     let replaced = Mutex<[Int: [UInt8]]>([:])
-    private let readCount = Mutex(0)
+    let readSizes = Mutex<[Int]>([])
     private let suspected = Mutex<Set<Int>>([])
 
     init(seed: UInt8) async throws {
@@ -47,11 +47,11 @@ private final class MemoryFragments: FragmentFiles {
             })
     }
 
-    var readByteCount: Int { readCount.withLock { $0 } }
+    var readByteCount: Int { readSizes.withLock { $0.reduce(0, +) } }
     var suspects: Set<Int> { suspected.withLock { $0 } }
 
     func bytes(_ range: Range<Int>, of source: FragmentSources.Source) async throws -> [UInt8] {
-        readCount.withLock { $0 += range.count }
+        readSizes.withLock { $0.append(range.count) }
         let stream = replaced.withLock { $0[source.number] } ?? streams[source.number]
         let start = range.lowerBound - FragmentLayout.headerByteCount
         return Array(stream.dropFirst(start).prefix(range.count))
@@ -67,15 +67,17 @@ private final class MemoryFragments: FragmentFiles {
         replaced.withLock { [stream] in $0[number] = stream }
     }
 
-    func rows(without number: Int) -> FragmentRowReader {
+    func rows(without number: Int, bufferByteCount: Int = 0) -> FragmentRowReader {
         var others = sources
         others.candidates.remove(at: number)
-        return FragmentRowReader(others, files: self, hashers: fixture.workers)
+        return FragmentRowReader(
+            others, files: self, hashers: fixture.workers, bufferByteCount: bufferByteCount)
     }
 
-    func rebuildsExactly(_ number: Int) async throws -> Bool {
+    func rebuildsExactly(_ number: Int, bufferByteCount: Int = 0) async throws -> Bool {
         let fragment = RebuiltFragment(
-            cid: sources.candidates[number].fragment, number: number, rows: rows(without: number))
+            cid: sources.candidates[number].fragment, number: number,
+            rows: rows(without: number, bufferByteCount: bufferByteCount))
         let rebuilt = try await fragment.reduce(into: [UInt8]()) { $0 += Array(buffer: $1) }
         return rebuilt == streams[number]
     }
@@ -90,10 +92,19 @@ struct FragmentRowReaderTests {
         #expect(files.suspects.isEmpty)
     }
 
-    @Test func everySourceMayBeCorruptInADifferentRow() async throws {
+    @Test(arguments: [(0, 3), (1 << 20, 2), (16 << 20, 1)])
+    func readsAreAsLongAsTheBufferAllows(bufferByteCount: Int, readCount: Int) async throws {
+        let files = try await MemoryFragments(seed: 1)
+        #expect(try await files.rebuildsExactly(0, bufferByteCount: bufferByteCount))
+        // Each of the two sources has a trailer.
+        #expect(files.readSizes.withLock { $0.count } == 2 * (readCount + 1))
+    }
+
+    @Test(arguments: [0, 16 << 20])
+    func everySourceMayBeCorruptInADifferentRow(bufferByteCount: Int) async throws {
         let files = try await MemoryFragments(seed: 1)
         for row in 0..<3 { files.flip(row + 1, row: row) }
-        #expect(try await files.rebuildsExactly(0))
+        #expect(try await files.rebuildsExactly(0, bufferByteCount: bufferByteCount))
         #expect(files.suspects == [1, 2, 3])
     }
 

@@ -24,7 +24,12 @@ struct RepairScenario {
     var intervention: (Action) -> RepairWorkflow.Event? = { _ in nil }
     /// The lowest strength that any data shard had after any action.
     private(set) var leastStrength = Int.max
-    private var workflows: [PeerID: RepairWorkflow] = [:]
+    var checksStrength = true
+    /// Holders whose first job never ends.
+    var stuck: Set<PeerID> = []
+    /// The most holders of one peer that worked concurrently.
+    private(set) var mostBusyCount = 0
+    private(set) var workflows: [PeerID: RepairWorkflow] = [:]
     private var now = Duration.zero
 
     /// - Parameter hosts: The host labels of the first peers.
@@ -54,6 +59,19 @@ struct RepairScenario {
         for effect in effects { changes.add(effect) }
         if let refusal = outcome.refusal { throw CommandRefused(refusal: refusal) }
         return outcome
+    }
+
+    /// Gives the first peer disks instead of its data directory.
+    mutating func addDisks(_ count: Int) throws -> [PeerID] {
+        try apply(.disk(.configure(peers[0], storesShards: false, failureDomain: .disk)))
+        return try (0..<count).map { number in
+            let disk = try PeerID(publicKey: [UInt8](repeating: UInt8(100 + number), count: 32))
+            let join = DiskJoin(
+                disk: disk, owner: peers[0], storageID: Self.storageID(of: disk),
+                path: "/d\(number)", epoch: 0, capacityByteCount: 1 << 32, fault: nil)
+            try apply(.disk(.attach(join)))
+            return disk
+        }
     }
 
     /// Pins a root whose only shard has the same CID.
@@ -104,25 +122,37 @@ struct RepairScenario {
 
     private var nextUpload: UploadID { UploadID(high: 1, low: state.appliedIndex.rawValue) }
 
+    /// The holders of a peer take turns, one step each.
     private mutating func tick(_ peer: PeerID) throws {
-        var workflow =
-            workflows.removeValue(forKey: peer)
-            ?? RepairWorkflow(
-                peer: peer, gracePeriod: Self.gracePeriod, timers: Timers(), movesData: true)
-        var pending: RepairWorkflow.Event? = .tick(kept: [], unreachable: [])
-        while let event = pending {
-            pending = nil
-            for action in workflow.step(event, in: state, at: now) {
+        var workflow = workflows.removeValue(forKey: peer) ?? makeWorkflow(for: peer)
+        var lanes = workflow.tick(kept: [:], unreachable: [], in: state, at: now)
+            .filter { !stuck.contains($0.holder) }
+        mostBusyCount = max(mostBusyCount, lanes.count)
+        while !lanes.isEmpty {
+            let (holder, batch) = lanes.removeFirst()
+            var pending: RepairWorkflow.Event?
+            for action in batch {
                 actions.append(action)
                 pending = intervention(action)
-                if pending == nil { pending = try perform(action, on: peer) }
-                for shard in state.shards(limit: .max) {
+                if pending == nil { pending = try perform(action, on: holder) }
+                for shard in checksStrength ? state.shards(limit: .max) : [] {
                     leastStrength = min(leastStrength, state.strength(of: shard))
                 }
                 if actions.count == crashPoint { return }
             }
+            guard let event = pending else { continue }
+            lanes.append((holder, workflow.step(event, on: holder, in: state, at: now)))
         }
         workflows[peer] = workflow
+    }
+
+    private func makeWorkflow(for peer: PeerID) -> RepairWorkflow {
+        var workflow = RepairWorkflow(
+            peer: peer, gracePeriod: Self.gracePeriod, timers: Timers(), movesData: true)
+        for holder in state.withDisks([peer]) where state.peer(holder)?.status == .up {
+            workflow.open(holder)
+        }
+        return workflow
     }
 
     private mutating func perform(_ action: Action, on peer: PeerID) throws -> RepairWorkflow.Event?

@@ -127,13 +127,10 @@ extension World {
         if member.reservedByteCount != 0 { unrest.append("has reservations") }
         if member.droppingByteCount != 0 { unrest.append("has pending drops") }
         if member.status != .up { unrest.append("is down") }
-        if !truth.shardsToCopy(from: id, lost: [], limit: 1).isEmpty {
-            unrest.append("has shards to replicate")
-        }
-        if truth.relocation(by: id) != nil { unrest.append("has misplaced files") }
-        if !truth.surplusCopies(toDropBy: id, limit: 1).isEmpty {
-            unrest.append("has surplus files")
-        }
+        let search = RepairSearch(by: [id], limit: 1)
+        if !truth.shardsToCopy(search).isEmpty { unrest.append("has shards to replicate") }
+        if !truth.relocations(search).isEmpty { unrest.append("has misplaced files") }
+        if !truth.surplusCopies(search).isEmpty { unrest.append("has surplus files") }
         return unrest
             + truth.holdings(of: id).copies.filter { !$0.isGood }.map {
                 "lists \($0.shard) as corrupt"

@@ -20,6 +20,10 @@ extension ReconcileWorkflow.Action {
             log.error(
                 "a replica assigned to this peer is missing from disk",
                 metadata: ["shard": "\(shard)", "generation": "\(generation)"])
+        case .propose(.disk(.markDamaged(_, let files))):
+            log.error(
+                "replicas assigned to this peer are missing from disk",
+                metadata: ["count": "\(files.count)", "first": "\(files[0].shard)"])
         case .propose(.abortUpload(let upload, _)):
             log.notice("aborting an orphaned upload", metadata: ["upload": "\(upload)"])
         default: break

@@ -55,9 +55,7 @@ extension ReconcileWorkflow {
     private func report(_ missing: [CID: Int], at time: LogTime, in state: PinsetState) -> [Action]
     {
         if missing.isEmpty { return [] }
-        let marks = missing.sorted { $0.key < $1.key }.map {
-            Action.propose(.markDamaged(peer, shard: $0.key, generation: $0.value))
-        }
+        let marks = state.commands(markingDamaged: missing, on: peer).map(Action.propose)
         guard let record = state.peer(peer), !record.isMember else {
             return [.propose(.setPeerStatus(peer, .down(since: time)))] + marks
         }

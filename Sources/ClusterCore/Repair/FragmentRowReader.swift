@@ -22,15 +22,40 @@ struct FragmentRowReader: Sendable {
         let cause: any Error
     }
 
+    /// Consecutive bytes of a fragment file.
+    private struct Span: Sendable {
+        let start: Int
+        let bytes: [UInt8]
+
+        func bytes(in range: Range<Int>) -> [UInt8]? {
+            guard range.lowerBound >= start, range.upperBound <= start + bytes.count else {
+                return nil
+            }
+            return Array(bytes[(range.lowerBound - start)..<(range.upperBound - start)])
+        }
+    }
+
+    /// 4 MiB, for which a hard disk spends about a quarter of its time seeking.
+    private static let maximumRowsPerRead = 16
+
     let layout: FragmentLayout
     private let shard: CID
     private let files: any FragmentFiles
     private let hashers: WorkerPool
+    private let rowsPerRead: Int
     private var candidates: [Source]
+    /// What has been read ahead from the current sources.
+    private var spans: [Source: Span] = [:]
     private var current: (sources: [Source], decoder: FragmentDecoder, trailer: FragmentTrailer)?
 
-    init(_ sources: FragmentSources, files: any FragmentFiles, hashers: WorkerPool) {
+    /// - Parameter bufferByteCount: Memory for reading ahead. At least one row is read at a time.
+    init(
+        _ sources: FragmentSources, files: any FragmentFiles, hashers: WorkerPool,
+        bufferByteCount: Int
+    ) {
         layout = sources.layout
+        let rowByteCount = layout.dataCount * FragmentLayout.cellByteCount
+        rowsPerRead = min(max(1, bufferByteCount / rowByteCount), Self.maximumRowsPerRead)
         shard = sources.shard.cid
         candidates = sources.candidates
         self.files = files
@@ -75,7 +100,10 @@ struct FragmentRowReader: Sendable {
         row: Int, from sources: [Source], _ decode: @escaping @Sendable (Row) throws -> Value
     ) async throws -> Value {
         let (decoder, trailer) = try await prepare(sources)
-        let sections = try await fetch(layout.sectionRange(row: row), from: sources)
+        let sections = try await fetch(
+            layout.sectionRange(row: row), from: sources,
+            readingUpTo: layout.sectionRange(row: min(row + rowsPerRead, layout.rowCount) - 1)
+                .upperBound)
         let input = Row(decoder: decoder, sections: sections, trailer: trailer)
         do {
             return try await hashers.run { try decode(input) }
@@ -92,7 +120,8 @@ struct FragmentRowReader: Sendable {
         _ sources: [Source]
     ) async throws -> (FragmentDecoder, FragmentTrailer) {
         if let current, current.sources == sources { return (current.decoder, current.trailer) }
-        let sections = try await fetch(layout.trailerSectionRange, from: sources)
+        let range = layout.trailerSectionRange
+        let sections = try await fetch(range, from: sources, readingUpTo: range.upperBound)
         let trailers = try zip(sources, sections).map { try trailer(of: $0, section: $1) }
         let decoder = try FragmentDecoder(layout, sources: sources.map(\.number))
         current = (sources, decoder, trailers[0])
@@ -113,21 +142,43 @@ struct FragmentRowReader: Sendable {
         }
     }
 
-    private func fetch(_ range: Range<Int>, from sources: [Source]) async throws -> [[UInt8]] {
-        try await withThrowingTaskGroup(of: (Int, [UInt8]).self) { [files] group in
-            for (index, source) in sources.enumerated() {
+    private mutating func fetch(
+        _ range: Range<Int>, from sources: [Source], readingUpTo end: Int
+    ) async throws -> [[UInt8]] {
+        var sections = sources.map { spans[$0]?.bytes(in: range) }
+        let missing = sources.indices.filter { sections[$0] == nil }
+        spans = spans.filter { source, _ in
+            sources.firstIndex(of: source).map { !missing.contains($0) } ?? false
+        }
+        let loaded = try await withThrowingTaskGroup(of: (Int, [UInt8]).self) { [files] group in
+            for index in missing {
                 group.addTask {
-                    do {
-                        let bytes = try await files.bytes(range, of: source)
-                        return (index, bytes)
-                    } catch {
-                        throw SourceFailure(source: source, cause: error)
-                    }
+                    (index, try await Self.load(range, upTo: end, of: sources[index], from: files))
                 }
             }
-            var sections = [[UInt8]](repeating: [], count: sources.count)
-            for try await (index, bytes) in group { sections[index] = bytes }
-            return sections
+            var loaded: [(Int, [UInt8])] = []
+            for try await result in group { loaded.append(result) }
+            return loaded
+        }
+        for (index, bytes) in loaded {
+            sections[index] = Array(bytes.prefix(range.count))
+            spans[sources[index]] = Span(start: range.lowerBound, bytes: bytes)
+        }
+        return sections.compactMap(\.self)
+    }
+
+    private static func load(
+        _ range: Range<Int>, upTo end: Int, of source: Source, from files: any FragmentFiles
+    ) async throws -> [UInt8] {
+        do {
+            do {
+                return try await files.bytes(range.lowerBound..<end, of: source)
+            } catch is BlockDamaged where end > range.upperBound {
+                // A bad sector or the end of a truncated file may lie in a later row.
+                return try await files.bytes(range, of: source)
+            }
+        } catch {
+            throw SourceFailure(source: source, cause: error)
         }
     }
 }

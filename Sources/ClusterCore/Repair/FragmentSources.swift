@@ -4,7 +4,7 @@ import ShardPlanner
 
 /// The fragment files from which a shard can be decoded.
 package struct FragmentSources: Equatable, Sendable {
-    package struct Source: Equatable, Sendable {
+    package struct Source: Hashable, Sendable {
         package let number: Int
         package let fragment: CID
         package let holder: PeerID

@@ -1,45 +1,38 @@
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardStorage
 
-/// What the repairing peer knows in addition to the replicated state.
+/// What the repairing daemon knows in addition to the replicated state.
 struct PeerView: Sendable {
-    private struct Absence: Sendable {
-        let status: PeerStatus
-        let since: Duration
-    }
-
     /// How long other targets are preferred to one that failed.
     private static let avoidanceDuration = Duration.seconds(600)
 
-    let local: PeerID
+    let member: PeerID
+    /// The holder whose job is being decided: the data directory or a disk.
+    var local: PeerID
     /// Local files that the state does not list and that their shards may need.
-    var kept: Set<ShardCopyID> = []
+    var keptByHolder: [PeerID: Set<ShardCopyID>] = [:]
     var unreachable: Set<PeerID> = []
-    /// Peers whose files no longer count: expired ones, and draining ones that are down.
+    /// Holders whose files no longer count: expired ones, and draining ones that are down.
     private(set) var lost: Set<PeerID> = []
-    /// Peers that have been down for the grace period.
-    private var expired: Set<PeerID> = []
-    private let gracePeriod: Duration
-    /// Timed by the local clock, because the clocks recorded in the state may be wrong.
-    private var absences: [PeerID: Absence] = [:]
+    private var absences: AbsenceTracker
     private var avoidedUntil: [PeerID: Duration] = [:]
 
-    init(local: PeerID, gracePeriod: Duration) {
-        self.local = local
-        self.gracePeriod = gracePeriod
+    init(member: PeerID, gracePeriod: Duration) {
+        self.member = member
+        local = member
+        absences = AbsenceTracker(gracePeriod: gracePeriod)
     }
 
+    var isMember: Bool { local == member }
+
+    var kept: Set<ShardCopyID> { keptByHolder[local] ?? [] }
+
     mutating func observe(_ state: PinsetState, at now: Duration) {
-        var current: [PeerID: Absence] = [:]
-        for member in state.members where member.status != .up {
-            // A different status means that the peer was up in between.
-            let known = absences[member.peer].flatMap { $0.status == member.status ? $0 : nil }
-            current[member.peer] = known ?? Absence(status: member.status, since: now)
-        }
-        absences = current
-        expired = Set(current.filter { now - $0.value.since >= gracePeriod }.keys)
-        lost = expired.union(current.keys.filter { state.peer($0)?.isDraining == true })
+        let down = state.downPeers.compactMap { state.peer($0) }
+        absences.observe(down, at: now)
+        lost = absences.expired.union(down.filter(\.isDraining).map(\.peer))
         avoidedUntil = avoidedUntil.filter { $0.value > now }
     }
 
@@ -51,15 +44,16 @@ struct PeerView: Sendable {
     /// it cannot store anything.
     var avoided: Set<PeerID> { unreachable.union(avoidedUntil.keys) }
 
-    /// Omits the avoided targets, if the others are on at least `hostCount` hosts.
-    func preferred(among targets: [PeerID], hostCount: Int, in state: PinsetState) -> [PeerID] {
+    /// Omits the avoided targets, if the others are in at least `domainCount` failure domains.
+    func preferred(among targets: [PeerID], domainCount: Int, in state: PinsetState) -> [PeerID] {
         let healthy = targets.filter { !avoided.contains($0) }
-        return state.hostCount(of: healthy) >= hostCount ? healthy : targets
+        return state.domainCount(of: healthy) >= domainCount ? healthy : targets
     }
 
     /// The open uploads of lost coordinators, if this peer is the one to abort them.
     func abandonedUploads(in state: PinsetState) -> [UploadRecord] {
-        guard !expired.isEmpty, state.firstPeerUp == local else { return [] }
+        let expired = absences.expired
+        guard !expired.isEmpty, state.firstPeerUp == member else { return [] }
         return state.allOpenUploads.filter { expired.contains($0.options.coordinator) }
     }
 

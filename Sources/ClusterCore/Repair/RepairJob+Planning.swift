@@ -32,7 +32,7 @@ extension RepairJob {
             let layout = scheme.layout(shardByteCount: record.description.fileByteCount)
             return make(
                 .encode(scheme, fragmentByteCount: layout.fileByteCount),
-                on: view.preferred(among: targets, hostCount: scheme.fragmentCount, in: state))
+                on: view.preferred(among: targets, domainCount: scheme.fragmentCount, in: state))
         default: return nil
         }
     }

@@ -157,7 +157,10 @@ struct RepairOperation: Sendable {
             return enter(.storing(slot, source: source), [.send(source, to: targets[0], slot)])
         }
         guard targets.count == scheme.fragmentCount else {
-            return .failed(Failure("only \(targets.count) hosts have space for \(scheme)"))
+            return .failed(
+                Failure(
+                    "only \(targets.count) \(state.failureDomain.rawValue)s have space for \(scheme)"
+                ))
         }
         let ordered = zip(reserved.fragmentNumbers, targets).sorted { $0.0 < $1.0 }.map { $0.1 }
         return enter(

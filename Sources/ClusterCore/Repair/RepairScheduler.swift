@@ -2,15 +2,37 @@ import Multiformats
 import PeerRuntime
 import Pinset
 import ShardPlanner
-import ShardStorage
 
-/// Chooses repair jobs. A pass takes one batch from each stage, most urgent first.
+/// Chooses the repair jobs of a daemon's holders. A holder's pass takes one batch from each stage.
 ///
-/// The state answers these queries from its index of placements, so a pass over a healthy cluster
-/// examines no shard.
+/// The holders advance independently, but share their searches: the first one that needs a batch
+/// plans it for all. A daemon therefore searches the state as often as its fastest holder would.
 struct RepairScheduler: Sendable {
-    private enum Stage: CaseIterable, Sendable {
-        case abort, restore, adopt, salvage, dropDamaged, dropSurplus, convert, move
+    private struct Pass: Sendable {
+        var isDue = false
+        var isExpedited = false
+        /// The rest of the pass, beginning with the current stage.
+        var stages: ArraySlice<RepairStage> = []
+        var queue: ArraySlice<RepairJob> = []
+        var current: RepairJob?
+        /// Jobs that the current stage has queued.
+        var takenCount = 0
+        /// The files that were being repaired when the queue was filled.
+        var knownRepairs: Set<CID> = []
+        /// A stage filled its batch or restored a file, so the next pass does not wait for a scan.
+        var hasMore = false
+        /// A job of a full batch succeeded.
+        var isProgressing = false
+        /// Retry times of failed jobs, per stage, so that a failed move does not delay a repair.
+        var retries: [RepairStage: [CID: Duration]] = [:]
+
+        func skipped(in stage: RepairStage) -> Set<CID> {
+            // A search that finds nothing to drop is cheap, so drops are retried in every pass.
+            let isRetried = stage == .dropDamaged || stage == .dropSurplus
+            let postponed = isRetried ? [] : Set((retries[stage] ?? [:]).keys)
+            guard stage == stages.first else { return postponed }
+            return postponed.union((queue + [current].compactMap(\.self)).compactMap(\.shard))
+        }
     }
 
     /// The longest time between two checks for lost peers.
@@ -27,21 +49,15 @@ struct RepairScheduler: Sendable {
     private var isExpedited = false
     private var knownLost: Set<PeerID> = []
     private var turns = RepairTurns()
-    /// Shards whose repair this peer has taken over.
-    private var overdue: Set<CID> = []
-    /// The rest of the current pass, beginning with the current stage.
-    private var stages: ArraySlice<Stage> = []
-    private var queue: ArraySlice<RepairJob> = []
-    /// Jobs that the current stage has queued.
-    private var takenCount = 0
-    /// A stage filled its batch, so the next pass starts without waiting for `nextScan`.
-    private var hasMore = false
-    /// A job of such a batch succeeded.
-    private var isProgressing = false
-    /// Retry times of failed jobs, per stage, so that a failed move does not delay a repair.
-    private var retries: [Stage: [CID: Duration]] = [:]
+    /// Files whose repair each holder has taken over.
+    private var overdue: [PeerID: Set<CID>] = [:]
+    private var passes: [PeerID: Pass] = [:]
+    /// Batches that no holder has taken yet. An empty one stays until the next scan.
+    private var planned: [RepairStage: [PeerID: [RepairJob]]] = [:]
     /// Moves whose source file is still to be dropped.
     private var arrivedMoves: [CopyMove] = []
+    /// The number of times that a stage has been planned.
+    private(set) var searchCount = 0
 
     init(timers: Timers, movesData: Bool, batchCount: Int) {
         self.timers = timers
@@ -49,131 +65,138 @@ struct RepairScheduler: Sendable {
         self.batchCount = batchCount
     }
 
-    var tickDelay: Duration { isProgressing ? .zero : min(Self.tickInterval, timers.repair) }
+    var tickDelay: Duration { min(Self.tickInterval, timers.repair) }
 
-    var queuedCount: Int { queue.count }
+    /// Jobs that are queued or running.
+    var pendingCount: Int {
+        passes.values.reduce(0) { $0 + $1.queue.count + ($1.current == nil ? 0 : 1) }
+    }
+
+    var holders: [PeerID] { passes.keys.sorted() }
+
+    mutating func add(_ holder: PeerID) { passes[holder] = Pass() }
+
+    mutating func remove(_ holder: PeerID) { passes[holder] = nil }
 
     mutating func expedite() { isExpedited = true }
 
+    /// Whether the holder's next pass should begin without waiting for a tick.
+    func isProgressing(_ holder: PeerID) -> Bool { passes[holder]?.isProgressing == true }
+
     /// - Returns: `false` if no pass is due.
     mutating func beginPass(_ view: PeerView, in state: PinsetState, at now: Duration) -> Bool {
-        let due = nextScan ?? now + timers.repair
-        nextScan = due
-        if isExpedited || now >= due || !view.lost.isSubset(of: knownLost) {
-            (nextScan, knownLost) = (now + timers.repair, view.lost)
-            retries = retries.mapValues { times in times.filter { $0.value > now } }
-            let left = movesData ? state.shardsLeftToOthers(by: view.local, lost: view.lost) : [:]
-            overdue = turns.overdue(left, at: now, turn: timers.repairTakeover)
-            if isExpedited { (retries, overdue, isExpedited) = ([:], Set(left.keys), false) }
-        } else if !hasMore {
-            return false
-        }
-        stages = movesData ? Stage.allCases[...] : [.abort]
-        (hasMore, isProgressing) = (false, false)
+        scanIfDue(view, in: state, at: now)
+        guard let pass = passes[view.local], pass.isDue || pass.hasMore else { return false }
+        let stores = movesData && state.peer(view.local)?.storesShards == true
+        let stages = RepairStage.allCases.filter { $0 == .abort ? view.isMember : stores }
+        passes[view.local] = Pass(stages: stages[...], retries: pass.retries)
         return true
     }
 
     /// - Returns: `nil` at the end of the pass.
     mutating func nextJob(_ view: PeerView, in state: PinsetState) -> RepairJob? {
-        while queue.isEmpty, let stage = stages.first {
-            // Each move changes the plan, so moves are chosen one at a time.
-            if takenCount == 0 || (stage == .move && takenCount < batchCount) {
-                arrivedMoves.removeAll { !state.isLeaving($0) }
-                queue = jobs(of: stage, view, in: state)[...]
-                takenCount += queue.count
-                hasMore = hasMore || takenCount >= batchCount
+        let holder = view.local
+        passes[holder]?.current = nil
+        while let pass = passes[holder], let stage = pass.stages.first {
+            guard let job = passes[holder]?.queue.popFirst() else {
+                refill(stage, takenCount: pass.takenCount, view, in: state)
+                continue
             }
-            if queue.isEmpty {
-                stages.removeFirst()
-                takenCount = 0
+            // Another holder has begun this repair since it was queued.
+            if stage == .restore, let file = job.shard, !pass.knownRepairs.contains(file),
+                state.filesBeingRepaired.contains(file)
+            {
+                continue
             }
+            passes[holder]?.current = job
+            return job
         }
-        return queue.popFirst()
+        return nil
     }
 
-    mutating func complete(_ job: RepairJob) {
-        if takenCount >= batchCount { isProgressing = true }
+    mutating func complete(_ job: RepairJob, on holder: PeerID) {
         if case .move(let move) = job { arrivedMoves.append(move) }
+        planned[.move]?[holder] = nil
+        guard let pass = passes[holder] else { return }
+        // Files that went missing during a move come before the next one.
+        if pass.stages.first == .move { planned[.restore]?[holder] = nil }
+        if pass.takenCount >= batchCount { passes[holder]?.isProgressing = true }
+        // Many holders share one window of fragments, so a short batch need not be the last.
+        if case .rebuild = job { passes[holder]?.hasMore = true }
     }
 
-    mutating func postpone(_ job: RepairJob, isTransient: Bool, at now: Duration) {
-        guard let stage = stages.first, let shard = job.shard else { return }
+    mutating func postpone(_ job: RepairJob, on holder: PeerID, isTransient: Bool, at now: Duration)
+    {
+        planned[.move]?[holder] = nil
+        guard let stage = passes[holder]?.stages.first, let shard = job.shard else { return }
         let delay = stage == .salvage ? Self.salvageDelay : timers.repairRetry
-        retries[stage, default: [:]][shard] =
+        passes[holder]?.retries[stage, default: [:]][shard] =
             now + (isTransient ? min(delay, Self.transientDelay) : delay)
     }
 
-    // MARK: Stages
+    // MARK: Planning
 
-    private func postponed(in stage: Stage) -> Set<CID> { Set((retries[stage] ?? [:]).keys) }
-
-    private func jobs(of stage: Stage, _ view: PeerView, in state: PinsetState) -> [RepairJob] {
-        let (peer, lost, skipped) = (view.local, view.lost, postponed(in: stage))
-        switch stage {
-        case .abort: return view.abandonedUploads(in: state).map { .abort($0.id) }
-        case .restore: return restorations(view, limit: batchCount, in: state)
-        case .adopt:
-            let kept = Set(view.kept.map(\.shard)).subtracting(skipped)
-            return state.shardsToTakeBack(kept, on: peer, lost: lost, limit: batchCount)
-                .map { .adopt($0.description.cid) }
-        case .salvage:
-            return state.shardsToMend(
-                by: peer, lost: lost, overdue: overdue, skipping: skipped, limit: batchCount
-            ).map { .salvage($0.description.cid) }
-        case .dropDamaged:
-            return state.damagedCopies(toDropBy: peer, lost: lost, limit: batchCount)
-                .map { .dropDamaged($0) }
-        case .dropSurplus:
-            return state.surplusCopies(toDropBy: peer, limit: batchCount).map { .dropSurplus($0) }
-        case .convert:
-            guard restorations(view, limit: 1, in: state).isEmpty else { return [] }
-            return state.conversions(
-                by: peer, lost: lost, overdue: overdue, skipping: skipped, limit: batchCount
-            ).flatMap { Self.jobs(for: $0) }
-        case .move:
-            guard restorations(view, limit: 1, in: state).isEmpty else { return [] }
-            if let relocation = state.relocation(
-                by: peer, lost: lost, avoiding: view.avoided, skipping: skipped)
-            {
-                return [.relocate(relocation)]
-            }
-            guard state.modes.contains(.balancing),
-                let move = state.moveToMake(by: peer, after: arrivedMoves, skipping: skipped)
-            else { return [] }
-            return [.move(move)]
+    private mutating func scanIfDue(_ view: PeerView, in state: PinsetState, at now: Duration) {
+        let due = nextScan ?? now + timers.repair
+        nextScan = due
+        guard isExpedited || now >= due || !view.lost.isSubset(of: knownLost) else { return }
+        (nextScan, knownLost, planned) = (now + timers.repair, view.lost, [:])
+        passes = passes.mapValues { pass in
+            var pass = pass
+            pass.isDue = true
+            pass.isExpedited = pass.isExpedited || isExpedited
+            pass.retries = pass.retries.mapValues { $0.filter { !isExpedited && $0.value > now } }
+            return pass
+        }
+        isExpedited = false
+        guard movesData else { return }
+        let holders = Set(passes.keys)
+        let lines = state.repairLines(joinedBy: holders, lost: view.lost)
+        overdue = turns.overdue(
+            lines, for: holders, started: lines.isEmpty ? [] : state.filesBeingRepaired, at: now,
+            turn: timers.repairTakeover)
+        guard passes.values.contains(where: \.isExpedited) else { return }
+        for (holder, files) in RepairTurns.all(lines, for: holders)
+        where passes[holder]?.isExpedited == true {
+            overdue[holder, default: []].formUnion(files)
         }
     }
 
-    /// Missing replicas and fragments, beginning with the shards that tolerate the fewest failures.
-    private func restorations(_ view: PeerView, limit: Int, in state: PinsetState) -> [RepairJob] {
-        let skipped = postponed(in: .restore)
-        var found: [(job: RepairJob, strength: Int)] = []
-        func add(_ job: RepairJob, protecting cid: CID) {
-            guard let shard = state.shard(cid) else { return }
-            found.append((job, state.strength(of: shard, offline: view.lost)))
-        }
-        for file in state.shardsToCopy(
-            from: view.local, lost: view.lost, overdue: overdue, skipping: skipped, limit: limit)
+    /// Queues the next batch of the current stage, or advances to the next stage.
+    private mutating func refill(
+        _ stage: RepairStage, takenCount: Int, _ view: PeerView, in state: PinsetState
+    ) {
+        var jobs: [RepairJob] = []
+        if takenCount == 0 || (stage == .move && takenCount < batchCount),
+            !stage.yieldsToRestoring || batch(.restore, view, in: state).isEmpty
         {
-            let cid = file.description.cid
-            add(.replicate(cid), protecting: file.fragmentOf?.shard ?? cid)
+            jobs = batch(stage, view, in: state)
         }
-        for repair in state.fragmentsToRebuild(
-            by: view.local, lost: view.lost, overdue: overdue, skipping: skipped, limit: limit)
-        {
-            add(.rebuild(repair.fragment.cid), protecting: repair.shard.cid)
+        guard var pass = passes[view.local] else { return }
+        if jobs.isEmpty {
+            pass.stages.removeFirst()
+            pass.takenCount = 0
+        } else {
+            planned[stage]?[view.local] = nil
+            pass.queue = jobs[...]
+            pass.takenCount += jobs.count
+            pass.hasMore = pass.hasMore || pass.takenCount >= batchCount
+            if stage == .restore { pass.knownRepairs = state.filesBeingRepaired }
         }
-        return found.sorted { $0.strength < $1.strength }.prefix(limit).map { $0.job }
+        passes[view.local] = pass
     }
 
-    private static func jobs(for conversion: Conversion) -> [RepairJob] {
-        let cid = conversion.shard.description.cid
-        switch conversion.step {
-        case .encode(let scheme, let targets):
-            // A change of scheme passes through a replica. A holder of one skips the first job.
-            return [.decode(cid), .encode(cid, scheme, targets: targets)]
-        case .decode: return [.decode(cid)]
-        case .retire(let scheme): return [.retire(cid, keeping: scheme)]
-        }
+    private mutating func batch(_ stage: RepairStage, _ view: PeerView, in state: PinsetState)
+        -> [RepairJob]
+    {
+        if let jobs = planned[stage]?[view.local] { return jobs }
+        searchCount += 1
+        arrivedMoves.removeAll { !state.isLeaving($0) }
+        let search = RepairSearch(
+            by: Set(passes.keys), lost: view.lost, overdue: overdue,
+            skipping: passes.mapValues { $0.skipped(in: stage) }, limit: batchCount)
+        let jobs = stage.jobs(search, view, after: arrivedMoves, in: state)
+        planned[stage] = search.holders.reduce(into: [:]) { $0[$1] = jobs[$1] ?? [] }
+        return jobs[view.local] ?? []
     }
 }

@@ -14,8 +14,9 @@ struct RepairTransfers: Sendable {
     typealias Slot = RepairWorkflow.Slot
 
     let environment: TransferEnvironment
-    let network: any PeerNetwork
     let reader: BlockReader
+    /// This holder's current share of the memory for reading fragments ahead.
+    let bufferByteCount: @Sendable () -> Int
 
     private var storage: LocalStorage { environment.storage }
     private var peer: PeerID { environment.id }
@@ -79,7 +80,9 @@ struct RepairTransfers: Sendable {
     }
 
     private func rows(of sources: FragmentSources) -> FragmentRowReader {
-        FragmentRowReader(sources, files: reader.shards, hashers: storage.hashers)
+        FragmentRowReader(
+            sources, files: reader.shards, hashers: storage.hashers,
+            bufferByteCount: bufferByteCount())
     }
 
     private func open(_ copy: ShardCopyID) async throws -> ShardFile {

@@ -5,8 +5,6 @@ import ShardStorage
 
 extension RepairWorkflow {
     package enum Event: Sendable {
-        /// Send it `tickDelay` after a step that awaits no answer.
-        case tick(kept: Set<ShardCopyID>, unreachable: Set<PeerID>)
         case began(UploadID)
         /// The outcome of a command, which may be a refusal.
         case applied(Outcome)

@@ -1,118 +1,181 @@
-import Logging
 import Multiformats
 import PeerRuntime
 import Pinset
-import ShardPlanner
+import PosixIO
 import ShardReading
 import ShardStorage
 import Synchronization
 
-/// Drives `RepairWorkflow`.
+/// Drives `RepairWorkflow`, with one lane for the data directory and one for each online disk.
 package final class Repairer: BackgroundWorker {
     private typealias Action = RepairWorkflow.Action
-    private typealias Event = RepairWorkflow.Event
+
+    private struct Entry {
+        let reconciler: Reconciler
+        let monitor: WorkerMonitor
+        /// Receives the first actions of each pass.
+        let passes: AsyncStream<[Action]>.Continuation
+    }
+
+    private struct Shared {
+        var workflow: RepairWorkflow
+        var lanes: [PeerID: Entry] = [:]
+        var progress = RepairProgress()
+        var missing = MissingFiles()
+        var backlog = 0
+        var isServingClients = false
+        /// What `missing` and `backlog` were computed from.
+        var surveyed: (index: LogIndex, lost: Set<PeerID>, holders: [PeerID])?
+    }
+
+    /// During uploads to any peer and reads through this one, the disks repair this many times more slowly.
+    private static let deference = 2
+    /// The pause between two ticks is at least this many times as long as the last one took.
+    private static let restFactor = 10
 
     package let monitor = WorkerMonitor(name: "repair")
     private let environment: TransferEnvironment
-    private let transfers: RepairTransfers
+    private let reader: BlockReader
     private let scrubber: Scrubber
     private let budget: RepairBudget
+    private let registry: WorkerRegistry
+    /// A standalone daemon repairs only once it has a disk.
+    private let isStandalone: Bool
     private let origin = ContinuousClock.now
-    /// Only `run` uses it; the lock lets it be stepped inside a read of the state.
-    private let workflow: Mutex<RepairWorkflow>
+    /// The lanes step the workflow concurrently, each inside a read of the state.
+    private let shared: Mutex<Shared>
 
+    /// - Parameters:
+    ///   - budget: That of the data directory. Each disk gets its own, with the same rate.
     package init(
-        _ environment: TransferEnvironment, network: any PeerNetwork, reader: BlockReader,
-        scrubber: Scrubber, budget: RepairBudget, gracePeriod: Duration, timers: Timers
+        _ peer: LocalPeer, reader: BlockReader, scrubber: Scrubber, budget: RepairBudget
     ) {
-        self.environment = environment
+        environment = peer.transfers
+        registry = peer.workers
+        self.reader = reader
         self.scrubber = scrubber
         self.budget = budget
-        transfers = RepairTransfers(environment: environment, network: network, reader: reader)
-        workflow = Mutex(
-            RepairWorkflow(
-                peer: environment.identity.peer, gracePeriod: gracePeriod, timers: timers,
-                movesData: budget.bytesPerSecond != nil))
+        isStandalone = peer.client == nil
+        let workflow = RepairWorkflow(
+            peer: environment.id, gracePeriod: peer.settings.gracePeriod,
+            timers: peer.settings.timers,
+            movesData: budget.bytesPerSecond != nil)
+        shared = Mutex(Shared(workflow: workflow))
     }
+
+    package var progress: RepairProgress { shared.withLock { $0.progress } }
 
     /// Retries failed repairs within a second, or after the current pass. The grace period applies.
-    package func expedite() { workflow.withLock { $0.expedite() } }
+    package func expedite() { shared.withLock { $0.workflow.expedite() } }
 
     package func run() async throws {
-        if budget.bytesPerSecond == nil { monitor.disable() }
-        while true {
-            try await Task.sleep(for: workflow.withLock { $0.tickDelay })
-            let members = try await environment.driver.read { $0.members.map(\.peer) }
-            var pending: Event? = .tick(
-                kept: environment.reconciler.keptCopies,
-                unreachable: Set(members.filter { transfers.network.isSilent($0) }))
-            while let event = pending {
-                pending = nil
-                for action in try await step(event) { pending = try await attempt(action) }
-            }
-            monitor.setProgress(nil)
-            // Another peer may have made the repair that failed here.
-            if monitor.status.backlog == 0 { monitor.recordSuccess(count: 0) }
+        let lane = makeLane(environment, scrubber: scrubber.own, monitor: monitor) { [budget] in
+            try await budget.spend($0)
+        }
+        try await withThrowingDiscardingTaskGroup { group in
+            group.addTask { try await self.serve(lane) }
+            group.addTask { try await self.tickPeriodically() }
         }
     }
 
-    private func step(_ event: Event) async throws -> [Action] {
-        try await environment.driver.read { state in
-            self.workflow.withLock { workflow in
-                let wasBusy = workflow.isBusy
-                let actions = workflow.step(event, in: state, at: self.origin.duration(to: .now))
-                if !wasBusy || !workflow.isBusy {
-                    self.monitor.setBacklog(workflow.backlog(in: state))
+    /// Scrubs and repairs an online disk until the task is cancelled.
+    package func maintain(_ disk: TransferEnvironment) async throws {
+        let budget = RepairBudget(bytesPerSecond: budget.bytesPerSecond)
+        try await scrubber.withScrubber(for: disk) { scrubber in
+            let repair = ClosureWorker(name: "repair") { [self] monitor in
+                let lane = makeLane(disk, scrubber: scrubber, monitor: monitor) {
+                    [self] byteCount in
+                    let isYielding = shared.withLock { $0.isServingClients }
+                    try await budget.spend(isYielding ? byteCount * Self.deference : byteCount)
                 }
-                return actions
+                try await serve(lane)
+            }
+            try await registry.run([scrubber, repair])
+        }
+    }
+
+    private func makeLane(
+        _ holder: TransferEnvironment, scrubber: DiskScrubber, monitor: WorkerMonitor,
+        pace: @escaping @Sendable (Int) async throws -> Void
+    ) -> RepairLane {
+        let transfers = RepairTransfers(environment: holder, reader: reader) { [self] in
+            // One of the lanes is the data directory.
+            let laneCount = shared.withLock { $0.lanes.count }
+            return MemoryBudget.current.scaled(96 << 20) / max(6, laneCount - 1)
+        }
+        return RepairLane(
+            environment: holder, transfers: transfers, scrubber: scrubber, monitor: monitor,
+            pace: pace)
+    }
+
+    private func serve(_ lane: RepairLane) async throws {
+        let holder = lane.environment.id
+        if budget.bytesPerSecond == nil { lane.monitor.disable() }
+        // The workflow starts a pass only after the previous one, so one entry waits at most.
+        let (passes, source) = AsyncStream.makeStream(of: [Action].self)
+        shared.withLock {
+            $0.lanes[holder] = Entry(
+                reconciler: lane.environment.reconciler, monitor: lane.monitor, passes: source)
+            $0.workflow.open(holder)
+        }
+        defer {
+            shared.withLock {
+                $0.lanes[holder] = nil
+                $0.workflow.close(holder)
+            }
+        }
+        for await var actions in passes {
+            while let event = try await lane.perform(actions) {
+                actions = try await environment.driver.read { state in
+                    self.shared.withLock {
+                        $0.workflow.step(event, on: holder, in: state, at: self.now)
+                    }
+                }
+            }
+            lane.monitor.setProgress(nil)
+        }
+        throw CancellationError()
+    }
+
+    private var now: Duration { origin.duration(to: .now) }
+
+    private func tickPeriodically() async throws {
+        var rest = Duration.zero
+        while true {
+            try await Task.sleep(for: max(rest, shared.withLock { $0.workflow.tickDelay }))
+            let kept = shared.withLock { $0.lanes }.mapValues(\.reconciler.keptCopies)
+            rest = try await environment.driver.read { state in
+                ContinuousClock().measure { self.tick(kept: kept, in: state) } * Self.restFactor
             }
         }
     }
 
-    private func attempt(_ action: Action) async throws -> Event? {
-        do {
-            return try await perform(action)
-        } catch {
-            try Task.checkCancellation()
-            return .failed(RepairWorkflow.Failure(cause: error))
+    private func tick(kept: [PeerID: Set<ShardCopyID>], in state: PinsetState) {
+        guard !isStandalone || state.hasDisks else { return }
+        let unreachable = environment.router.unreachableHolders(in: state)
+        let isServingClients =
+            !environment.storage.store.rootsBeingRead.isEmpty
+            || state.allOpenUploads.contains {
+                if case .repair = $0.options.purpose { false } else { true }
+            }
+        let (backlog, lanes) = shared.withLock { shared in
+            shared.isServingClients = isServingClients
+            for (holder, actions) in shared.workflow.tick(
+                kept: kept, unreachable: unreachable, in: state, at: now)
+            {
+                shared.lanes[holder]?.passes.yield(actions)
+            }
+            let (lost, holders) = (shared.workflow.lost, shared.workflow.scheduler.holders)
+            if shared.surveyed.map({ $0 == (state.appliedIndex, lost, holders) }) != true {
+                shared.surveyed = (state.appliedIndex, lost, holders)
+                shared.missing = state.missingFiles(lost: lost)
+                shared.backlog = state.repairBacklog(of: Set(holders), lost: lost)
+            }
+            shared.progress.record(shared.missing, at: now)
+            return (max(shared.backlog, shared.workflow.scheduler.pendingCount), shared.lanes)
         }
-    }
-
-    private func perform(_ action: Action) async throws -> Event? {
-        let driver = environment.driver
-        switch action {
-        case .catchUp: return try await driver.read(.linearizable) { _ in Event.done }
-        case .begin:
-            let upload = UploadID.random()
-            environment.claims.uploadBegins(upload)
-            return .began(upload)
-        case .perform(let command): return .applied(try await driver.perform(command))
-        case .settle(let command): return .applied(try await driver.settle(command))
-        case .send(let copy, let target, let slot):
-            return .stored(try await transfers.send(copy, to: target, slot))
-        case .assemble(let slot): return .stored(try await transfers.assemble(slot))
-        case .rebuild(let number, let sources, let slot):
-            return .stored(try await transfers.rebuild(number, from: sources, slot))
-        case .decode(let sources, let slot):
-            return .stored(try await transfers.decode(sources, slot))
-        case .encode(let copy, let scheme, let targets, let slot):
-            return .encoded(try await transfers.encode(copy, as: scheme, on: targets, slot))
-        case .adopt(let copy, let generation, let slot):
-            return .stored(try await transfers.adopt(copy, generation: generation, slot))
-        case .inspect(let copy):
-            return .verified(isIntact: try await scrubber.inspect(copy) == .whole)
-        case .inspectKept(let copy, let description):
-            return .verified(isIntact: try await scrubber.isIntact(unlisted: copy, description))
-        case .verify(let sources):
-            try await transfers.verify(sources)
-            return .done
-        case .pace(let byteCount):
-            try await budget.spend(byteCount)
-            return .done
-        case .end(let upload): environment.claims.uploadEnded(upload)
-        case .suspect(let copy): environment.storage.store.noteSuspicion(of: copy)
-        case .report(let report): report.record(in: monitor, log: environment.log)
-        }
-        return nil
+        monitor.setBacklog(backlog)
+        // Another peer may have made the repair that failed here.
+        for lane in lanes.values where backlog == 0 { lane.monitor.recordSuccess(count: 0) }
     }
 }

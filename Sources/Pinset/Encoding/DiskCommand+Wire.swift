@@ -3,7 +3,7 @@ import ShardPlanner
 
 extension DiskCommand: WireValue {
     private enum Kind: String {
-        case configure, attach, setFault, setDraining, remove
+        case configure, attach, setFault, setDraining, remove, markDamaged
     }
 
     var wire: CBOR {
@@ -32,6 +32,9 @@ extension DiskCommand: WireValue {
         case .remove(let holder, let acceptingLoss):
             begin(.remove, holder)
             fields.put("acceptLoss", acceptingLoss)
+        case .markDamaged(let holder, let files):
+            begin(.markDamaged, holder)
+            fields.put("files", files)
         }
         return fields.wire
     }
@@ -55,9 +58,20 @@ extension DiskCommand: WireValue {
             self = .setFault(holder, by: try fields.take("owner"), try fields.takeOptional("fault"))
         case .setDraining: self = .setDraining(holder, try fields.take("draining"))
         case .remove: self = .remove(holder, acceptingLoss: try fields.take("acceptLoss"))
+        case .markDamaged: self = .markDamaged(holder, try fields.take("files"))
         case nil: throw .badValue(what: "disk command.kind")
         }
         try fields.finish()
+    }
+}
+
+extension HeldFile: WireValue {
+    var wire: CBOR { .array([shard.wire, generation.wire]) }
+
+    init(wire: CBOR) throws(WireError) {
+        var values = ArgumentReader(wire.arrayValue ?? [], "held file")
+        try self.init(shard: values.take(), generation: values.take())
+        try values.finish()
     }
 }
 

@@ -13,4 +13,6 @@ package enum DiskCommand: Equatable, Sendable {
     case setDraining(PeerID, Bool)
     /// Removes one holder. A member stays a member without its data directory as a holder.
     case remove(PeerID, acceptingLoss: Bool)
+    /// `Command.markDamaged` for several files.
+    case markDamaged(PeerID, [HeldFile])
 }

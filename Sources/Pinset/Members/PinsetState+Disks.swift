@@ -30,6 +30,11 @@ extension PinsetState {
             try checkRemoval(of: [holder], named: holder, acceptingLoss: acceptingLoss)
             if peers[holder]?.isMember == false { try abortUploads(coordinatedBy: [holder]) }
             removeHolder(holder)
+        case .markDamaged(let holder, let files):
+            for file in files {
+                _ = try markDamaged(holder, shard: file.shard, generation: file.generation)
+            }
+            return .done
         }
         updateSites()
         effects.changes.membership = true

@@ -1,23 +1,32 @@
 import Multiformats
 import ShardPlanner
 
-/// Work on a shard or fragment, and the peers that can do it in the order in which they take over.
-struct Assignment<Work> {
-    let cid: CID
-    let work: Work
-    let peers: [PeerID]
+/// The holders that can repair a shard or fragment, in the order in which they take over.
+package struct RepairLine: Equatable, Sendable {
+    package let file: CID
+    package let holders: [PeerID]
+    /// How many of the first holders would place the file as well as possible.
+    package let preferredCount: Int
 
-    func isDue(for peer: PeerID, overdue: Set<CID>) -> Bool {
-        peers.first == peer || overdue.contains(cid) && peers.contains(peer)
+    package init(file: CID, holders: [PeerID], preferredCount: Int? = nil) {
+        self.file = file
+        self.holders = holders
+        self.preferredCount = preferredCount ?? holders.count
     }
+}
 
-    /// `nil` for the first peer and for one that cannot do the work.
-    func peersAhead(of peer: PeerID) -> Int? { peers.dropFirst().firstIndex(of: peer) }
+/// Work on a shard or fragment, and the holders that can do it.
+struct Assignment<Work> {
+    let work: Work
+    let line: RepairLine
 }
 
 extension PinsetState {
-    /// How many of a backlog's most urgent shards the peers divide among themselves at a time.
+    /// How many of a backlog's most urgent shards the holders divide among themselves at a time.
     static let repairWindow = 512
+
+    /// The shards and fragments of which some holder is storing a new file.
+    package var filesBeingRepaired: Set<CID> { Set(activeRepairers.keys) }
 
     /// The peers that are storing a new file of each shard or fragment.
     var activeRepairers: [CID: Set<PeerID>] {
@@ -35,7 +44,7 @@ extension PinsetState {
     func pullers(
         of file: ShardRecord, lost: Set<PeerID>, repairers: [CID: Set<PeerID>],
         planned: [PlacementRule.File] = []
-    ) -> [PeerRecord] {
+    ) -> RepairLine {
         let (cid, allowed) = (file.description.cid, peersAllowed(for: file))
         let taken = Set(planned.map { domain(of: $0.site.peer) })
         let free = peersWithSpace(for: file).filter { !taken.contains(domain(of: $0.peer)) }
@@ -54,6 +63,8 @@ extension PinsetState {
         let able = eligible.compactMap { peers[$0.peer] }.filter {
             allowed?.contains($0.peer) != false && !lost.contains($0.peer)
         }
-        return able.map { ($0, rank($0)) }.sorted { $0.1 > $1.1 }.map(\.0)
+        let order = able.map { ($0.peer, rank($0)) }.sorted { $0.1 > $1.1 }.map(\.0)
+        let last = order.lastIndex { best.contains($0) }
+        return RepairLine(file: cid, holders: order, preferredCount: last.map { $0 + 1 })
     }
 }

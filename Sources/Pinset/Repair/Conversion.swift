@@ -27,15 +27,9 @@ extension ShardRecord {
 }
 
 extension PinsetState {
-    /// The conversion steps that `peer` is to take.
-    ///
-    /// - Parameter overdue: Shards that the peers ahead of this one have not converted in time.
-    package func conversions(
-        by peer: PeerID, lost: Set<PeerID>, overdue: Set<CID> = [],
-        skipping skipped: Set<CID> = [], limit: Int
-    ) -> [Conversion] {
-        pendingConversions(lost: lost, skipping: skipped)
-            .filter { $0.isDue(for: peer, overdue: overdue) }.prefix(limit).map(\.work)
+    /// The conversion steps that each holder is to take.
+    package func conversions(_ search: RepairSearch) -> [PeerID: [Conversion]] {
+        search.distribute(pendingConversions(lost: search.lost, ignoring: search.ignores))
     }
 
     package func convertingShardCount(of root: RootRecord) -> Int {
@@ -44,20 +38,19 @@ extension PinsetState {
 
     /// Retirements come first, so that few shards occupy space in two forms.
     func pendingConversions(
-        lost: Set<PeerID>, skipping skipped: Set<CID> = []
+        lost: Set<PeerID>, ignoring ignores: @escaping (RepairLine) -> Bool = { _ in false }
     ) -> [Assignment<Conversion>] {
+        let groups = groupsNeedingAttention(lost: lost).filter { sample(of: $0).isConverting }
+        if groups.isEmpty { return [] }
         let repairers = activeRepairers
-        let isWanted = { (task: Assignment<Conversion>) in !skipped.contains(task.cid) }
+        let isWanted = { (task: Assignment<Conversion>) in !ignores(task.line) }
         func find(_ plan: (ShardRecord) -> Plan?) -> [Assignment<Conversion>] {
-            findWork(lost: lost, limit: Self.repairWindow, isWanted: isWanted) { files in
+            findWork(in: groups, lost: lost, limit: Self.repairWindow, isWanted: isWanted) {
+                files in
                 let (shard, cid) = (files[0], files[0].description.cid)
-                guard shard.isConverting, isNeeded(cid), let next = plan(shard), !next.peers.isEmpty
-                else { return [] }
-                return [
-                    Assignment(
-                        cid: cid, work: Conversion(shard: shard, step: next.step), peers: next.peers
-                    )
-                ]
+                guard isNeeded(cid), let next = plan(shard), !next.peers.isEmpty else { return [] }
+                let line = RepairLine(file: cid, holders: next.peers)
+                return [Assignment(work: Conversion(shard: shard, step: next.step), line: line)]
             }
         }
         let retirements = find { retirement(of: $0) }
@@ -106,7 +99,7 @@ extension PinsetState {
         guard strength(of: shard, offline: downPeers) > 0 else { return nil }
         guard let scheme = shard.redundancy.scheme else {
             if shard.hasGoodCopy(outside: lost) { return nil }
-            return (.decode, pullers(of: shard, lost: lost, repairers: repairers).map(\.peer))
+            return (.decode, pullers(of: shard, lost: lost, repairers: repairers).holders)
         }
         if let coding = shard.coding(scheme), strength(ofCoding: coding, offline: lost) > 0 {
             return nil

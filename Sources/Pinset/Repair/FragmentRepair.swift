@@ -10,15 +10,10 @@ package struct FragmentRepair: Equatable, Sendable {
 }
 
 extension PinsetState {
-    /// The fragments that `peer` is to rebuild and hold, those of the most endangered shards first.
-    ///
-    /// - Parameter overdue: Fragments that the peers ahead of this one have not rebuilt in time.
-    package func fragmentsToRebuild(
-        by peer: PeerID, lost: Set<PeerID>, overdue: Set<CID> = [],
-        skipping skipped: Set<CID> = [], limit: Int
-    ) -> [FragmentRepair] {
-        fragmentRepairs(lost: lost, skipping: skipped)
-            .filter { $0.isDue(for: peer, overdue: overdue) }.prefix(limit).map(\.work)
+    /// The fragments that each holder is to rebuild and hold, those of the most endangered shards
+    /// first.
+    package func fragmentsToRebuild(_ search: RepairSearch) -> [PeerID: [FragmentRepair]] {
+        search.distribute(fragmentRepairs(lost: search.lost, ignoring: search.ignores))
     }
 
     /// Corrupt fragments count, because their intact cells may complete every row.
@@ -30,11 +25,14 @@ extension PinsetState {
     }
 
     func fragmentRepairs(
-        lost: Set<PeerID>, skipping skipped: Set<CID> = []
+        lost: Set<PeerID>, ignoring ignores: @escaping (RepairLine) -> Bool = { _ in false }
     ) -> [Assignment<FragmentRepair>] {
         let (offline, repairers) = (downPeers.union(lost), activeRepairers)
-        let isWanted = { (task: Assignment<FragmentRepair>) in !skipped.contains(task.cid) }
-        return findWork(lost: lost, limit: Self.repairWindow, isWanted: isWanted) { files in
+        let isWanted = { (task: Assignment<FragmentRepair>) in !ignores(task.line) }
+        return findWork(
+            in: groupsNeedingAttention(lost: lost), lost: lost, limit: Self.repairWindow,
+            isWanted: isWanted
+        ) { files in
             let shard = files[0]
             var tasks: [Assignment<FragmentRepair>] = []
             var planned: [PlacementRule.File] = []
@@ -42,14 +40,14 @@ extension PinsetState {
                 guard let position = file.fragmentOf, let coding = shard.coding(position.scheme),
                     mayDecode(coding, offline: offline), isNeeded(position.shard)
                 else { continue }
-                let able = pullers(of: file, lost: lost, repairers: repairers, planned: planned)
-                guard let first = able.first else { continue }
+                let line = pullers(of: file, lost: lost, repairers: repairers, planned: planned)
+                guard let first = line.holders.first.flatMap({ peers[$0] }) else { continue }
                 planned.append(PlacementRule.File(first.site, number: position.number))
                 let repair = FragmentRepair(
                     shard: shard.description, coding: coding, number: position.number,
                     fragment: file.description)
                 tasks.append(
-                    Assignment(cid: file.description.cid, work: repair, peers: able.map(\.peer)))
+                    Assignment(work: repair, line: line))
             }
             return tasks
         }

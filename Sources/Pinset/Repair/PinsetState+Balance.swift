@@ -47,15 +47,18 @@ extension PinsetState {
         return plan
     }
 
-    /// What of the plan `peer` is to do now: the first move of a shard that it has the first live copy of.
-    ///
-    /// - Parameter skipped: Shards to leave out.
-    package func moveToMake(
-        by peer: PeerID, after arrived: [CopyMove] = [], skipping skipped: Set<CID> = []
-    ) -> CopyMove? {
+    /// The first moves of the plan whose files each holder has the first live copy of.
+    package func movesToMake(
+        _ search: RepairSearch, after arrived: [CopyMove] = []
+    ) -> [PeerID: [CopyMove]] {
         // Others make theirs meanwhile, and the plan looks different then.
-        balancePlan(limit: 100, after: arrived).moves.first { move in
-            !skipped.contains(move.shard) && shards[move.shard].flatMap { copier(of: $0) } == peer
+        let moves = balancePlan(limit: 100, after: arrived).moves
+        return search.collect { holder in
+            let own = moves.filter { move in
+                !search.skips(move.shard, on: holder)
+                    && shards[move.shard].flatMap { copier(of: $0) } == holder
+            }
+            return Array(own.prefix(search.limit))
         }
     }
 

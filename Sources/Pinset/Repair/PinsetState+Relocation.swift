@@ -11,22 +11,24 @@ package struct Relocation: Equatable, Sendable {
 
 /// Moves files that lie outside their allocations, or share a host or zone without need.
 extension PinsetState {
-    /// The next file that `peer` is to copy to a better place.
+    /// The next files that each holder is to copy to a better place.
     ///
-    /// - Parameters:
-    ///   - lost: Peers whose files no longer count.
-    ///   - avoided: Targets that failed recently. They are chosen only if no other is as good.
-    package func relocation(
-        by peer: PeerID, lost: Set<PeerID> = [], avoiding avoided: Set<PeerID> = [],
-        skipping skipped: Set<CID> = []
+    /// - Parameter avoided: Targets that failed recently. They are chosen only if no other is as good.
+    package func relocations(
+        _ search: RepairSearch, avoiding avoided: Set<PeerID> = []
+    ) -> [PeerID: [Relocation]] {
+        let misplaced = irregularFiles(search, actor: copier) { file in
+            isNeededByRoot(file.description.cid) && improvement(of: file, lost: search.lost) != nil
+        }
+        return misplaced.mapValues { files in
+            files.compactMap { relocation(of: $0, lost: search.lost, avoiding: avoided) }
+        }
+    }
+
+    private func relocation(
+        of file: ShardRecord, lost: Set<PeerID>, avoiding avoided: Set<PeerID>
     ) -> Relocation? {
-        let misplaced = irregularFiles(on: peer, lost: lost, skipping: skipped, limit: 1) { file in
-            copier(of: file) == peer && isNeededByRoot(file.description.cid)
-                && improvement(of: file, lost: lost) != nil
-        }
-        guard let file = misplaced.first, let step = improvement(of: file, lost: lost) else {
-            return nil
-        }
+        guard let step = improvement(of: file, lost: lost) else { return nil }
         func rank(_ target: PeerID) -> (Int, Double) {
             (avoided.contains(target) ? 1 : 0, peers[target]?.fill ?? 1)
         }

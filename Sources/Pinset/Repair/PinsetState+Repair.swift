@@ -11,90 +11,83 @@ package struct PeerCopy: Hashable, Sendable {
 /// What is short of copies, and who may take them: shards of roots, and of uploads that are under way, which may take
 /// days.
 extension PinsetState {
-    /// Shards that want more copies than they have and can get one, and that `peer`
-    /// is to copy: of the holders that are up and have a good copy, the one with the lowest ID is.
+    /// The under-replicated files that each holder is to copy, the most endangered first. Of the
+    /// holders that are up and have an intact copy, the one with the lowest ID is responsible.
     ///
-    /// - Parameters:
-    ///   - lost: Peers whose copies do not count any more. One that went a moment ago is not among
-    ///     them.
-    ///   - overdue: Shards that others were to copy, and have not.
-    ///   - skipped: Shards to leave out.
-    ///   - limit: Most shards in the answer, the most endangered first. The overdue ones come last, and each peer begins
-    ///     with another one of them, since others may be at work on them too.
-    package func shardsToCopy(
-        from peer: PeerID, lost: Set<PeerID>, overdue: Set<CID> = [],
-        skipping skipped: Set<CID> = [], limit: Int
-    ) -> [ShardRecord] {
-        let counted = peersThatCount(without: lost)
+    /// Overdue files come last, and each holder begins with a different one, because others may be
+    /// working on them too.
+    package func shardsToCopy(_ search: RepairSearch) -> [PeerID: [ShardRecord]] {
+        let counted = peersThatCount(without: search.lost)
+        func responsible(_ file: ShardRecord) -> PeerID? {
+            isShort(file, among: counted) ? copier(of: file) : nil
+        }
         func canCopy(_ file: ShardRecord) -> Bool {
-            file.hasGoodCopy(on: peer) && isShort(file, among: counted)
-                && isNeeded(file.description.cid)
-                && !peersForAnotherCopy(of: file, lost: lost).isEmpty
+            isNeeded(file.description.cid)
+                && !peersForAnotherCopy(of: file, lost: search.lost).isEmpty
         }
-        let own = irregularFiles(on: peer, lost: lost, skipping: skipped, limit: limit) {
-            copier(of: $0) == peer && canCopy($0)
+        let own = irregularFiles(search, actor: responsible, where: canCopy)
+        return search.collect { holder in
+            let late = search.takenOver(by: holder).compactMap { shards[$0] }.filter { file in
+                file.hasGoodCopy(on: holder) && copier(of: file) != holder
+                    && isShort(file, among: counted)
+            }
+            let start = late.count * Int(holder.publicKey[0]) / 256
+            // The responsible holder begins with the first.
+            let order: [ShardRecord] = Array(late[..<start].reversed()) + late[start...].reversed()
+            var found = own[holder] ?? []
+            for file in order where found.count < search.limit && canCopy(file) {
+                found.append(file)
+            }
+            return found
         }
-        let late = overdue.subtracting(skipped).sorted().compactMap { shards[$0] }
-            .filter { copier(of: $0) != peer && canCopy($0) }
-        let start = late.count * Int(peer.publicKey[0]) / 256
-        // Whoever should see to them begins with the first.
-        let order: [ShardRecord] = Array(late[..<start].reversed()) + late[start...].reversed()
-        return Array((own + order).prefix(limit))
     }
 
-    /// Shards that want more copies than they have, or have damaged ones only, and for which `peer`
-    /// could do something, but others come first.
-    ///
-    /// - Returns: How many of them do, at least one. Limited to the most urgent shards of a backlog.
-    package func shardsLeftToOthers(by peer: PeerID, lost: Set<PeerID>) -> [CID: Int] {
+    /// The most urgent repairs and conversions that one of `holders` could take over from another
+    /// holder.
+    package func repairLines(joinedBy holders: Set<PeerID>, lost: Set<PeerID>) -> [RepairLine] {
         let counted = peersThatCount(without: lost)
-        func rank(_ file: ShardRecord) -> Int {
-            guard isShort(file, among: counted), isNeeded(file.description.cid) else { return 0 }
+        func isJoined(_ line: RepairLine) -> Bool {
+            line.holders.dropFirst().contains { holders.contains($0) }
+        }
+        func line(_ file: ShardRecord) -> RepairLine? {
+            guard file.copies.count > 1, isShort(file, among: counted) else { return nil }
             let hasGood = file.hasGoodCopy(outside: lost)
-            guard
-                hasGood
-                    ? !peersForAnotherCopy(of: file, lost: lost).isEmpty
-                    : needsMending(file, lost: lost)
-            else { return 0 }
             let able = file.copies.filter {
                 peers[$0.peer]?.isUp == true && (!hasGood || $0.isGood)
             }
-            return able.firstIndex { $0.peer == peer } ?? 0
+            let line = RepairLine(file: file.description.cid, holders: able.map(\.peer))
+            guard isJoined(line), isNeeded(line.file),
+                hasGood
+                    ? !peersForAnotherCopy(of: file, lost: lost).isEmpty
+                    : needsMending(file, lost: lost)
+            else { return nil }
+            return line
         }
-        var left: [CID: Int] = [:]
-        for file in irregularFiles(
-            on: peer, lost: lost, limit: Self.repairWindow, where: { rank($0) > 0 })
-        {
-            left[file.description.cid] = rank(file)
+        let groups = groupsNeedingAttention(lost: lost).filter { group in
+            files(of: sample(of: group)).contains { $0.copies.count > 1 }
         }
-        for task in fragmentRepairs(lost: lost) { left[task.cid] = task.peersAhead(of: peer) }
-        for task in pendingConversions(lost: lost) {
-            left[task.cid] = left[task.cid] ?? task.peersAhead(of: peer)
+        let copies = findWork(in: groups, lost: lost, limit: Self.repairWindow) {
+            $0.compactMap(line)
         }
-        return left
+        let others =
+            fragmentRepairs(lost: lost).map(\.line) + pendingConversions(lost: lost).map(\.line)
+        return copies + others.filter(isJoined)
     }
 
-    /// Shards all of whose copies are damaged or lost, and that `peer` is to make a whole one of: of
-    /// the holders that are up, the one with the lowest ID is.
-    ///
-    /// - Parameters:
-    ///   - lost: Peers whose copies do not count any more.
-    ///   - overdue: Shards for which others were to do so, and have not.
-    ///   - skipped: Shards to leave out.
-    ///   - limit: Most shards in the answer, in order of their CIDs.
-    package func shardsToMend(
-        by peer: PeerID, lost: Set<PeerID> = [], overdue: Set<CID> = [],
-        skipping skipped: Set<CID>, limit: Int
-    ) -> [ShardRecord] {
-        let own = irregularFiles(on: peer, lost: lost, skipping: skipped, limit: limit) { file in
-            file.copies.first { peers[$0.peer]?.isUp == true }?.peer == peer
-                && needsMending(file, lost: lost)
+    /// The shards without an intact replica that each holder is to assemble, by CID. Of the holders
+    /// that are up, the one with the lowest ID is responsible.
+    package func shardsToMend(_ search: RepairSearch) -> [PeerID: [ShardRecord]] {
+        let own = irregularFiles(search) { file in
+            guard needsMending(file, lost: search.lost) else { return nil }
+            return file.copies.first { peers[$0.peer]?.isUp == true }?.peer
         }
-        let late = overdue.subtracting(skipped).filter { cid in
-            shards[cid].map { $0.copy(on: peer) != nil && needsMending($0, lost: lost) } ?? false
-        }
-        return late.union(own.map(\.description.cid)).sorted().prefix(limit).compactMap {
-            shards[$0]
+        return search.collect { holder in
+            let late = search.takenOver(by: holder).filter { cid in
+                guard let file = shards[cid], file.copy(on: holder) != nil else { return false }
+                return needsMending(file, lost: search.lost)
+            }
+            return Set(late).union((own[holder] ?? []).map(\.description.cid)).sorted()
+                .prefix(search.limit).compactMap { shards[$0] }
         }
     }
 
@@ -104,14 +97,12 @@ extension PinsetState {
     }
 
     /// Damaged copies that are of no more use: their shard has all the copies it wants, or there is no room for
-    /// another one while they take theirs. `peer` is to say so, once it has read its own copy whole.
-    package func damagedCopies(
-        toDropBy peer: PeerID, lost: Set<PeerID>, limit: Int
-    ) -> [PeerCopy] {
+    /// another one while they take theirs. Each holder drops them after it has verified its own copy.
+    package func damagedCopies(_ search: RepairSearch) -> [PeerID: [PeerCopy]] {
+        let lost = search.lost
         let counted = peersThatCount(without: lost)
         func useless(_ file: ShardRecord) -> [PeerCopy] {
             let damaged = file.copies.filter { !$0.isGood }
-            guard !damaged.isEmpty, copier(of: file) == peer else { return [] }
             let isShort = isShort(file, among: counted)
             let isStuck = isShort && peersForAnotherCopy(of: file, lost: lost).isEmpty
             return damaged.filter { !isShort || isStuck && peers[$0.peer]?.isReliable == true }.map
@@ -119,8 +110,10 @@ extension PinsetState {
                 PeerCopy(shard: file.description.cid, peer: $0.peer, generation: $0.generation)
             }
         }
-        let found = irregularFiles(on: peer, lost: lost, limit: limit) { !useless($0).isEmpty }
-        return Array(found.flatMap(useless).prefix(limit))
+        let found = irregularFiles(
+            search, actor: { $0.copies.allSatisfy(\.isGood) ? nil : copier(of: $0) },
+            where: { !useless($0).isEmpty })
+        return found.mapValues { Array($0.flatMap(useless).prefix(search.limit)) }
     }
 
     /// How the copies are doing that a peer sees to: shards that it is to copy, whether there is room or not, and
@@ -130,32 +123,34 @@ extension PinsetState {
         let damaged = groups.filter {
             $0.placement.files.contains { $0.peer == peer && !$0.isGood }
         }
+        let counted = peersThatCount(without: downPeers)
         return (
-            shortCount(in: groups, countedBy: peer, lost: downPeers),
+            shardCount(in: groups, countedBy: [peer]) { lacksFile($0, among: counted) },
             damaged.reduce(0) { $0 + $1.members.count }
         )
     }
 
     /// The shards that await a replica, a fragment or a conversion. One holder counts each.
-    package func repairBacklog(of peer: PeerID, lost: Set<PeerID>) -> Int {
-        groupsNeedingAttention(lost: lost).reduce(0) { count, group in
-            let shard = sample(of: group)
-            let converts = shard.isConverting && firstHolder(of: shard) == peer
-            return count
-                + (converts
-                    ? group.members.count : shortCount(in: [group], countedBy: peer, lost: lost))
+    package func repairBacklog(of holders: Set<PeerID>, lost: Set<PeerID>) -> Int {
+        let counted = peersThatCount(without: lost)
+        return shardCount(in: groupsNeedingAttention(lost: lost), countedBy: holders) {
+            $0.isConverting || lacksFile($0, among: counted)
         }
     }
 
-    private func shortCount(
-        in groups: [PlacementGroup], countedBy peer: PeerID, lost: Set<PeerID>
+    private func lacksFile(_ shard: ShardRecord, among counted: Set<PeerID>) -> Bool {
+        files(of: shard).contains { isShort($0, among: counted) }
+    }
+
+    private func shardCount(
+        in groups: [PlacementGroup], countedBy holders: Set<PeerID>,
+        where isIncluded: (ShardRecord) -> Bool
     ) -> Int {
-        let counted = peersThatCount(without: lost)
-        return groups.filter { group in
+        groups.reduce(0) { count, group in
             let shard = sample(of: group)
-            return firstHolder(of: shard) == peer
-                && files(of: shard).contains { isShort($0, among: counted) }
-        }.reduce(0) { $0 + $1.members.count }
+            let isCounted = firstHolder(of: shard).map(holders.contains) == true
+            return count + (isCounted && isIncluded(shard) ? group.members.count : 0)
+        }
     }
 
     private func firstHolder(of shard: ShardRecord) -> PeerID? {

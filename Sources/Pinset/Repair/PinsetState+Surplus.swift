@@ -3,17 +3,19 @@ import ShardPlanner
 
 /// Finds the files that a shard can do without.
 extension PinsetState {
-    /// One surplus file of each shard, which `peer` is to drop after it has verified its own.
-    package func surplusCopies(toDropBy peer: PeerID, limit: Int) -> [PeerCopy] {
-        func spare(_ file: ShardRecord) -> PeerCopy? {
-            let cid = file.description.cid
-            guard let holder = leastNeededHolder(of: file), isNeededByRoot(cid),
-                goodHolders(of: file).first(where: { $0 != holder }) == peer,
-                let copy = file.copy(on: holder)
-            else { return nil }
-            return PeerCopy(shard: cid, peer: holder, generation: copy.generation)
+    /// One surplus file of each shard, which a holder is to drop after it has verified its own.
+    package func surplusCopies(_ search: RepairSearch) -> [PeerID: [PeerCopy]] {
+        func verifier(_ file: ShardRecord) -> PeerID? {
+            guard let holder = leastNeededHolder(of: file) else { return nil }
+            return goodHolders(of: file).first { $0 != holder }
         }
-        return irregularFiles(on: peer, limit: limit) { spare($0) != nil }.compactMap(spare)
+        func spare(_ file: ShardRecord) -> PeerCopy? {
+            leastNeededHolder(of: file).flatMap { file.copy(on: $0) }.map {
+                PeerCopy(shard: file.description.cid, peer: $0.peer, generation: $0.generation)
+            }
+        }
+        return irregularFiles(search, actor: verifier) { isNeededByRoot($0.description.cid) }
+            .mapValues { $0.compactMap(spare) }
     }
 
     package func hasSurplus(_ file: ShardRecord) -> Bool { !surplusHolders(of: file).isEmpty }

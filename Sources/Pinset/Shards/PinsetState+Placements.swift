@@ -151,43 +151,4 @@ extension PinsetState {
         let unreliable = peers.values.filter { !$0.isReliable }.map(\.peer)
         return placements.irregularGroups(orOn: lost.union(unreliable))
     }
-
-    /// Collects work from the shards that need attention, by ascending strength and then by CID.
-    ///
-    /// - Parameters:
-    ///   - isWanted: Filters the work of single shards.
-    ///   - work: Takes the `files(of:)` a shard. A group is skipped if there is no work for its
-    ///     `extremes`.
-    func findWork<Work>(
-        lost: Set<PeerID>, limit: Int, isWanted: (Work) -> Bool, _ work: ([ShardRecord]) -> [Work]
-    ) -> [Work] {
-        var byStrength: [Int: [PlacementGroup]] = [:]
-        for group in groupsNeedingAttention(lost: lost)
-        where extremes(of: group).contains(where: { !work($0).isEmpty }) {
-            byStrength[strength(of: sample(of: group), offline: lost), default: []].append(group)
-        }
-        var found: [Work] = []
-        for (_, groups) in byStrength.sorted(by: { $0.key < $1.key }) {
-            var byShard: [CID: [Work]] = [:]
-            let cids = PlacementIndex.merge(groups, limit: limit - found.count) { cid in
-                guard let shard = shards[cid] else { return false }
-                let items = work(files(of: shard)).filter(isWanted)
-                if !items.isEmpty { byShard[cid] = items }
-                return !items.isEmpty
-            }
-            for cid in cids { found += byShard[cid] ?? [] }
-        }
-        return Array(found.prefix(limit))
-    }
-
-    /// The replicas and fragments on a peer that need attention and satisfy a condition.
-    func irregularFiles(
-        on peer: PeerID, lost: Set<PeerID> = [], skipping skipped: Set<CID> = [], limit: Int,
-        where isIncluded: (ShardRecord) -> Bool
-    ) -> [ShardRecord] {
-        let isWanted = { (file: ShardRecord) in !skipped.contains(file.description.cid) }
-        return findWork(lost: lost, limit: limit, isWanted: isWanted) { files in
-            files.filter { $0.copy(on: peer) != nil && isIncluded($0) }
-        }
-    }
 }

@@ -22,6 +22,7 @@ final class SimulatedRepairer: Adapter {
         workflow = RepairWorkflow(
             peer: daemon.peer.id, gracePeriod: SimulatedDaemon.gracePeriod, timers: timers,
             movesData: true, batchCount: 3)
+        workflow.open(daemon.peer.id)
     }
 
     func start() {
@@ -32,13 +33,18 @@ final class SimulatedRepairer: Adapter {
 
     private func tick() async throws {
         try await tasks.sleep(workflow.tickDelay.inMilliseconds + world.random(1...2000), "repair")
-        var pending: Event? = .tick(
-            kept: daemon.reconciler.workflow.keptCopies, unreachable: daemon.unreachable)
-        while let event = pending {
-            pending = nil
-            let actions = workflow.step(event, in: peer.state, at: .milliseconds(world.now))
-            trace("repair", event, actions)
-            for action in actions { pending = try await respond(to: action) }
+        var actions =
+            workflow.tick(
+                kept: [peer.id: daemon.reconciler.workflow.keptCopies],
+                unreachable: daemon.unreachable, in: peer.state, at: .milliseconds(world.now)
+            ).first?.actions ?? []
+        while !actions.isEmpty {
+            var answer: Event?
+            for action in actions { answer = try await respond(to: action) }
+            guard let answer else { return }
+            actions = workflow.step(
+                answer, on: peer.id, in: peer.state, at: .milliseconds(world.now))
+            trace("repair", answer, actions)
         }
     }
 

@@ -1,0 +1,301 @@
+import AsyncSupport
+import Foundation
+import Logging
+import Multiformats
+import PeerRuntime
+import Pinset
+import PosixIO
+import ShardStorage
+import Synchronization
+
+/// Verifies the files of one holder periodically, and reports those that are corrupt or missing.
+/// Files that a reader or a repair suspects come first.
+///
+/// It never removes anything: a corrupt file stays until it has been replaced (RFC 0012).
+final class DiskScrubber: BackgroundWorker {
+    /// During uploads, and while its disk has other work, it reads this many times more slowly.
+    private static let deference = 4.0
+    /// Least time between two inspections of the suspect copies.
+    private static let interval = Duration.seconds(1)
+    /// Longest sleep without a signal. Rounds are due by the wall clock, which can jump.
+    private static let idleInterval = Duration.seconds(30)
+    /// Least time between two notes of where it stands. What takes less is read again after a restart.
+    private static let noteInterval = Duration.seconds(60)
+    /// Pause after each file of a long scheduled round, so that tiny shards do not occupy a core.
+    private static let filePause = Duration.milliseconds(50)
+    /// Holdings fetched in one read of the state.
+    private static let sliceCount = 256
+
+    let monitor = WorkerMonitor(name: "scrub")
+    private let environment: TransferEnvironment
+    private let dataDirectory: LocalStorage
+    /// An operator is waiting for the current round.
+    private let isRequested = Mutex(false)
+    private let requests = WakeSignal()
+    private let bytesPerSecond: Int?
+    private let period: Duration
+    /// In the data directory, so that an idle disk gets no writes.
+    private let path: String
+    /// Its own, so that reading and hashing stand back for all other work.
+    private let workers: WorkerPool
+    private let round: Mutex<ScrubRound>
+
+    private var peer: PeerID { environment.id }
+    private var driver: any ReplicatedState { environment.driver }
+    private var store: ShardStore { environment.storage.store }
+    private var log: Logger { environment.log }
+    private var isDisk: Bool { peer != environment.identity.peer }
+
+    /// Reads the data directory. The parameters are those of `Scrubber`.
+    init(
+        _ environment: TransferEnvironment, dataDirectory: LocalStorage, bytesPerSecond: Int?,
+        period: Duration
+    ) throws {
+        self.environment = environment
+        self.dataDirectory = dataDirectory
+        self.bytesPerSecond = bytesPerSecond
+        self.period = period
+        let disk = environment.id == environment.identity.peer ? nil : environment.id
+        let path = Scrubber.noteFile(in: dataDirectory.store.dataDirectory, disk: disk)
+        self.path = path
+        if disk == nil {
+            workers = try WorkerPool(name: "scrub", threadCount: 1, niceness: 19)
+        } else {
+            workers = try WorkerPool(
+                disk: environment.storage.store.dataDirectory, name: "scrub", threadCount: 1,
+                niceness: 19)
+        }
+        let known = try FileSystem.loadStatus(path).map { _ in try FileSystem.loadFile(path) }
+        // A note that cannot be read costs a round that begins too early.
+        let round = known.flatMap { try? JSONDecoder().decode(ScrubRound.self, from: Data($0)) }
+        self.round = Mutex(round ?? ScrubRound())
+    }
+
+    /// The current round, or the last one.
+    var state: ScrubRound { round.withLock(\.self) }
+
+    /// Begins a round now, unless one is in progress.
+    func begin() {
+        isRequested.withLock { $0 = true }
+        beginRound()
+        requests.signal()
+    }
+
+    private func beginRound() {
+        round.withLock { if $0.isOver { $0 = ScrubRound(beganAt: Date()) } }
+    }
+
+    /// Reads until the task is cancelled, which ends it even if a disk hangs.
+    func run() async throws {
+        try await withTaskCancellationHandler {
+            try await withThrowingDiscardingTaskGroup { group in
+                group.addTask { try await self.followSuspicions() }
+                group.addTask { try await self.makeRounds() }
+            }
+        } onCancel: {
+            if isDisk { workers.fail(with: CancellationError()) }
+        }
+    }
+
+    // MARK: One copy
+
+    enum Finding {
+        case whole, damaged
+        /// The state does not list it, or another file has just taken its place.
+        case none
+    }
+
+    /// Reads a file, if the state lists it, and corrects the state if it disagrees.
+    func inspect(_ copy: ShardCopyID) async throws -> Finding {
+        let losses = LossReport(environment)
+        let finding = try await inspect(copy, reportingTo: losses)
+        try await losses.send()
+        return finding
+    }
+
+    /// Earlier losses are sent as soon as a file can be read, so only those of missing files wait.
+    private func inspect(
+        _ copy: ShardCopyID, reportingTo losses: LossReport,
+        pace: (Int) async throws -> Void = { _ in }
+    ) async throws -> Finding {
+        func whenRead(_ byteCount: Int) async throws {
+            try await losses.send()
+            try await pace(byteCount)
+        }
+        let (record, isGood) = try await driver.read { [id = peer] state in
+            let listed = state.shard(copy.shard)?.copy(on: id)
+            let record = listed?.generation == copy.generation ? state.shard(copy.shard) : nil
+            return (record, listed?.isGood == true)
+        }
+        guard let description = record?.description else { return .none }
+        let lastClaim = store.lastClaim(on: copy)
+        do {
+            guard try await read(copy, description, whenRead) else { return .none }
+        } catch is ShardFileError {
+            // Memory may have erred: what counts is what is found twice.
+            do {
+                guard try await read(copy, description, whenRead) else { return .none }
+            } catch let error as ShardFileError {
+                // The files of an unmounted disk are intact when it returns.
+                try await workers.run { [store] in try store.requireReadableDisk() }
+                guard store.condemn(copy, lastClaim: lastClaim) else { return .none }
+                monitor.recordFailure(error)
+                try await losses.add(copy, isListedAsIntact: isGood, cause: error)
+                return .damaged
+            }
+        }
+        store.acquit(copy)
+        if !isGood {
+            log.notice(
+                "local replica is intact again", metadata: ["shard": "\(copy.shard)"])
+            try await driver.appendPersistently(
+                .markWhole(peer, shard: copy.shard, generation: copy.generation), logger: log)
+        }
+        return .whole
+    }
+
+    /// Reads a file that the state does not list.
+    func isIntact(unlisted copy: ShardCopyID, _ description: ShardDescription) async throws -> Bool
+    {
+        do {
+            return try await read(copy, description) { _ in }
+        } catch let error as ShardFileError {
+            log.warning("cannot reuse a corrupt shard file", metadata: ["error": "\(error)"])
+            return false
+        }
+    }
+
+    /// - Returns: `false` when the copy is none any more.
+    private func read(
+        _ copy: ShardCopyID, _ description: ShardDescription, _ whenRead: (Int) async throws -> Void
+    ) async throws -> Bool {
+        let inspection = try await workers.run { [store] in
+            try store.inspect(copy, description)
+        }
+        guard let inspection else { return false }
+        while case let count = try await workers.run({ try inspection.advance() }), count > 0 {
+            try await whenRead(count)
+        }
+        return true
+    }
+
+    // MARK: What somebody has met
+
+    private func followSuspicions() async throws {
+        while true {
+            let losses = LossReport(environment)
+            for copy in store.suspectCopies {
+                try await tolerating { _ = try await self.inspect(copy, reportingTo: losses) }
+            }
+            try await losses.send()
+            try await Task.sleep(for: Self.interval)
+            if store.suspectCopies.isEmpty {
+                try await store.suspicions.wait(atMost: Self.idleInterval)
+            }
+        }
+    }
+
+    /// A file that cannot be opened now, say, keeps no other from being read.
+    private func tolerating(_ body: () async throws -> Void) async throws {
+        do {
+            try await body()
+            monitor.recordSuccess(count: 0)
+        } catch let error as IOError {
+            monitor.recordFailure(error)
+            log.warning(
+                "cannot verify a local replica", metadata: ["error": "\(error)"])
+        }
+    }
+
+    // MARK: Rounds
+
+    private func makeRounds() async throws {
+        guard let bytesPerSecond else { return monitor.disable() }
+        while true {
+            while !isDue { try await requests.wait(atMost: min(Self.idleInterval, period / 4)) }
+            // One that was cut off goes on.
+            beginRound()
+            try await makeRound(bytesPerSecond)
+        }
+    }
+
+    private var isDue: Bool {
+        let round = state
+        guard let began = round.beganAt, round.isOver else { return true }
+        // A clock that was put back must not keep the next one away.
+        return !(0..<TimeInterval(period.components.seconds)).contains(
+            Date().timeIntervalSince(began))
+    }
+
+    private func makeRound(_ bytesPerSecond: Int) async throws {
+        let begin = ContinuousClock.now
+        var noted = begin
+        while case (let copies, let total) = try await nextSlice(), !copies.isEmpty {
+            let losses = LossReport(environment)
+            for copy in copies {
+                let done = round.withLock { $0.wholeCount + $0.damagedCount }
+                monitor.setBacklog(max(1, total - done))
+                monitor.setProgress("verifying \(copy.shard)")
+                try await tolerating { try await scrub(copy, bytesPerSecond, reportingTo: losses) }
+                round.withLock { $0.last = copy.shard.description }
+                if noted.duration(to: .now) >= Self.noteInterval {
+                    try await note()
+                    noted = .now
+                }
+                if total > Self.sliceCount, !isRequested.withLock({ $0 }) {
+                    try await Task.sleep(for: Self.filePause)
+                }
+            }
+            try await losses.send()
+        }
+        monitor.setBacklog(0)
+        monitor.setProgress(nil)
+        isRequested.withLock { $0 = false }
+        round.withLock { $0.endedAt = Date() }
+        if begin.duration(to: .now) >= Self.noteInterval { try await note() }
+        let found = state
+        if found.wholeCount + found.damagedCount == 0 { return }
+        log.notice(
+            "scrub complete",
+            metadata: ["whole": "\(found.wholeCount)", "damaged": "\(found.damagedCount)"])
+    }
+
+    /// The next holdings of the round, and the number of all holdings.
+    private func nextSlice() async throws -> ([ShardCopyID], Int) {
+        let last = state.last.flatMap { try? CID($0) }  // an invalid position restarts the round
+        return try await driver.read { [peer] state in
+            let copies = state.copies(on: peer, after: last, limit: Self.sliceCount).map {
+                ShardCopyID(shard: $0.shard, generation: $0.generation)
+            }
+            return (copies, state.peer(peer)?.copyCount ?? 0)
+        }
+    }
+
+    private func scrub(_ copy: ShardCopyID, _ bytesPerSecond: Int, reportingTo losses: LossReport)
+        async throws
+    {
+        let finding = try await inspect(copy, reportingTo: losses) { count in
+            round.withLock { $0.byteCount += count }
+            let seconds = Double(count) / Double(bytesPerSecond)
+            let isBusy =
+                environment.claims.isTakingUploads || isDisk && !environment.storage.workers.isIdle
+            let pause = isBusy ? seconds * Self.deference : seconds
+            try await Task.sleep(for: .seconds(pause))
+        }
+        switch finding {
+        case .whole: round.withLock { $0.wholeCount += 1 }
+        case .damaged: round.withLock { $0.damagedCount += 1 }
+        case .none: return
+        }
+        monitor.recordSuccess()
+    }
+
+    private func note() async throws {
+        let bytes = try JSONEncoder().encode(state)
+        try await tolerating {
+            try await dataDirectory.workers.run { [path] in
+                try FileSystem.saveFile(path, Array(bytes))
+            }
+        }
+    }
+}
