@@ -156,13 +156,18 @@ class Rig:
         command = [self.bin / "ingestd", "--init", "--data", data, "--listen", f"127.0.0.1:{port}"]
         return self.serve(command, data, port, env).ready()
 
-    def cluster(self, count: int, relayed: bool = False, env: dict[str, str] | None = None) -> list[Server]:
-        """Peers peer0, peer1, ...; with `relayed`, each peer port sits behind one of `links`."""
+    def cluster(self, count: int, relayed: bool = False, env: dict[str, str] | None = None,
+                init_options: Sequence[Sequence[str]] = ()) -> list[Server]:
+        """Peers peer0, peer1, ...; with `relayed`, each peer port sits behind one of `links`.
+
+        `init_options` has further arguments of `ingestd init` for each peer.
+        """
         peers: list[Server] = []
         membership: list[str] = ["--cluster"]
         for number in range(count):
             data, api, port = self.dir / f"peer{number}", free_port(), free_port()
-            subprocess.run([self.bin / "ingestd", "init", "--data", data, *membership],
+            own_options = init_options[number] if init_options else []
+            subprocess.run([self.bin / "ingestd", "init", "--data", data, *membership, *own_options],
                            check=True, capture_output=True)
             if number == 0:
                 membership = ["--join", f"127.0.0.1:{port}", "--secret-file", str(data / "cluster.secret")]

@@ -27,10 +27,14 @@ class Setup(NamedTuple):
         wait_for(lambda: re.search(rb'"cluster_version": ?[2-9]', http(servers[0].url + "/health/report")[1]),
                  "cluster version 2")
         if self.node_count > 1:
-            # Voters join one at a time, and each starts an etcd process.
-            voter_count = min(5, (self.node_count - 1) | 1)
-            wait_for(lambda: _working_voter_count(servers[0]) >= voter_count, f"{voter_count} voters")
+            wait_for_voters(servers)
         return subjects.ingestd(servers, self.query)
+
+
+def wait_for_voters(servers: list[Server]) -> None:
+    """Voters join one at a time, and each starts an etcd process."""
+    voter_count = min(5, (len(servers) - 1) | 1)
+    wait_for(lambda: _working_voter_count(servers[0]) >= voter_count, f"{voter_count} voters")
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from harness.rig import Rig, Server, free_port, http, wait_for
@@ -66,9 +67,11 @@ def s3(name: str, servers: list[Server], user: str) -> Subject:
     return Subject(name, servers, put, signed)
 
 
-def minio(rig: Rig, count: int, parity: int) -> Subject:
+def minio(rig: Rig, count: int, parity: int, mounts: Sequence[Sequence[Path]] = ()) -> Subject:
+    """`mounts` has the disks of each node; by default a node has one drive in the rig's directory."""
     ports, password = [free_port() for _ in range(count)], os.urandom(8).hex()
-    drives = [f"{f'http://{TEST_HOST}:{port}' if count > 1 else ''}{rig.dir}/minio{port}" for port in ports]
+    drives = [f"{f'http://{TEST_HOST}:{port}' if count > 1 else ''}{mount}/minio{port}"
+              for port, own in zip(ports, mounts or [[rig.dir]] * count) for mount in own]
     env = {"MINIO_ROOT_USER": "bench", "MINIO_ROOT_PASSWORD": password, "MINIO_UPDATE": "off",
            "MINIO_BROWSER": "off", "MINIO_CI_CD": "1", "MINIO_STORAGE_CLASS_STANDARD": f"EC:{parity}"}
     servers = [rig.serve(["minio", "server", "--address", f":{port}", *drives],
