@@ -107,7 +107,8 @@ package struct ShardReader: Sendable {
     private func avoidingSlowPeers(_ placement: Placement) -> Placement {
         var placement = placement
         let timedOut = placement.holders.values.filter {
-            environment.network?.isSilent($0.owner) == true
+            environment.network?.isSilent($0.peer) == true
+                || environment.network?.isSilent($0.owner) == true
         }
         placement.conditions.slow = latencies.slowPeers.union(timedOut.map(\.peer))
         return placement
