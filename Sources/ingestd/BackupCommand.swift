@@ -71,12 +71,15 @@ struct RestoreCommand: AsyncParsableCommand {
     )
     var join: String?
 
+    @OptionGroup var disks: RebuildDiskOptions
+
     func run() async throws {
         let directory = settings.data.directory
         guard try FileSystem.loadStatus("\(folder)/\(PeerIdentity.fileName)") != nil else {
             throw RebuildError.badBackup(
                 path: folder, cause: "it is not a directory created by `ingestd backup`")
         }
+        try settings.data.checkIsNoDisk()
         let saved = try PeerIdentity.load(from: folder)
         try FileSystem.makeDirectory(directory, permissions: 0o700)
         let lock = try DirectoryLock(directory)
@@ -101,7 +104,8 @@ struct RestoreCommand: AsyncParsableCommand {
             file.joins = join ?? file.joins
             try file.save(to: directory)
         }
-        let configuration = try await settings.load()
+        let values = try await settings.values()
+        let configuration = try settings.configuration(values)
         if configuration.cluster != nil {
             print("pins and tokens were not restored: this peer gets them from the cluster")
             print(
@@ -109,7 +113,7 @@ struct RestoreCommand: AsyncParsableCommand {
                     + "\(directory) --force-new-cluster --from-backup \(folder)")
         } else if try Backup.loadUsableState(settings.data.stateFile) == nil {
             try await RebuildCommand.rebuild(
-                directory, peer: saved.peer, named: configuration.peerName,
+                configuration, values, peer: saved.peer, disks: disks,
                 backup: try Backup.loadSavedState(in: folder, through: directory))
             print("restored \(DataOption.stateFileName)")
         } else {

@@ -81,12 +81,15 @@ struct Daemon: Sendable {
         let store = try ShardStore(
             dataDirectory: directory, pool: segments,
             workers: disk, scratch: scratch)
+        let disks = DiskTable()
         let storage = LocalStorage(
-            store: store, roots: try RootRecords(dataDirectory: directory, workers: disk),
+            store: store,
+            roots: try RootRecords(dataDirectory: directory, workers: disk, disks: disks),
             received: try ReceivedShards(dataDirectory: directory, store: store, workers: disk),
             journals: try UploadJournals(dataDirectory: directory), scratch: scratch,
             workers: disk,
-            hashers: try WorkerPool(name: "hash", threadCount: budget.processorCount))
+            hashers: try WorkerPool(name: "hash", threadCount: budget.processorCount),
+            disks: disks)
         peer = LocalPeer(
             identity: identity,
             settings: PeerSettings(

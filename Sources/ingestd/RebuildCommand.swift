@@ -27,6 +27,9 @@ struct RebuildCommand: AsyncParsableCommand {
             read-only mode are lost. If you have a backup, use `ingestd restore`, which keeps \
             tokens. On a cluster peer, use `ingestd state cleanup`.
 
+            Shards on disks stay in place. If the whole data directory is lost, name each remaining \
+            disk with --disk; the command then creates the directory.
+
             To recover a lost cluster's roots, copy the shards and roots directories of each \
             peer to collected/PEER in a new standalone data directory first. Of several replicas, \
             an intact one is kept. Erasure-coded shards are decoded from their fragments.
@@ -36,12 +39,15 @@ struct RebuildCommand: AsyncParsableCommand {
             """)
 
     @OptionGroup var settings: SettingOptions
+    @OptionGroup var disks: RebuildDiskOptions
 
     func run() async throws {
         let directory = settings.data.directory
+        try await createDirectoryIfNeeded()
         let lock = try DirectoryLock(directory)
         defer { withExtendedLifetime(lock) {} }
-        let configuration = try await settings.load()
+        let values = try await settings.values()
+        let configuration = try settings.configuration(values)
         guard configuration.cluster == nil else {
             throw ValidationError(
                 "\(directory) belongs to a cluster; run `ingestd state cleanup`, then start the daemon"
@@ -49,9 +55,26 @@ struct RebuildCommand: AsyncParsableCommand {
         }
         try Self.checkIsAlone(directory)
         try await Self.rebuild(
-            directory, peer: try PeerIdentity.load(from: directory).peer,
-            named: configuration.peerName)
+            configuration, values, peer: try PeerIdentity.load(from: directory).peer, disks: disks)
+        if !disks.paths.isEmpty, configuration.erasure == nil, configuration.copyCount == 1 {
+            print(
+                "note: new datasets get 1 replica until you set cluster.erasure or cluster.copies in "
+                    + (settings.file ?? settings.data.configurationFile))
+        }
         print("start: ingestd --data \(directory)")
+    }
+
+    private func createDirectoryIfNeeded() async throws {
+        let directory = settings.data.directory
+        guard !disks.paths.isEmpty,
+            try FileSystem.loadStatus(directory + "/" + PeerIdentity.fileName) == nil
+        else { return }
+        // A wrong path must not leave a new directory behind.
+        let anyone = PeerIdentity().peer
+        _ = try RebuildDisks.check(
+            disks.paths,
+            for: DiskOwner(dataDirectory: directory, peer: anyone, cluster: "", paths: []))
+        try await InitCommand.parse(["--data", directory]).run()
     }
 
     /// - Throws: Where a cluster has left something: by a state of its own, this peer would remove its shards.
@@ -66,40 +89,67 @@ struct RebuildCommand: AsyncParsableCommand {
 
     /// Tells what it has done. The directory is locked.
     static func rebuild(
-        _ directory: String, peer: PeerID, named name: String, backup: PinsetState? = nil
+        _ configuration: DaemonConfiguration, _ values: SettingValues, peer: PeerID,
+        disks options: RebuildDiskOptions, backup: PinsetState? = nil
     ) async throws {
+        let directory = configuration.dataDirectory
+        let disks = try RebuildDisks(
+            of: DiskOwner(configuration, peer: peer), options, values: values)
+        defer { withExtendedLifetime(disks) {} }
+        if try !disks.joins.isEmpty && !RootRecords.recover(into: directory, from: disks.paths) {
+            print(
+                "warning: no disk with the newest root records is left, so recent versions may be "
+                    + "missing and deleted ones may be listed")
+        }
         let workers = try WorkerPool(name: "rebuild", threadCount: 1)
         defer { workers.shutDown() }
         let roots = try RootRecords(dataDirectory: directory, workers: workers)
-        var files = try ShardDirectory(renumbering: directory)
-        for name in try FileSystem.loadNames(ifPresent: directory + "/collected") {
-            try roots.adoptNewer(in: "\(directory)/collected/\(name)/roots")
-            try files.addAll(in: "\(directory)/collected/\(name)/shards")
+        let collected = try FileSystem.loadNames(ifPresent: directory + "/collected").map {
+            "\(directory)/collected/\($0)"
         }
-        let records = try roots.loadAll()
-        let selection = try ShardSelection(
-            StateRebuild.shards(namedBy: records, backup: backup), in: &files,
-            workspace: directory + "/reassembly")
-        let copies = Array(Set(files.files.values.joined().map(\.copy)))
-        let time = LogTime.wallClock()
-        let rebuild = try StateRebuild(
-            PeerJoin(
-                peer: peer, name: name,
-                storageID: try StorageID.load(from: directory), capacityByteCount: .max / 2),
-            copies: copies, records: records,
-            backup: backup, at: time)
+        for folder in collected {
+            guard
+                try disks.joins.isEmpty
+                    || FileSystem.loadNames(ifPresent: folder + "/shards").isEmpty
+            else { throw RebuildDiskError.collected(folder) }
+            try roots.adoptNewer(in: folder + "/roots")
+        }
+        let join = PeerJoin(
+            peer: peer, name: configuration.peerName,
+            storageID: try StorageID.load(from: directory), capacityByteCount: .max / 2)
+        let (records, time) = (try roots.loadAll(), LogTime.wallClock())
+        let wanted = StateRebuild.shards(namedBy: records, backup: backup)
+        let rebuild: StateRebuild
+        if disks.joins.isEmpty {
+            var files = try ShardDirectory(renumbering: directory)
+            for folder in collected { try files.addAll(in: folder + "/shards") }
+            let selection = try ShardSelection(
+                wanted, in: &files, workspace: directory + "/reassembly")
+            rebuild = try StateRebuild(
+                join, copies: Array(Set(files.files.values.joined().map(\.copy))), records: records,
+                backup: backup, at: time)
+            for warning in selection.warnings { print("warning: \(warning)") }
+            if selection.reassembledCount > 0 {
+                print("reassembled \(selection.reassembledCount) erasure-coded shards")
+            }
+            try setAside(
+                files, unusedBy: rebuild.state, fragments: selection.fragments, in: directory)
+        } else {
+            let inventory = try await DiskInventory(
+                wanted, dataDirectory: directory, own: join, disks: disks.joins
+            ) { print($0) }
+            for warning in inventory.warnings { print("warning: \(warning)") }
+            rebuild = try StateRebuild(
+                join, copies: Array(inventory.copies.values.joined()), records: records,
+                backup: backup, inventory: inventory,
+                storesShards: try !NoShardsMarker(in: directory).exists, at: time)
+        }
         let report = RecoveryReport(
             state: rebuild.state, previous: backup ?? loadPreviousState(in: directory),
             isFromBackup: backup != nil,
             revoked: try RevokedTokens.revived(in: rebuild.state, directory: directory),
-            suspended: rebuild.suspended, conflicts: rebuild.conflicts,
-            missing: Set(rebuild.state.shards(limit: .max).map(\.description.cid))
-                .subtracting(copies.map(\.shard)), time: time)
-        for warning in selection.warnings { print("warning: \(warning)") }
-        if selection.reassembledCount > 0 {
-            print("reassembled \(selection.reassembledCount) erasure-coded shards")
-        }
-        try setAside(files, unusedBy: rebuild.state, fragments: selection.fragments, in: directory)
+            suspended: rebuild.suspended, conflicts: rebuild.conflicts, missing: rebuild.missing,
+            time: time)
         let former = try await save(rebuild.state, in: directory)
         for line in report.lines { print(line) }
         if let former { print("moved the previous state to \(former)") }

@@ -80,10 +80,25 @@ package final class RootRecorder: BackgroundWorker {
     /// Writes missing and outdated records: those from version 1, those of pins that were added or
     /// changed through another peer, and those whose last write failed.
     package func run() async throws {
+        try await withThrowingDiscardingTaskGroup { group in
+            group.addTask { try await self.maintainMirrors() }
+            while true {
+                try await Task.sleep(for: Self.refreshDelay)
+                try await monitor.attempt("cannot update root records; retrying", log: log) {
+                    try await refresh()
+                }
+            }
+        }
+    }
+
+    private func maintainMirrors() async throws {
         while true {
             try await Task.sleep(for: Self.refreshDelay)
-            try await monitor.attempt("cannot update root records; retrying", log: log) {
-                try await refresh()
+            do {
+                try await roots.mirrors.maintain()
+            } catch {
+                try Task.checkCancellation()
+                log.warning("cannot copy root records to a disk", metadata: ["error": "\(error)"])
             }
         }
     }

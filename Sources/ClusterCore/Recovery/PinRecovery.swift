@@ -21,10 +21,12 @@ struct PinRecovery {
     /// Without a catalog, removed roots come first.
     var pins: [SavedPin] { removed + pinned.values.sorted { $0.record.root < $1.record.root } }
 
-    /// - Parameter present: The shards on disk.
+    /// - Parameters:
+    ///   - present: The shards on disk.
+    ///   - needsCatalog: The state has claims, whatever the version of the records.
     init(
         records: [StoredRootRecord], backup: PinsetState?, peer: PeerID, present: Set<CID>,
-        at time: LogTime
+        needsCatalog: Bool = false, at time: LogTime
     ) throws {
         self.present = present
         for record in records { files[record.file.upload] = record.file }
@@ -43,7 +45,8 @@ struct PinRecovery {
                 pin: record.file.initialPin(at: written), time: written,
                 request: record.file.options.request)
         }
-        if backup?.hasClaims == true || sequenced.contains(where: { $0.pin.catalog != nil })
+        if needsCatalog || backup?.hasClaims == true
+            || sequenced.contains(where: { $0.pin.catalog != nil })
             || unsequenced.contains(where: { $0.request != nil })
             || records.contains(where: { $0.file.layer != nil })
         {

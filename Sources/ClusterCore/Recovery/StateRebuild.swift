@@ -11,26 +11,33 @@ package struct StateRebuild {
     package let state: PinsetState
     package let suspended: SuspendedDeletions
     package let conflicts: [RecoveryConflict]
+    /// The state's shards that have no readable file.
+    package let missing: Set<CID>
 
     /// - Parameters:
     ///   - join: Describes the peer; its capacity must cover all shards.
     ///   - copies: The shard files on disk.
+    ///   - inventory: For a daemon with disks, which keeps its redundancy.
+    ///   - storesShards: `false` if only the disks do.
     /// - Throws: `RebuildError` if the state refuses a record.
     package init(
         _ join: PeerJoin, copies: [ShardCopyID], records: [StoredRootRecord],
-        backup: PinsetState? = nil, at time: LogTime
+        backup: PinsetState? = nil, inventory: DiskInventory? = nil, storesShards: Bool = true,
+        at time: LogTime
     ) throws {
+        let present = inventory.map { Set($0.shards.keys) } ?? Set(copies.map(\.shard))
         let recovery = try PinRecovery(
-            records: records, backup: backup, peer: join.peer, present: Set(copies.map(\.shard)),
-            at: time)
+            records: records, backup: backup, peer: join.peer, present: present,
+            needsCatalog: inventory != nil, at: time)
         let sequence = records.map(\.file.sequence).filter { $0 != .beforeFirst }.max()
         let recorded = records.flatMap(\.file.shards).map(\.generation)
         var builder = StateBuilder(
             state: PinsetState(
                 rebuildingAfter: sequence ?? .beforeFirst,
-                version: recovery.catalog != nil ? 3 : sequence != nil ? 2 : 1,
+                version: inventory != nil
+                    ? 4 : recovery.catalog != nil ? 3 : sequence != nil ? 2 : 1,
                 lastGeneration: (recorded + copies.map(\.generation)).max() ?? 0, backup: backup),
-            join: join, time: time,
+            join: join, inventory: inventory, time: time,
             generations: Dictionary(grouping: copies, by: \.shard).mapValues {
                 $0.map(\.generation)
             })
@@ -38,11 +45,13 @@ package struct StateRebuild {
             // Nothing on disk has changed, so the open uploads in the backup can resume too.
             builder.state = backup
         } else {
+            try builder.addHolders(storesShards: storesShards)
             try builder.build(recovery)
         }
         var suspended = SuspendedDeletions(in: &builder.state, at: time)
         suspended.roots.formUnion(recovery.elapsed)
         (state, self.suspended, conflicts) = (builder.state, suspended, recovery.conflicts)
+        missing = Set(builder.state.shards(limit: .max).map(\.description.cid)).subtracting(present)
     }
 
     /// Every data shard that a rebuild from these sources may need.
@@ -64,17 +73,14 @@ package struct StateRebuild {
 private struct StateBuilder {
     var state: PinsetState
     let join: PeerJoin
+    let inventory: DiskInventory?
     let time: LogTime
     /// The generations of each shard on disk.
     let generations: [CID: [Int]]
 
     func matches(_ backup: PinsetState, _ recovery: PinRecovery, _ copies: [ShardCopyID]) -> Bool {
         let (pins, claims) = (recovery.pins, recovery.catalog?.claims ?? [])
-        let held = backup.holdings(of: join.peer).copies.map {
-            ShardCopyID(shard: $0.shard, generation: $0.generation)
-        }
-        // The operator may fill an empty directory with shard files before starting the daemon.
-        return (copies.isEmpty || Set(held) == Set(copies))
+        return hasSameFiles(as: backup, copies)
             && backup.members.map(\.peer) == [join.peer]
             && backup.appliedIndex == state.appliedIndex && backup.savedPins.count == pins.count
             && pins.allSatisfy { backup.savedPin(using: $0.record.upload) == $0 }
@@ -83,8 +89,36 @@ private struct StateBuilder {
             && backup.allDrafts.map(\.writes) == recovery.drafts.map(\.writes)
     }
 
-    mutating func build(_ recovery: PinRecovery) throws {
+    private func hasSameFiles(as backup: PinsetState, _ copies: [ShardCopyID]) -> Bool {
+        func held(by holder: PeerID) -> Set<ShardCopyID> {
+            Set(
+                backup.holdings(of: holder).copies.map {
+                    ShardCopyID(shard: $0.shard, generation: $0.generation)
+                })
+        }
+        guard let inventory else {
+            // The operator may fill an empty directory with shard files before starting the daemon.
+            return copies.isEmpty || held(by: join.peer) == Set(copies)
+        }
+        let disks = Set(inventory.disks.map(\.disk))
+        return Set(backup.holders.map(\.peer)).subtracting([join.peer]) == disks
+            && disks.union([join.peer]).allSatisfy {
+                held(by: $0) == Set(inventory.copies[$0] ?? [])
+            }
+    }
+
+    mutating func addHolders(storesShards: Bool) throws {
         try apply(.joinPeer(join))
+        guard let inventory else { return }
+        let hasFiles = inventory.copies[join.peer] != nil
+        try apply(
+            .disk(
+                .configure(join.peer, storesShards: storesShards || hasFiles, failureDomain: .disk))
+        )
+        for disk in inventory.disks { try apply(.disk(.attach(disk))) }
+    }
+
+    mutating func build(_ recovery: PinRecovery) throws {
         var pins = recovery.pins
         for index in pins.indices { try makeStandalone(&pins[index].record.options) }
         var drafts = recovery.drafts
@@ -123,26 +157,35 @@ private struct StateBuilder {
     ) throws {
         var options = given
         options.expectedByteCount = nil
+        // Too few disks may be left for the policy. The pin or the draft supplies it later.
+        if inventory != nil { options.policy = try AllocationPolicy() }
         try apply(.openUpload(upload, options))
-        try seal(recovery.files[upload]?.shards ?? [], of: upload)
+        let shards = recovery.files[upload]?.shards ?? []
+        guard let inventory else { return try seal(shards, of: upload) }
+        for shard in shards.map(\.description) {
+            try state.install(shard, found: inventory.shards[shard.cid] ?? FoundShard(), in: upload)
+        }
     }
 
-    /// Resets a policy from a cluster that one peer cannot satisfy.
+    /// Resets a policy from a cluster that one peer cannot satisfy. Disks can satisfy any redundancy.
     private func makeStandalone(_ options: inout UploadOptions) throws {
-        if options.coordinator != join.peer
-            || !isStandalone(options.policy.redundancy, on: options.policy.userAllocations)
-        {
-            options.coordinator = join.peer
+        if options.coordinator != join.peer, inventory == nil {
             options.policy = try AllocationPolicy()
         }
+        options.coordinator = join.peer
+        try makeStandalone(&options.policy)
+    }
+
+    private func makeStandalone(_ policy: inout AllocationPolicy) throws {
+        guard !isStandalone(policy.redundancy, on: policy.userAllocations) else { return }
+        policy =
+            inventory == nil
+            ? try AllocationPolicy() : try AllocationPolicy(policy.redundancy)
     }
 
     private func makeStandalone(_ draft: inout Draft) throws {
-        for (index, write) in draft.writes.enumerated()
-        where !isStandalone(write.policy.redundancy, on: write.policy.userAllocations) {
-            draft.writes[index].policy = try AllocationPolicy()
-        }
         for index in draft.writes.indices {
+            try makeStandalone(&draft.writes[index].policy)
             guard var deferred = draft.writes[index].deferred else { continue }
             makeStandalone(&deferred)
             draft.writes[index].deferred = deferred
@@ -151,12 +194,14 @@ private struct StateBuilder {
 
     private func makeStandalone(_ policy: inout DatasetPolicy) {
         if !isStandalone(policy.redundancy, on: policy.allocations) {
-            (policy.redundancy, policy.allocations) = (nil, [])
+            (policy.redundancy, policy.allocations) = (
+                inventory == nil ? nil : policy.redundancy, []
+            )
         }
     }
 
     private func isStandalone(_ redundancy: Redundancy?, on allocations: [PeerID]) -> Bool {
-        redundancy?.scheme == nil && redundancy?.minimumFactor ?? 1 <= 1
+        (inventory != nil || redundancy?.scheme == nil && redundancy?.minimumFactor ?? 1 <= 1)
             && allocations.allSatisfy { $0 == join.peer }
     }
 

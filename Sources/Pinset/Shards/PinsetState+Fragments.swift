@@ -68,7 +68,7 @@ extension PinsetState {
         }
     }
 
-    private mutating func addCoding(
+    mutating func addCoding(
         _ coding: ShardCoding, of coded: CodedShard, decision: KeptDecision
     ) {
         let cid = coded.shard.cid

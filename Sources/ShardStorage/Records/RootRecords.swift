@@ -12,33 +12,48 @@ package struct StoredRootRecord: Sendable {
 
 /// The directory of root records, one file per layout and layer.
 package final class RootRecords: Sendable {
-    private static let suffix = ".car"
+    /// A class, so that the mirrors can share it.
+    private final class Names: Sendable {
+        let uploads: Mutex<Set<UploadID>>
 
+        init(_ uploads: Set<UploadID>) { self.uploads = Mutex(uploads) }
+    }
+
+    private static let suffix = RecordFolder.suffix
+
+    package let mirrors: RootMirrors
     private let directory: String
     private let workers: WorkerPool
-    private let known: Mutex<Set<UploadID>>
+    private let known: Names
 
     /// Opens the directory, and removes records whose writing was cut short.
-    package init(dataDirectory: String, workers: WorkerPool) throws {
-        directory = dataDirectory + "/roots"
+    ///
+    /// - Parameter disks: Where the records are mirrored.
+    package init(
+        dataDirectory: String, workers: WorkerPool, disks: DiskTable = DiskTable(),
+        delays: RootMirrors.Delays = RootMirrors.Delays()
+    ) throws {
+        let folder = RecordFolder(in: dataDirectory)
+        directory = folder.path
         self.workers = workers
         try FileSystem.makeDirectory(directory)
         let names = try Directory(directory).loadNames().map { String(decoding: $0, as: UTF8.self) }
         for name in names where name.hasSuffix(Self.suffix + FileSystem.unfinishedSuffix) {
             try FileSystem.removeFile(directory + "/" + name)
         }
-        known = Mutex(Set(names.compactMap(Self.upload(named:))))
-    }
-
-    /// `nil` for the name of any other file.
-    private static func upload(named name: String) -> UploadID? {
-        name.hasSuffix(suffix) ? UploadID(name.dropLast(suffix.count)) : nil
+        known = Names(Set(names.compactMap(RecordFolder.upload(named:))))
+        mirrors = try RootMirrors(of: folder, workers: workers, on: disks, delays: delays) {
+            [known] id in
+            known.uploads.withLock { $0.contains(id) }
+        }
     }
 
     /// The uploads that have a record.
-    package var uploads: Set<UploadID> { known.withLock { $0 } }
+    package var uploads: Set<UploadID> { known.uploads.withLock { $0 } }
 
-    package func contains(_ upload: UploadID) -> Bool { known.withLock { $0.contains(upload) } }
+    package func contains(_ upload: UploadID) -> Bool {
+        known.uploads.withLock { $0.contains(upload) }
+    }
 
     /// Uploads with a record that a state has never heard of, nor of some of their shards: it is older than what is on
     /// the disk, and by it those would be removed. What a state lets go it names until it is gone.
@@ -52,11 +67,14 @@ package final class RootRecords: Sendable {
     ) throws -> [UploadID] {
         let unknown = uploads.filter { !state.knowsRecord($0) }
         if unknown.isEmpty { return [] }
+        let hasDisks = state.hasDisks || mirrors.isInUse
         let holdings = state.holdings(of: peer)
         let stray = present.subtracting(holdings.copies.map(\.shard) + holdings.drops.map(\.shard))
         return try unknown.filter { upload in
-            let shards = try Self.loadIfValid(path(of: upload))?.shards ?? []
-            return shards.contains { stray.contains($0.description.cid) }
+            guard let file = try Self.loadIfValid(path(of: upload)) else { return false }
+            // Disks may be offline, and records do not name fragments.
+            return hasDisks && file.sequence > state.appliedIndex
+                || file.shards.contains { stray.contains($0.description.cid) }
         }.sorted()
     }
 
@@ -65,7 +83,7 @@ package final class RootRecords: Sendable {
         let expected = uploads
         return try await workers.run { [directory] in
             let names = try FileSystem.loadNames(ifPresent: directory)
-            return expected.subtracting(names.compactMap(Self.upload(named:)))
+            return expected.subtracting(names.compactMap(RecordFolder.upload(named:)))
         }
     }
 
@@ -73,8 +91,9 @@ package final class RootRecords: Sendable {
     package func write(_ record: RootRecordFile) async throws {
         let path = path(of: record.upload)
         let bytes = record.encoded
-        known.withLock { _ = $0.insert(record.upload) }
+        known.uploads.withLock { _ = $0.insert(record.upload) }
         try await workers.run { try FileSystem.saveFile(path, bytes) }
+        await mirrors.update(record.upload, strength: record.strength)
     }
 
     /// Reads the record of an upload.
@@ -113,7 +132,7 @@ package final class RootRecords: Sendable {
     /// others stay in that folder.
     package func adoptNewer(in folder: String) throws {
         for name in try FileSystem.loadNames(ifPresent: folder) {
-            guard let upload = Self.upload(named: name) else { continue }
+            guard let upload = RecordFolder.upload(named: name) else { continue }
             let (source, target) = (folder + "/" + name, path(of: upload))
             if contains(upload) {
                 guard let offered = try Self.loadIfValid(source) else { continue }
@@ -122,7 +141,7 @@ package final class RootRecords: Sendable {
                 }
             }
             try FileSystem.rename(source, to: target)
-            known.withLock { _ = $0.insert(upload) }
+            known.uploads.withLock { _ = $0.insert(upload) }
         }
         try FileSystem.synchronizeDirectory(directory)
     }
@@ -144,9 +163,10 @@ package final class RootRecords: Sendable {
 
     /// Removes the record of an upload, if there is one.
     package func remove(_ upload: UploadID) async throws {
-        guard known.withLock({ $0.remove(upload) }) != nil else { return }
+        guard known.uploads.withLock({ $0.remove(upload) }) != nil else { return }
         let path = path(of: upload)
         _ = try await workers.run { try FileSystem.removeFile(path) }
+        await mirrors.update(upload)
     }
 
     /// Links every record into another folder of the same disk, unless that has a newer one.
@@ -170,7 +190,7 @@ package final class RootRecords: Sendable {
             try FileSystem.rename(path(of: upload), to: "\(folder)/\(upload)" + Self.suffix)
             // A rename onto another link to the same file does nothing.
             try FileSystem.removeFile(path(of: upload))
-            known.withLock { _ = $0.remove(upload) }
+            known.uploads.withLock { _ = $0.remove(upload) }
         }
         try FileSystem.synchronizeDirectory(folder)
         try FileSystem.synchronizeDirectory(directory)

@@ -1,0 +1,56 @@
+import Multiformats
+import ShardPlanner
+
+/// The files of a shard that a rebuild has found on the disks.
+package struct FoundShard: Sendable {
+    package struct Coding: Sendable {
+        let scheme: ErasureScheme
+        let fragments: [ShardDescription]
+        let receipts: [[Receipt]]
+
+        /// Both lists have an entry for every fragment number.
+        package init(scheme: ErasureScheme, fragments: [ShardDescription], receipts: [[Receipt]]) {
+            self.scheme = scheme
+            self.fragments = fragments
+            self.receipts = receipts
+        }
+    }
+
+    package var replicas: [Receipt] = []
+    package var codings: [Coding] = []
+
+    package init() {}
+}
+
+extension PinsetState {
+    /// Appends a shard to an open upload with its files where they are, without a placement. This
+    /// does not go through the log.
+    package mutating func install(
+        _ shard: ShardDescription, found: FoundShard, in id: UploadID
+    ) throws(Refusal) {
+        let policy = try openRecord(id).options.policy
+        let use = ShardUse(upload: id, number: manifests[id]?.entries.count ?? 0)
+        try check(shard, reservedByteCount: .max, in: id)
+        if shards[shard.cid] == nil {
+            let receipts = found.replicas + found.codings.flatMap { $0.receipts.joined() }
+            let decision = KeptDecision(
+                logIndex: appliedIndex, logTime: logTime, upload: id, shardNumber: use.number,
+                shardByteCount: shard.fileByteCount, policy: policy, keeping: [], excluding: [],
+                chosen: Set(receipts.map(\.peer)).sorted(), counts: VerdictCounts(),
+                inputDigest: [], rulesVersion: rulesVersion)
+            insertShard(shard, redundancy: policy.redundancy, decision: decision)
+            _ = accept(found.replicas, of: shard.cid, keeping: found.replicas, decision: decision)
+            for coding in found.codings {
+                addCoding(
+                    ShardCoding(scheme: coding.scheme, fragments: coding.fragments.map(\.cid)),
+                    of: CodedShard(shard: shard, fragments: coding.fragments, receipts: []),
+                    decision: decision)
+                for (fragment, receipts) in zip(coding.fragments, coding.receipts) {
+                    _ = accept(receipts, of: fragment.cid, keeping: receipts, decision: decision)
+                }
+            }
+        }
+        addUse(use, of: shard.cid)
+        regroup()
+    }
+}

@@ -1,0 +1,115 @@
+import Foundation
+import Multiformats
+import Pinset
+import PosixIO
+import ShardPlanner
+
+/// The file `roots.json`, which says which disks have complete copies of the root records.
+struct MirrorManifest: Equatable, Sendable {
+    /// Increases with every change.
+    var epoch: UInt64 = 0
+    /// The number of mirrors wanted. It never decreases.
+    var strength = 1
+    /// The disks that have received every change.
+    var current: Set<PeerID> = []
+}
+
+/// The folder `roots` of a data directory or a disk. Its functions block.
+struct RecordFolder: Sendable {
+    static let suffix = ".car"
+
+    private let top: String
+
+    init(in directory: String) {
+        top = directory
+    }
+
+    var path: String { top + "/roots" }
+
+    func path(of id: UploadID) -> String { path + "/\(id)" + Self.suffix }
+
+    /// `nil` for the name of any other file.
+    static func upload(named name: String) -> UploadID? {
+        name.hasSuffix(suffix) ? UploadID(name.dropLast(suffix.count)) : nil
+    }
+
+    func loadIDs() throws -> Set<UploadID> {
+        Set(try FileSystem.loadNames(ifPresent: path).compactMap(Self.upload(named:)))
+    }
+
+    func loadBytes(_ id: UploadID) throws -> [UInt8]? {
+        do {
+            return try FileSystem.loadFile(path(of: id), byteLimit: RootRecordFile.byteLimit)
+        } catch  where error.isNotFound {
+            return nil
+        }
+    }
+
+    /// `nil` for a missing or corrupt record.
+    func loadIfValid(_ id: UploadID) throws -> RootRecordFile? {
+        try loadBytes(id).flatMap { try? RootRecordFile(decoding: $0) }
+    }
+
+    func save(_ bytes: [UInt8], as id: UploadID) throws {
+        try FileSystem.saveFile(path(of: id), bytes)
+    }
+
+    func remove(_ id: UploadID) throws { try FileSystem.removeFile(path(of: id)) }
+
+    /// Deletes a record that the data directory lacks, or keeps it if its origin is in doubt.
+    func discard(_ id: UploadID, isOwn: Bool) throws {
+        if !isOwn { try setAside(id, ifNewerThan: nil) }
+        try remove(id)
+    }
+
+    /// Moves a record to `unknown/roots`, where a recovery can find it.
+    func setAside(_ id: UploadID, ifNewerThan other: RootRecordFile?) throws {
+        guard let file = try loadIfValid(id), other.map({ $0.sequence < file.sequence }) ?? true
+        else { return }
+        let unknown = RecordFolder(in: top + "/unknown")
+        try FileSystem.makeDirectory(unknown.path)
+        try FileSystem.rename(path(of: id), to: unknown.path(of: id))
+        try FileSystem.synchronizeDirectory(unknown.path)
+    }
+
+    // MARK: The manifest
+
+    private struct Document: Codable {
+        var epoch: UInt64
+        var strength: Int
+        var current: [String]
+    }
+
+    private var manifestPath: String { top + "/roots.json" }
+
+    /// `nil` also for a corrupt file: every mirror has another copy.
+    func loadManifest() throws -> MirrorManifest? {
+        guard try FileSystem.loadStatus(manifestPath) != nil else { return nil }
+        let bytes = Data(try FileSystem.loadFile(manifestPath))
+        guard let document = try? JSONDecoder().decode(Document.self, from: bytes),
+            let current = try? document.current.map({ try PeerID($0) }), document.epoch < 1 << 62
+        else { return nil }
+        return MirrorManifest(
+            epoch: document.epoch, strength: max(1, document.strength), current: Set(current))
+    }
+
+    func removeManifest() throws {
+        if try FileSystem.loadStatus(manifestPath) != nil {
+            try FileSystem.removeFile(manifestPath)
+        }
+    }
+
+    /// Also creates the folder, but never below the mount point of a missing disk.
+    func save(_ manifest: MirrorManifest) throws {
+        if try FileSystem.loadStatus(path) == nil {
+            _ = try FileDescriptor(top + "/" + DiskLabel.fileName, for: .read)
+            try FileSystem.makeDirectory(path)
+        } else if try loadManifest() == manifest {
+            return
+        }
+        let document = Document(
+            epoch: manifest.epoch, strength: manifest.strength,
+            current: manifest.current.sorted().map(\.description))
+        try FileSystem.saveFile(manifestPath, Array(try JSONEncoder().encode(document)))
+    }
+}

@@ -1,0 +1,323 @@
+import AsyncSupport
+import Foundation
+import Multiformats
+import Pinset
+import PosixIO
+import ShardPlanner
+import Synchronization
+
+/// Keeps complete copies of the root records on as many disks as their strongest redundancy.
+///
+/// A change reaches every mirror before it is acknowledged. A disk that misses one leaves the
+/// manifest's `current` list first, so a rebuild ignores its outdated records, and another disk takes
+/// its place. No failure of a disk is an error for the writer.
+package final class RootMirrors: Sendable {
+    package struct Delays: Sendable {
+        /// The longest wait of a writer for one disk.
+        var write = Duration.seconds(10)
+        /// Before a disk is used again after an error, and before an offline mirror is replaced
+        /// without a writer that needs it.
+        var retry = Duration.seconds(30)
+        /// Between comparisons of a mirror with the data directory.
+        var audit = Duration.seconds(86_400)
+
+        package init() {}
+    }
+
+    private struct State {
+        var manifest: MirrorManifest
+        /// The mirrors that have not been compared with the data directory yet.
+        var filling: Set<PeerID> = []
+        /// The disks that have this manifest.
+        var informed: Set<PeerID> = []
+        var isSaved = true
+        var failedAt: [PeerID: ContinuousClock.Instant] = [:]
+        /// The last complete comparison. Until its first, a disk may have records of a newer state.
+        var auditedAt: [PeerID: ContinuousClock.Instant] = [:]
+        /// Disks that are no mirrors, and have no records.
+        var emptied: Set<PeerID> = []
+        var offlineSince: ContinuousClock.Instant?
+        var failure: (any Error)?
+
+        var mirrors: Set<PeerID> { manifest.current.union(filling) }
+
+        mutating func change(_ body: (inout MirrorManifest) -> Void) {
+            var changed = manifest
+            body(&changed)
+            guard changed != manifest else { return }
+            // The clock orders manifests even if the data directory has lost the last one.
+            changed.epoch = max(
+                changed.epoch + 1, UInt64(max(0, Date().timeIntervalSince1970 * 1000)))
+            (manifest, informed, isSaved) = (changed, [], false)
+        }
+
+        mutating func drop(_ disk: PeerID) {
+            filling.remove(disk)
+            change { $0.current.remove(disk) }
+        }
+    }
+
+    private let source: RecordFolder
+    private let isKnown: @Sendable (UploadID) -> Bool
+    private let workers: WorkerPool
+    private let disks: DiskTable
+    private let delays: Delays
+    /// Never held across I/O.
+    private let state: Mutex<State>
+    private let manifestLock = AsyncLock()
+    /// Each serializes the copying of some records.
+    private let stripes = (0..<32).map { _ in AsyncLock() }
+
+    /// - Parameter isKnown: Whether the data directory has a record, or is about to write it.
+    init(
+        of source: RecordFolder, workers: WorkerPool, on disks: DiskTable, delays: Delays,
+        isKnown: @escaping @Sendable (UploadID) -> Bool
+    ) throws {
+        self.source = source
+        self.isKnown = isKnown
+        self.workers = workers
+        self.disks = disks
+        self.delays = delays
+        state = Mutex(State(manifest: try source.loadManifest() ?? MirrorManifest()))
+    }
+
+    var isInUse: Bool { state.withLock { !$0.mirrors.isEmpty } }
+
+    /// Applies the data directory's change of a record to all mirrors, even if the task is cancelled.
+    func update(_ id: UploadID, strength: Int = 1) async {
+        guard !disks.all.isEmpty || isInUse else { return }
+        state.withLock { $0.change { $0.strength = max($0.strength, strength) } }
+        // Unstructured, so that the caller's cancellation does not look like a failure of the disks.
+        await Task {
+            await locking(stripe(of: id)) {
+                var done: Set<PeerID> = []
+                while true {
+                    let pending = await select().filter { !done.contains($0.key) }
+                    if pending.isEmpty { return }
+                    done.formUnion(pending.keys)
+                    await copy(id, to: pending)
+                }
+            }
+        }.value
+    }
+
+    /// Replaces offline mirrors, fills new ones, and clears other disks. It writes nothing if all
+    /// are up to date.
+    ///
+    /// - Throws: The last failure since the previous call, for the log.
+    package func maintain() async throws {
+        let online = disks.all
+        let isDue = state.withLock { state in
+            let isComplete = state.mirrors.allSatisfy { online[$0] != nil }
+            state.offlineSince = isComplete ? nil : state.offlineSince ?? .now
+            // At startup, the disks come online one by one.
+            return !online.isEmpty && state.offlineSince.map { .now - $0 >= delays.retry } ?? true
+        }
+        if isDue {
+            let mirrors = await select()
+            for (id, disk) in mirrors where needsAudit(id) { try await audit(id, disk) }
+            for (id, disk) in online where isSurplus(id) { try await clear(id, disk) }
+            await locking(manifestLock) { await publish() }
+        }
+        if let failure = state.withLock({ $0.failure.take() }) { throw failure }
+    }
+
+    // MARK: Choosing mirrors
+
+    /// The mirrors, after the offline ones have been replaced and the manifest is durable.
+    private func select() async -> [PeerID: LocalStorage] {
+        await locking(manifestLock) {
+            while true {
+                let online = disks.all
+                state.withLock { state in
+                    for id in state.mirrors where online[id] == nil { state.drop(id) }
+                    let spare = online.keys.filter { id in
+                        !state.mirrors.contains(id) && !hasFailed(id, in: state)
+                    }
+                    let missing = max(0, state.manifest.strength - state.mirrors.count)
+                    state.filling.formUnion(spare.sorted().prefix(missing))
+                    state.emptied.subtract(state.filling)
+                }
+                await publish()
+                let (mirrors, informed) = state.withLock { ($0.mirrors, $0.informed) }
+                if mirrors.isSubset(of: informed), mirrors.isSubset(of: online.keys) {
+                    return online.filter { mirrors.contains($0.key) }
+                }
+            }
+        }
+    }
+
+    /// Saves the manifest where it is missing. The caller holds `manifestLock`.
+    private func publish() async {
+        let (manifest, targets, isSaved) = state.withLock {
+            ($0.manifest, $0.mirrors.subtracting($0.informed), $0.isSaved)
+        }
+        let online = disks.all.filter { targets.contains($0.key) }
+        let informed = await perform(on: online) { try $0.save(manifest) }
+        state.withLock { if $0.manifest == manifest { $0.informed.formUnion(informed) } }
+        if isSaved { return }
+        do {
+            try await workers.run { [source] in try source.save(manifest) }
+            state.withLock { $0.isSaved = $0.manifest == manifest }
+        } catch {
+            // A removal must succeed on a full data directory. The next call retries.
+            state.withLock { $0.failure = error }
+        }
+    }
+
+    private func hasFailed(_ id: PeerID, in state: State) -> Bool {
+        state.failedAt[id].map { .now - $0 < delays.retry } ?? false
+    }
+
+    private func needsAudit(_ id: PeerID) -> Bool {
+        state.withLock { state in
+            state.filling.contains(id)
+                || state.auditedAt[id].map { .now - $0 >= delays.audit } ?? true
+        }
+    }
+
+    private func isSurplus(_ id: PeerID) -> Bool {
+        state.withLock { state in
+            state.filling.isEmpty && state.manifest.current.count >= state.manifest.strength
+                && !state.mirrors.contains(id) && !state.emptied.contains(id)
+                && !hasFailed(id, in: state)
+        }
+    }
+
+    // MARK: Copying
+
+    private func copy(_ id: UploadID, to targets: [PeerID: LocalStorage]) async {
+        do {
+            if !isKnown(id) {
+                await perform(on: targets) { try $0.remove(id) }
+            } else if let bytes = try await workers.run({ [source] in try source.loadBytes(id) }) {
+                await perform(on: targets) { try $0.save(bytes, as: id) }
+            }
+        } catch {
+            for disk in targets.keys { fail(disk, with: error) }
+        }
+    }
+
+    /// Makes a mirror equal to the data directory, and then lists it as current.
+    private func audit(_ id: PeerID, _ disk: LocalStorage) async throws {
+        let isComplete = try await visitRecords(on: id, disk, andSource: true) { record, isOwn in
+            guard isKnown(record) else {
+                return await perform(on: [id: disk]) { try $0.discard(record, isOwn: isOwn) }
+            }
+            guard let bytes = try await workers.run({ [source] in try source.loadBytes(record) }),
+                // A corrupt record must not replace its intact copy.
+                let file = try? RootRecordFile(decoding: bytes)
+            else { return [id] }
+            state.withLock { $0.change { $0.strength = max($0.strength, file.strength) } }
+            return await perform(on: [id: disk]) { folder in
+                guard try folder.loadBytes(record) != bytes else { return }
+                if !isOwn { try folder.setAside(record, ifNewerThan: file) }
+                try folder.save(bytes, as: record)
+            }
+        }
+        state.withLock { state in
+            guard isComplete, state.mirrors.contains(id) else { return }
+            state.auditedAt[id] = .now
+            state.filling.remove(id)
+            state.change { $0.current.insert(id) }
+        }
+    }
+
+    /// Deletes the records of a previous mirror, or of a merged daemon.
+    private func clear(_ id: PeerID, _ disk: LocalStorage) async throws {
+        if await perform(on: [id: disk], { try $0.removeManifest() }).isEmpty { return }
+        let isComplete = try await visitRecords(on: id, disk, andSource: false) { record, isOwn in
+            // A writer may have chosen the disk meanwhile.
+            guard isSurplus(id) else { return [] }
+            let own = try await workers.run { [source] in try source.loadIfValid(record) }
+            return await perform(on: [id: disk]) { folder in
+                if !isOwn { try folder.setAside(record, ifNewerThan: own) }
+                try folder.remove(record)
+            }
+        }
+        state.withLock { if isComplete, !$0.mirrors.contains(id) { $0.emptied.insert(id) } }
+    }
+
+    /// - Parameter body: Also receives whether this process has put all records on the disk. It
+    ///   returns the disk if it has succeeded.
+    /// - Returns: Whether every record was visited.
+    private func visitRecords(
+        on id: PeerID, _ disk: LocalStorage, andSource includesSource: Bool,
+        _ body: (UploadID, Bool) async throws -> Set<PeerID>
+    ) async throws -> Bool {
+        let (isOwn, failedAt) = state.withLock { ($0.auditedAt[id] != nil, $0.failedAt[id]) }
+        let found = Mutex<Set<UploadID>>([])
+        let listed = await perform(on: [id: disk]) { folder in
+            let records = try folder.loadIDs()
+            found.withLock { $0 = records }
+        }
+        if listed.isEmpty { return false }
+        let own = includesSource ? try await workers.run { [source] in try source.loadIDs() } : []
+        for record in found.withLock({ $0 }).union(own) {
+            try Task.checkCancellation()
+            let done = try await locking(stripe(of: record)) { try await body(record, isOwn) }
+            if done.isEmpty { return false }
+        }
+        return state.withLock { $0.failedAt[id] == failedAt }
+    }
+
+    /// Runs a job on each disk concurrently. A disk that fails or is too slow stops being a mirror.
+    ///
+    /// - Returns: The disks on which it succeeded.
+    @discardableResult
+    private func perform(
+        on targets: [PeerID: LocalStorage], _ job: @escaping @Sendable (RecordFolder) throws -> Void
+    ) async -> Set<PeerID> {
+        await withTaskGroup(of: PeerID?.self) { group in
+            for (id, disk) in targets {
+                group.addTask {
+                    let folder = RecordFolder(in: disk.store.dataDirectory)
+                    do {
+                        let done: Void? = try await withTimeout(self.delays.write) {
+                            try await disk.workers.runUnlessCancelled { try job(folder) }
+                        }
+                        guard done != nil else { throw SlowMirror(path: folder.path) }
+                        return id
+                    } catch {
+                        if !Task.isCancelled { self.fail(id, with: error) }
+                        return nil
+                    }
+                }
+            }
+            return await group.reduce(into: []) { if let id = $1 { $0.insert(id) } }
+        }
+    }
+
+    private func fail(_ id: PeerID, with error: any Error) {
+        state.withLock { state in
+            state.drop(id)
+            (state.failedAt[id], state.failure) = (.now, error)
+        }
+    }
+
+    private func locking<Value>(_ lock: AsyncLock, _ body: () async throws -> Value) async rethrows
+        -> Value
+    {
+        await lock.lockIgnoringCancellation()
+        defer { lock.unlock() }
+        return try await body()
+    }
+
+    private func stripe(of id: UploadID) -> AsyncLock { stripes[abs(id.hashValue % stripes.count)] }
+}
+
+private struct SlowMirror: Error, CustomStringConvertible {
+    let path: String
+
+    var description: String { "\(path) did not respond in time; another disk replaces this copy" }
+}
+
+extension RootRecordFile {
+    /// The number of disks whose loss may make the record's data unreadable.
+    var strength: Int {
+        let claims = sequenced?.pin.catalog?.claims.map(\.options.policy) ?? []
+        let policies = [options.policy, layer?.write?.write.policy].compactMap(\.self) + claims
+        // A replica on every peer is one replica here.
+        return policies.map { max(1, $0.redundancy.maximumFactor) }.max() ?? 1
+    }
+}
