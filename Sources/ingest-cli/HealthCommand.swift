@@ -1,6 +1,7 @@
 import ArgumentParser
 import IngestAPI
 import IngestClient
+import ShardPlanner
 
 struct HealthCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -81,6 +82,16 @@ extension HealthReport {
     /// Notes go to stderr because scripts treat each line on stdout as a problem.
     func printNotes() {
         for note in notes { Console.shared.printError("note: \(note)") }
+        if let repair { Console.shared.printError(repair.line) }
+    }
+}
+
+extension RepairDocument {
+    var line: String {
+        let work = "repair: \(files.counting("file")) (\(ByteCountText.text(bytes))) to write"
+        guard let bytesPerSecond, let remainingSeconds else { return work + ", no recent progress" }
+        return work + " at \(ByteCountText.text(bytesPerSecond))/s, about "
+            + "\(ProgressText.clock(remainingSeconds)) left"
     }
 }
 

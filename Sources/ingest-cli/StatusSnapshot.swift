@@ -81,6 +81,7 @@ struct StatusSnapshot {
             let states = ["up", "draining", "failed", "down"].filter { counts[$0] ?? 0 > 0 }
             lines.append(
                 "disks: " + states.map { "\(counts[$0] ?? 0) \($0)" }.joined(separator: ", "))
+            if let repair = report?.repair { lines.append(repair.line) }
         }
         if let health = pin?.health { lines.append("health: \(health)") }
         if let redundancy = dataset?.redundancy {

@@ -18,7 +18,7 @@ package struct ReceiptIssuer: Sendable {
 
     package init(
         identity: PeerIdentity, driver: any ReplicatedState, client: (any PeerNetwork)?,
-        store: ShardStore, disks: DiskTable = DiskTable(), log: Logger
+        store: ShardStore, disks: DiskTable, log: Logger
     ) {
         self.identity = identity
         self.driver = driver

@@ -30,6 +30,8 @@ package struct DiskDocument: Equatable, Sendable, Codable {
     package var files = 0
     /// Whether a drain is complete, so that the disk can be removed; absent without a drain.
     package var isSpare: Bool?
+    /// Its files that repair or a drain still has to write elsewhere; absent if there are none.
+    package var repairFiles: Int?
 
     private enum CodingKeys: String, CodingKey {
         case id, peer, peername, path, zone, host, state, fault, files
@@ -37,6 +39,7 @@ package struct DiskDocument: Equatable, Sendable, Codable {
         case usedBytes = "used_bytes"
         case reservedBytes = "reserved_bytes"
         case isSpare = "spare"
+        case repairFiles = "repair_files"
     }
 
     package init(id: String, peer: String, peername: String, path: String?) {

@@ -25,9 +25,11 @@ package struct HealthReport: Equatable, Sendable, Codable {
     package var toleratedFailures: ToleratedFailures?
     /// Number of disks by their state in `GET /disks`; absent if peers have only data directories.
     package var disks: [String: Int]?
+    /// Absent if repair and drains have nothing to write.
+    package var repair: RepairDocument?
 
     private enum CodingKeys: String, CodingKey {
-        case health, quorum, issues, notes, roots, drafts, shards, voters, disks
+        case health, quorum, issues, notes, roots, drafts, shards, voters, disks, repair
         case clusterVersion = "cluster_version"
         case distinctShards = "distinct_shards"
         case codedShards = "erasure_coded_shards"
@@ -100,6 +102,28 @@ package struct HealthReport: Equatable, Sendable, Codable {
             self.underReplicated = underReplicated
             self.overReplicated = overReplicated
         }
+    }
+}
+
+/// What repair and drains still have to write, in the whole cluster.
+package struct RepairDocument: Equatable, Sendable, Codable {
+    package var files: Int
+    package var bytes: Int
+    /// The recent average; absent if nothing was written.
+    package var bytesPerSecond: Int?
+    package var remainingSeconds: Int?
+
+    private enum CodingKeys: String, CodingKey {
+        case files, bytes
+        case bytesPerSecond = "bytes_per_second"
+        case remainingSeconds = "remaining_seconds"
+    }
+
+    package init(files: Int, bytes: Int, bytesPerSecond: Int?, remainingSeconds: Int?) {
+        self.files = files
+        self.bytes = bytes
+        self.bytesPerSecond = bytesPerSecond
+        self.remainingSeconds = remainingSeconds
     }
 }
 

@@ -25,12 +25,14 @@ package struct UploadStatus: Equatable, Sendable, Codable {
     package var root: String?
     /// The version that the commit resulted in.
     package var dataset: AddedVersion?
+    /// Set while its root is spread over fewer hosts or zones than usual.
+    package var warning: String?
     /// Why it was aborted.
     package var error: ErrorDocument?
 
     private enum CodingKeys: String, CodingKey {
         case id, state, name, owner, coordinator, opened, offset, received, length, root, error
-        case dataset
+        case dataset, warning
         case shardsSealed = "shards_sealed"
         case reservedBytes = "reserved_bytes"
     }

@@ -172,12 +172,16 @@ extension SourceUpload {
     func recover(_ response: inout AddedOutput, of upload: String, entry: CID) async throws {
         let status = try await context.retrying { try await client.upload(upload) }
         response.dataset = status.dataset
-        guard let target = parameters.target else { return }
+        guard let target = parameters.target else {
+            response.warning = status.warning
+            return
+        }
         var edit = EditDocument(
             dataset: status.dataset?.name ?? parameters.pin.name, draft: target.draft,
             changed: status.dataset?.created ?? true)
         // The completing request carried this root, and the service compared it with its own.
         edit.entry = entry.description
+        edit.warning = status.warning
         if edit.draft == nil { (edit.version, edit.root) = (status.dataset?.version, status.root) }
         response.edit = edit
     }

@@ -55,7 +55,8 @@ package struct APIService: Sendable {
             localID: peer.id, driver: driver, liveness: peer.liveness, clock: peer.clock.local,
             isClustered: peer.client != nil, defaultReplicas: settings.defaultReplicas,
             defaultErasure: settings.defaultErasure, etcd: etcd,
-            tokenFileFailure: settings.tokenFileFailure)
+            tokenFileFailure: settings.tokenFileFailure,
+            repairProgress: { repairer?.progress ?? RepairProgress() })
         let collector = MetricsCollector(
             metrics: metrics, localID: peer.id, driver: driver, monitor: monitor,
             scrubber: scrubber, workers: workers, slots: slots,

@@ -21,19 +21,20 @@ enum UnavailableFiles {
         -> Set<PeerID>
     {
         let items = try call.query().filter { $0.name == "without" }
-        let records = try await driver.read { $0.members + $0.holders.filter { !$0.isMember } }
         var peers: Set<PeerID> = []
         for text in items.flatMap({ ($0.value ?? "").split(separator: ",") }) {
-            let matches = records.filter { $0.peer.description == text || $0.name == text }
+            let matches = try await driver.read { $0.failureCandidates(named: String(text)) }
             guard matches.count == 1 else {
                 let cause =
-                    matches.isEmpty ? "is not a peer of this cluster" : "names several peers"
+                    matches.isEmpty
+                    ? "is not a peer of this cluster, a host or a disk"
+                    : "names several peers or disks"
                 throw Problem(
                     .badParameter,
                     "without: '\(text.prefix(100))' \(cause); use an ID from `ingest-cli peers ls` "
                         + "or `ingest-cli disks ls`")
             }
-            peers.insert(matches[0].peer)
+            peers.formUnion(matches[0])
         }
         return peers
     }

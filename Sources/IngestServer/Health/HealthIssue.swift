@@ -19,6 +19,7 @@ struct HealthIssue {
         case peerDown = "peer_down"
         case peerUnreachable = "peer_unreachable"
         case diskFailed = "disk_failed"
+        case diskRejected = "disk_rejected"
         case tooFewVoters = "too_few_voters"
         case voterUnreachable = "voter_unreachable"
         case votersOnOneHost = "voters_on_one_host"

@@ -1,5 +1,6 @@
 import IngestAPI
 import Multiformats
+import PeerRuntime
 import Pinset
 import ShardPlanner
 
@@ -24,7 +25,24 @@ extension HealthModel {
             })
     }
 
-    var diskNotes: [String] { failureDomainNotes }
+    /// Configured disks that the state does not have, and therefore has no fault for.
+    var rejectedDiskIssues: [HealthIssue] {
+        disks.flatMap { peer, status in
+            (status.rejectedPaths ?? [:]).sorted { $0.key < $1.key }.map { path, reason in
+                HealthIssue(
+                    code: .diskRejected,
+                    message: "peer \(label(peer)) does not use its disk \(path): \(reason)",
+                    remedy: "mount the disk, prepare a new one with `ingestd disks add`, or remove "
+                        + "the path from storage.disks",
+                    peers: [peer])
+            }
+        }
+    }
+
+    var diskNotes: [String] {
+        failureDomainNotes + retiredDirectoryNotes
+            + disks.flatMap { notes(on: $0.disk, of: $0.peer) }
+    }
 
     /// Repair does not crowd the remaining hosts with the files of a server that may return.
     var serverOutageRemedy: String? {
@@ -73,6 +91,32 @@ extension HealthModel {
                 : "\(fix), and the peer uses it again automatically; \(replacement) "
                     + "`ingest-cli disks rm \(name)`",
             peers: [peer], holders: disks)
+    }
+
+    private func notes(on status: DiskStatus, of peer: PeerID) -> [String] {
+        var notes = (status.sharedFileSystems ?? []).map { paths in
+            "disks \(paths.joined(separator: ", ")) of peer \(label(peer)) share a file system, so "
+                + "they fail together although they count as separate disks; use this only for trials"
+        }
+        if let paths = status.waitingPaths, !paths.isEmpty {
+            notes.append(
+                "peer \(label(peer)) uses \(paths.joined(separator: ", ")) only once cluster "
+                    + "version 4 is active")
+        }
+        return notes
+    }
+
+    /// A peer with disks gives its data directory no capacity once it should store no shards.
+    func isRetired(_ holder: PeerRecord) -> Bool {
+        holder.isMember && holder.capacityByteCount == 0
+            && observed.attachedDisks.contains { $0.owner == holder.peer }
+    }
+
+    private var retiredDirectoryNotes: [String] {
+        observed.holders.filter { isRetired($0) && $0.copyCount > 0 && !$0.isDraining }.map {
+            "the data directory of peer \(label($0.peer)) takes no new shards but still has "
+                + "\($0.copyCount.counting("file")); move them with `ingest-cli disks drain \($0.peer)`"
+        }
     }
 
     private var failureDomainNotes: [String] {

@@ -1,6 +1,7 @@
 import IngestAPI
 import Multiformats
 import PeerRuntime
+import Pinset
 
 extension HealthModel {
     private static let runbook = "\"Recover unknown shards\" in the manual"
@@ -37,9 +38,11 @@ extension HealthModel {
 
     var unknownFileNotes: [String] {
         disks.filter { $0.disk.unknownShardCount > 0 }.map { peer, disk in
-            "peer \(label(peer)) has set aside \(disk.unknownShardCount.counting("shard file")) in "
-                + "the folder 'unknown' of its data directory; they may be the only copy of data "
-                + "that is newer than the state, see \(Self.runbook)"
+            let hasDisks = observed.attachedDisks.contains { $0.owner == peer }
+            return
+                "peer \(label(peer)) has set aside \(disk.unknownShardCount.counting("shard file")) in "
+                + "the folder 'unknown' of its data directory\(hasDisks ? " or disks" : ""); they may be "
+                + "the only copy of data that is newer than the state, see \(Self.runbook)"
         }
     }
 

@@ -8,7 +8,9 @@ extension HealthModel {
     var spaceIssues: [HealthIssue] {
         // The capacity of an offline disk is not current.
         let unreadable = observed.offlineHolders
-        let usable = observed.holders.filter { $0.isMember || !unreadable.contains($0.peer) }
+        let usable = observed.holders.filter {
+            $0.isMember ? !isRetired($0) : !unreadable.contains($0.peer)
+        }
         var issues = byPeer(usable.filter(Self.isNearlyFull)).map { peer, full in
             let isWholePeer = full.count == observed.holders.count { $0.owner == peer }
             let what = isWholePeer ? "peer \(label(peer))" : subject(full, of: peer)

@@ -15,7 +15,8 @@ struct HealthModel {
     var report: HealthReport {
         let groups: [[HealthIssue]] = [
             consensusIssues, etcdStorageIssues, dataIssues, placementIssues, recordIssues,
-            codecIssues, peerIssues, diskIssues, clockIssues, drainIssues, spaceIssues, modeIssues,
+            codecIssues, peerIssues, diskIssues, rejectedDiskIssues, clockIssues, drainIssues,
+            spaceIssues, modeIssues,
             tokenIssues,
             recoveryIssues,
         ]

@@ -14,6 +14,7 @@ struct HealthMonitor: Sendable {
     private static let timeout = Duration.seconds(3)
 
     let localID: PeerID
+    let repairProgress: @Sendable () -> RepairProgress
     private let driver: any ReplicatedState
     private let liveness: LivenessMonitor
     private let clock: LocalClock
@@ -28,8 +29,10 @@ struct HealthMonitor: Sendable {
     init(
         localID: PeerID, driver: any ReplicatedState, liveness: LivenessMonitor, clock: LocalClock,
         isClustered: Bool, defaultReplicas: Int, defaultErasure: ErasureParameters?,
-        etcd: EtcdProbes, tokenFileFailure: @escaping @Sendable () -> String?
+        etcd: EtcdProbes, tokenFileFailure: @escaping @Sendable () -> String?,
+        repairProgress: @escaping @Sendable () -> RepairProgress
     ) {
+        self.repairProgress = repairProgress
         self.localID = localID
         self.driver = driver
         self.liveness = liveness
@@ -81,7 +84,9 @@ struct HealthMonitor: Sendable {
                 observed.codecFailure = "\(error)"
             }
         }
-        return HealthModel(observed).report
+        var report = HealthModel(observed).report
+        report.repair = RepairDocument(repairProgress())
+        return report
     }
 
     /// Members, disks and probe results only.

@@ -85,6 +85,9 @@ extension DaemonMetrics {
         }
         self.set(.unavailableShards, report.shards.unavailable)
         self.set(.codedShards, report.codedShards ?? 0)
+        self.set(.repairFiles, report.repair?.files ?? 0)
+        self.set(.repairBytes, report.repair?.bytes ?? 0)
+        self.set(.repairSeconds, report.repair.map { $0.remainingSeconds ?? -1 } ?? 0)
         let tolerated = report.toleratedFailures
         self.set(.toleratedFailures, tolerated?.hosts ?? -1, labels: [("domain", "host")])
         self.set(.toleratedFailures, tolerated?.zones ?? -1, labels: [("domain", "zone")])

@@ -13,7 +13,7 @@ struct DiskRoutes: Sendable {
 
     var routes: [Route] {
         [
-            Route(.get, APIPath.disks, scopes: [.read], traits: .filtersByToken) { _ in
+            Route(.get, APIPath.disks, scopes: [.read]) { _ in
                 try .lines(await disks())
             },
             Route(.delete, "/disks/{id}", scopes: [.admin], freshness: .current) {
@@ -30,10 +30,12 @@ struct DiskRoutes: Sendable {
 
     private func disks() async throws -> [DiskDocument] {
         let offline = try await monitor.reachability(refresh: true).offline
+        let pending = monitor.repairProgress().fileCounts
         let disks = try await driver.read { state in
             state.holders.map { holder in
                 var disk = DiskDocument(holder, in: state, offline: offline)
                 if holder.isDraining { disk.isSpare = state.areSpare([holder.peer]) }
+                disk.repairFiles = pending[holder.peer]
                 return disk
             }
         }

@@ -129,6 +129,9 @@ struct UploadRoutes: Sendable {
         }
         var status = await status(record, progress)
         status.dataset = try await driver.read { $0.addedVersion(of: record.id) }
+        if case .committed(let root, _) = record.phase {
+            status.warning = try await driver.read { $0.spreadWarning(ofRoot: root) }
+        }
         return status
     }
 

@@ -1844,6 +1844,7 @@ components:
         length: {type: integer}
         root: {type: string}
         dataset: {$ref: '#/components/schemas/AddedVersion'}
+        warning: {type: string, description: Present while its root is spread over fewer hosts or zones than usual.}
         error: {$ref: '#/components/schemas/Problem'}
     Edit:
       type: object

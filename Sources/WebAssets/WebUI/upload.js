@@ -92,11 +92,12 @@ async function ownDataset(name, owner) {
 /** Each value is a query string. */
 function redundancyOptions(peers) {
   const option = (value, text) => make("option", { value }, text);
+  const diskCount = peers.reduce((sum, peer) => sum + (peer.storage.disks ?? 1), 0);
   return [
     option("", "Cluster default"),
-    [1, 2, 3].filter((count) => count <= peers.length)
+    [1, 2, 3].filter((count) => count <= diskCount)
       .map((count) => option(`replication-min=${count}&replication-max=${count}`, counted(count, "replica"))),
-    ERASURE_CODES.filter(([data, parity]) => data + parity <= peers.length)
+    ERASURE_CODES.filter(([data, parity]) => data + parity <= diskCount)
       .map(([data, parity]) => option(`erasure=${data}%2B${parity}`, `Erasure ${data}+${parity}`)),
   ];
 }
@@ -123,11 +124,11 @@ async function start() {
   fill("upload-status", "Starting…");
   try {
     const query = await parameters();
-    const { root, dataset } = await upload(entries, query, controller.signal, showProgress.bind(null, performance.now()));
+    const { root, dataset, warning } = await upload(entries, query, controller.signal, showProgress.bind(null, performance.now()));
     fill("upload-status", "Stored as ", dataset && `version ${dataset.version}, `, make("code", {}, root),
       dataset?.created === false && ". Nothing has changed.");
     fill("upload-cancel", "Close");
-    fill("upload-effect");
+    fill("upload-effect", warning && make("strong", { class: "alarm" }, `Warning: ${warning}.`));
     element("upload-options").hidden = element("upload-progress").hidden = true;
     const path = query.target?.split("/").filter((part) => part && part !== ".").map(encodeURIComponent).join("/");
     // A user who has moved to another page stays there.

@@ -32,6 +32,7 @@ struct DiskTable {
         var words = disk.state == "draining" ? [] : [disk.state]
         if disk.state == "failed", let fault = disk.fault { words = ["failed (\(fault.kind))"] }
         if let isSpare = disk.isSpare { words.append(isSpare ? "drained" : "draining") }
+        if let count = disk.repairFiles, disk.isSpare != true { words.append("\(count) left") }
         return words.joined(separator: ", ")
     }
 

@@ -38,6 +38,11 @@ struct DisksCommand: AsyncParsableCommand {
                     return
                 }
                 try DiskTable(disks).lines.forEach(Console.shared.printLine)
+                if disks.contains(where: { $0.repairFiles != nil }),
+                    let repair = try await client.healthReport()?.repair
+                {
+                    try Console.shared.printLine(repair.line)
+                }
             }
         }
     }
