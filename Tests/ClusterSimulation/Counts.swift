@@ -20,6 +20,8 @@ struct Counts: CustomStringConvertible {
         case rootWithSeveralPolicies
         case election, voterStep, join, removedPeer, returnedPeer, lostPeer, foundPeer, lostEtcd
         case freedPeer
+        case offlineDisk, emptiedDisk, addedDisk, retiredDisk, removedDisk, mergedPeer
+        case codedWithServerDown, batchedLosses
     }
 
     private var values: [Kind: Int] = [:]
@@ -76,6 +78,8 @@ extension Counts.Kind {
         case .catalog(.addTag): self = .addedTag
         case .catalog(.changeDataset): self = .changedDataset
         case .forgetPeer: self = .removedPeer
+        case .disk(.remove): self = .removedDisk
+        case .disk(.markDamaged): self = .batchedLosses
         default: return nil
         }
     }

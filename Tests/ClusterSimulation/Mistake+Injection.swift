@@ -12,6 +12,8 @@ extension Mistake {
         case .neverRebuilds, .retiresUnverified, .trustsSwappedFragments:
             return scenario.disksRot && scenario.redundancies.contains(where: { $0.scheme != nil })
         case .repairIgnoresHosts: return scenario.hostCount < scenario.peerCount
+        case .repairCrowdsHosts: return scenario.failureDomain == .disk
+        case .reopensWithoutSweep: return scenario.usesDisks && scenario.disksRot
         case .removesOtherClaims: return scenario.sharesRoots
         case .neverScrubs, .dropsUnverified: return scenario.disksRot
         case .omitsReusedShard, .neverCompacts, .compactionOmitsShard, .compactionKeepsIndex:

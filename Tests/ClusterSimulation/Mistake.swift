@@ -49,6 +49,8 @@ enum Mistake: String, CaseIterable, Sendable {
     case neverRepairs
     case neverRebuilds
     case repairIgnoresHosts
+    case repairCrowdsHosts
+    case reopensWithoutSweep
     case neverScrubs
     case forgetsToEndRepairs
     case dropsUnverified
@@ -112,6 +114,8 @@ enum Mistake: String, CaseIterable, Sendable {
         case .neverRepairs: "repair sends no replicas"
         case .neverRebuilds: "repair rebuilds no fragments"
         case .repairIgnoresHosts: "repair places replicas without regard to their hosts"
+        case .repairCrowdsHosts: "repair moves fragments only between the disks of one host"
+        case .reopensWithoutSweep: "a disk that returns is used without comparing it with the state"
         case .neverScrubs: "files are never scrubbed"
         case .forgetsToEndRepairs: "a failed repair keeps its reservation"
         case .dropsUnverified: "a replica is dropped without reading the remaining one"

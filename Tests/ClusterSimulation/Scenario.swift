@@ -33,13 +33,24 @@ struct Scenario {
     /// Few, so that the same shards are added, removed and added again.
     let datasets: [Dataset]
     let redundancies: [Redundancy]
+    /// The disks of each machine; empty if no peer has any.
+    let diskCounts: [Int]
+    /// What the peers declare.
+    let failureDomain: FailureDomain?
 
-    init(sharingRoots: Bool, editing: Bool, layering: Bool, using random: inout SeededGenerator) {
+    var usesDisks: Bool { !diskCounts.isEmpty }
+
+    init(
+        sharingRoots: Bool, editing: Bool, layering: Bool, withDisks: Bool,
+        using random: inout SeededGenerator
+    ) {
         usesDrafts = editing
         usesLayers = layering
         sharesRoots = sharingRoots
         func draw(_ count: Int) -> Int { Int.random(in: 0..<count, using: &random) }
-        let (peers, changes, bases) = (4 + draw(3), draw(2) == 0, draw(2) == 0)
+        let (peers, changes, bases) = (
+            withDisks ? 3 + draw(3) : 4 + draw(3), draw(2) == 0, draw(2) == 0
+        )
         peerCount = peers
         hasOperator = changes
         usesBases = bases || layering
@@ -52,7 +63,7 @@ struct Scenario {
         disksRot = !changes && draw(3) > 0
         calm = [layering ? 8 : 1, 3, 3, 8, 8][draw(5)]
         capacityFactor = draw(3) == 0 ? 1 : 4
-        upgradeTime = draw(4) == 0 && !layering ? draw(80_000) : 0
+        upgradeTime = draw(4) == 0 && !layering ? draw(withDisks ? 20_000 : 80_000) : 0
         let contents = (0...draw(3)).flatMap { family in
             (0..<(bases ? 3 : 1)).map { Dataset(family: family, version: $0) }
         }
@@ -66,6 +77,15 @@ struct Scenario {
             if !changes, hosts > 3 {
                 choices += [Self.erasure(2, 2), Self.erasure(hosts - 2, 2, missing: 1)]
             }
+        }
+        // A peer without disks may be merged into another.
+        diskCounts = withDisks ? (0..<peers).map { $0 >= 3 && draw(2) == 0 ? 0 : 2 + draw(3) } : []
+        failureDomain = withDisks && draw(5) > 0 ? .disk : nil
+        if failureDomain == .disk {
+            choices = [
+                .replicas(min: 2, max: 2 + draw(2)), Self.erasure(4, 2, missing: draw(2)),
+                [Self.erasure(2, 1), Self.erasure(2, 2), Self.erasure(3, 2, missing: 1)][draw(3)],
+            ]
         }
         // Only shards with one replica become unreadable often.
         redundancies = layering && draw(3) == 0 ? [.replicas(min: 1, max: 1)] : choices

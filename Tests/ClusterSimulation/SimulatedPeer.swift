@@ -7,7 +7,6 @@ import ShardPlanner
 final class SimulatedPeer {
     static let leaseTime = 10_000
     static let maximumClockSkew = 5000
-    static let fastDisk = 1...10
     /// How long a command whose outcome is unknown is repeated, unless it must be known.
     private static let patience = 15_000
 
@@ -25,21 +24,19 @@ final class SimulatedPeer {
     let number: Int
     /// Another directory on the same machine has the same URLs.
     let machine: Int
-    let id: PeerID
-    /// Of its member.
-    let name: String
-    let storageID: StorageID
-    let capacityByteCount: Int
+    /// Its data directory stores shards. Otherwise it has disks.
+    let storesShards: Bool
+    private let capacityByteCount: Int
     let clockSkew: Int
     unowned let world: World
     var presence = Presence.awaited
     /// It begins the cluster.
     var isFounder = false
-    var disk = SimulatedDisk()
+    private(set) lazy var directory = SimulatedHolder(
+        number, name: "peer \(number)", of: self, capacityByteCount: capacityByteCount)
+    var disks: [SimulatedHolder] = []
     /// What its etcd has on the disk.
     var member: SimulatedVoters.Replica?
-    var diskDelay = SimulatedPeer.fastDisk
-    var diskIsFull = false
     var reachesLog = true {
         didSet { if reachesLog, !oldValue { reachableSince = world.now } }
     }
@@ -72,18 +69,29 @@ final class SimulatedPeer {
         let answer: (Outcome?) -> Void
     }
 
-    init(_ number: Int, on machine: Int, capacityByteCount: Int, clockSkew: Int, in world: World) {
+    init(
+        _ number: Int, on machine: Int, storesShards: Bool, capacityByteCount: Int, clockSkew: Int,
+        in world: World
+    ) {
         self.number = number
         self.machine = machine
-        self.capacityByteCount = capacityByteCount
+        self.storesShards = storesShards
+        self.capacityByteCount = storesShards ? capacityByteCount : 0
         self.clockSkew = clockSkew
         self.world = world
-        let key = (0..<32).map { UInt8(truncatingIfNeeded: $0 * 7 + number * 31 + 1) }
-        guard let id = try? PeerID(publicKey: key) else { fatalError("a key has 32 bytes") }
-        self.id = id
-        name = id.description
-        storageID = StorageID(high: 1, low: UInt64(number))
     }
+
+    var id: PeerID { directory.id }
+    /// Of its member.
+    var name: String { id.description }
+
+    /// The content of its data directory.
+    var disk: SimulatedDisk {
+        get { directory.disk }
+        _modify { yield &directory.disk }
+    }
+
+    var holders: [SimulatedHolder] { [directory] + disks }
 
     /// Something this process does later; nothing when it has ended by then.
     func after(_ delay: Int, _ label: StaticString, _ body: @escaping () -> Void) {
@@ -136,7 +144,7 @@ final class SimulatedPeer {
         isLeaving = false
         if let member { world.voters.stop(member) }
         pending = [:]
-        daemon?.tasks.kill()
+        daemon?.kill()
     }
 
     /// Ends by itself, as one that is no member.
@@ -163,7 +171,7 @@ final class SimulatedPeer {
                 .joinPeer(
                     PeerJoin(
                         peer: id, name: "\(number)", zone: world.scenario.zone(ofHost: host),
-                        host: "m\(host)", storageID: storageID,
+                        host: "m\(host)", storageID: directory.storageID,
                         capacityByteCount: state.peer(id)?.capacityByteCount ?? capacityByteCount))
             ) { [self] outcome in
                 if let refusal = outcome?.refusal { return world.report("cannot join: \(refusal)") }
@@ -182,7 +190,7 @@ final class SimulatedPeer {
         guard isReady, state.peer(id) == nil else { return }
         isReady = false
         isLeaving = true
-        daemon?.tasks.kill()
+        daemon?.kill()
         leave()
     }
 

@@ -14,8 +14,11 @@ extension World {
         guard unrest.isEmpty else { return unrest }
         unrest += truth.allOpenUploads.map { "upload \($0.id) is open" }
         for peer in presentPeers {
-            unrest += (findUnrest(of: peer.id) + findUnrest(on: peer)).map {
-                "peer \(peer.number) \($0)"
+            unrest += findUnrest(on: peer).map { "peer \(peer.number) \($0)" }
+            for holder in peer.holders where truth.peer(holder.id) != nil || !holder.isAttached {
+                unrest += (findUnrest(of: holder.id) + findUnrest(on: holder)).map {
+                    "\(holder.name) \($0)"
+                }
             }
         }
         if truth.modes.contains(.balancing), !truth.balancePlan(limit: 1).moves.isEmpty {
@@ -47,9 +50,14 @@ extension World {
 
     /// Removed peers and changed labels can leave a policy with too few peers or hosts.
     func isSatisfiable(_ policy: AllocationPolicy) -> Bool {
-        let allowed = allowedMembers(by: policy)
+        let allowed = allowedHolders(by: policy)
         return allowed.count >= policy.replicationMax
-            && Set(allowed.map(\.host)).count >= policy.erasure?.fragmentCount ?? 1
+            && domainCount(of: allowed) >= policy.erasure?.fragmentCount ?? 1
+    }
+
+    private func domainCount(of holders: [PeerRecord]) -> Int {
+        truth.failureDomain == .disk
+            ? Set(holders.map(\.peer)).count : Set(holders.map(\.host)).count
     }
 
     private func findUnrest(of root: RootRecord) -> [String] {
@@ -76,15 +84,15 @@ extension World {
             if !hasOnlyWantedForm(shard) { unrest.append("shard \(cid) is not converted") }
             for coding in shard.codings {
                 let holders = coding.fragments.flatMap { intactHolders(of: $0) }
-                let hosts = Set(holders.map { truth.peer($0.id)?.host })
-                if hosts.count < coding.fragments.count {
-                    unrest.append("the fragments of shard \(cid) are on \(hosts.count) hosts")
+                let count = domainCount(of: holders.compactMap { truth.peer($0.id) })
+                if count < coding.fragments.count {
+                    unrest.append("the fragments of shard \(cid) are in \(count) failure domains")
                 }
             }
         }
         for layer in truth.layers(of: root.upload) {
             if let file = truth.indexFile(of: layer) {
-                if intactHolders(of: file).count < min(3, allowedMembers(by: policy).count) {
+                if intactHolders(of: file).count < min(3, allowedHolders(by: policy).count) {
                     unrest.append("index \(file) lacks replicas")
                 }
             } else if truth.shardCIDs(ofUpload: layer).count > 1 {
@@ -137,25 +145,31 @@ extension World {
             }
     }
 
-    private func findUnrest(on peer: SimulatedPeer) -> [String] {
-        guard peer.isReady, let daemon = peer.daemon else { return ["is not ready"] }
+    private func findUnrest(on holder: SimulatedHolder) -> [String] {
+        guard let local = holder.open else { return ["is not open"] }
         var unrest: [String] = []
-        if peer.state.appliedIndex != truth.appliedIndex { unrest.append("is behind") }
-        let kept = daemon.reconciler.workflow.keptCopies
-        for copy in peer.disk.files.keys.ordered {
-            if isEmptying || truth.listedFile(of: copy.shard, on: peer.id) != copy {
+        let kept = local.reconciler.workflow.keptCopies
+        for copy in holder.disk.files.keys.ordered {
+            if isEmptying || truth.listedFile(of: copy.shard, on: holder.id) != copy {
                 if isEmptying || !kept.contains(copy) {
                     unrest.append("has a leftover file of \(copy.shard)")
                 }
-            } else if peer.disk.files[copy]?.isIntact != true {
+            } else if holder.disk.files[copy]?.isIntact != true {
                 unrest.append("has a damaged file of \(copy.shard)")
-            } else if !daemon.store.published.contains(copy) {
+            } else if !local.store.published.contains(copy) {
                 unrest.append("does not serve \(copy.shard)")
             }
         }
-        if !daemon.store.claims.isEmpty { unrest.append("has claims") }
-        if !peer.disk.staging.isEmpty { unrest.append("has staging files") }
-        if !peer.disk.markers.isEmpty { unrest.append("has markers") }
+        if !local.store.claims.isEmpty { unrest.append("has claims") }
+        if !holder.disk.staging.isEmpty { unrest.append("has staging files") }
+        if !holder.disk.markers.isEmpty { unrest.append("has markers") }
+        return unrest
+    }
+
+    private func findUnrest(on peer: SimulatedPeer) -> [String] {
+        guard peer.isReady else { return ["is not ready"] }
+        var unrest: [String] = []
+        if peer.state.appliedIndex != truth.appliedIndex { unrest.append("is behind") }
         if !peer.disk.journals.isEmpty { unrest.append("has journals") }
         if peer.disk.rootRecords.keys.contains(where: { !truth.needsRecord($0) }) {
             unrest.append("has unused root records")
@@ -165,7 +179,7 @@ extension World {
 
     private func findUnrestOfMembers() -> [String] {
         var unrest: [String] = []
-        if !errands.isEmpty { unrest.append("the operator is not done") }
+        if !errands.isEmpty || !diskErrands.isEmpty { unrest.append("the operator is not done") }
         let present = presentPeers
         if Set(present.map(\.id)) != Set(truth.members.map(\.peer)) {
             unrest.append("the members are not those that are there")

@@ -8,21 +8,23 @@ extension World {
     func provokeRot() {
         guard isFaulty else { return }
         after(random(500...3000), "rot") { [unowned self] in provokeRot() }
-        let holder = anyAddress()
-        let candidates = truth.holdings(of: holder.id).copies.map(\.shard).filter { cid in
-            guard let file = truth.shard(cid),
-                let shard = truth.shard(file.fragmentOf?.shard ?? cid)
-            else { return false }
-            // A repair that drops files has just read the others and cannot notice later damage.
-            return hasOnlyWantedForm(shard) && !truth.hasSurplus(file) && strength(of: shard) >= 2
-        }
+        let holder = anyHolder(of: anyAddress())
+        let candidates = truth.holdings(of: holder.id).copies.map(\.shard).filter { canLose($0) }
         guard !candidates.isEmpty else { return }
         let cid = pick(candidates)
         // A resumed upload signs for its installed file without reading it again.
         let isInUse =
             holder.disk.markers.values.contains(cid)
-            || holder.daemon?.store.claims.keys.contains { $0.shard == cid } == true
+            || holder.open?.store.claims.keys.contains { $0.shard == cid } == true
         if !isInUse { damage(cid, on: holder) }
+    }
+
+    /// Whether a shard survives the loss of one copy of this replica or fragment.
+    func canLose(_ cid: CID) -> Bool {
+        guard let file = truth.shard(cid), let shard = truth.shard(file.fragmentOf?.shard ?? cid)
+        else { return false }
+        // A repair that drops files has just read the others and cannot notice later damage.
+        return hasOnlyWantedForm(shard) && !truth.hasSurplus(file) && strength(of: shard) >= 2
     }
 
     /// Damages the new files of a conversion or a move before anything can have verified them.
@@ -38,7 +40,7 @@ extension World {
         case .finishRepair(let upload, let receipts):
             guard let cid = repairToDamage(upload), let shard = truth.shard(cid),
                 truth.hasSurplus(shard),
-                intactHolders(of: cid).count > 1, let holder = peer(receipts[0].peer)
+                intactHolders(of: cid).count > 1, let holder = holder(receipts[0].peer)
             else { return }
             damage(cid, on: holder)
         default: break
@@ -52,11 +54,11 @@ extension World {
         return cid
     }
 
-    private func damage(_ cid: CID, on holder: SimulatedPeer) {
+    private func damage(_ cid: CID, on holder: SimulatedHolder) {
         guard holder.disk.isDirectorySynced, let copy = truth.listedFile(of: cid, on: holder.id)
         else { return }
         let kind = pick(SimulatedDisk.Damage.allCases)
-        note("peer \(holder.number) has \(copy) \(kind)")
+        note("\(holder.name) has \(copy) \(kind)")
         count(truth.shard(cid)?.fragmentOf == nil ? .damagedReplica : .damagedFragment)
         holder.disk.damage(copy, kind)
     }

@@ -6,6 +6,7 @@ extension World {
     func provokeFault() {
         guard isFaulty else { return }
         let peer = anyAddress()
+        let holder = anyHolder(of: peer)
         switch random(0...10) {
         case 0 where scenario.changesLabels: relabel(peer)
         case 0...3: crash(peer)
@@ -17,20 +18,20 @@ extension World {
             guard other !== peer else { break }
             cutLink(between: peer, other, for: random(500...20_000))
         case 6, 7:
-            peer.diskDelay = 50...3000
+            holder.delay = 50...3000
             // What takes long is killed by somebody.
             if random(0...1) == 0 {
                 after(random(100...6000), "kill") { [unowned self] in
                     if isFaulty { crash(peer, isKilled: true) }
                 }
             }
-            after(random(1000...15_000), "disk fast") { peer.diskDelay = SimulatedPeer.fastDisk }
+            after(random(1000...15_000), "disk fast") { holder.delay = SimulatedHolder.fastDisk }
         case 8:
-            peer.diskIsFull = true
-            after(random(500...8000), "disk has room") { peer.diskIsFull = false }
+            holder.isFull = true
+            after(random(500...8000), "disk has room") { holder.isFull = false }
         case 9:
-            let byteCount = peer.capacityByteCount * random(30...120) / 100
-            peer.performPersistently(.setCapacity(peer.id, byteCount: byteCount)) { _ in }
+            let byteCount = holder.capacityByteCount * random(30...120) / 100
+            peer.performPersistently(.setCapacity(holder.id, byteCount: byteCount)) { _ in }
         default:
             let isDraining = truth.peer(peer.id)?.isDraining == true
             anyPeer()?.performPersistently(
@@ -38,6 +39,10 @@ extension World {
             ) { _ in }
         }
         after(random(100...3000) * scenario.calm, "fault") { [unowned self] in provokeFault() }
+    }
+
+    func anyHolder(of peer: SimulatedPeer) -> SimulatedHolder {
+        peer.disks.isEmpty ? peer.directory : pick(peer.holders)
     }
 
     /// Restarts a peer with the label of a host that has at most one other peer.
@@ -94,19 +99,22 @@ extension World {
         after(time, "link back") { [unowned self] in cutLinks.remove(link) }
     }
 
-    func crash(_ peer: SimulatedPeer, isKilled: Bool = false, isShort: Bool = false) {
+    func crash(
+        _ peer: SimulatedPeer, isKilled: Bool = false, isShort: Bool = false, pause: Int? = nil
+    ) {
         guard peer.isRunning else { return }
         count(.crash)
         peer.crash()
         if !isKilled, random(0...1) == 0 {
             count(.powerCut)
-            peer.disk.losePower(&random)
+            for holder in peer.holders { holder.disk.losePower(&random) }
         }
-        checkFiles(of: peer)
+        peer.holders.forEach(checkFiles(on:))
         // Some are started again at once. Without most of the voters there is little to see.
         let pause =
-            isShort || random(0...2) == 0
-            ? random(50...400) : random(50...random(50...25_000))
+            pause
+            ?? (isShort || random(0...2) == 0
+                ? random(50...400) : random(50...random(50...25_000)))
         after(pause, "restart") {
             if peer.presence == .here, !peer.isRunning { peer.start() }
         }
@@ -114,6 +122,14 @@ extension World {
 }
 
 extension Command {
+    /// `nil` unless the command removes a peer or a disk.
+    var acceptsLoss: Bool? {
+        switch self {
+        case .forgetPeer(_, let acceptsLoss), .disk(.remove(_, let acceptsLoss)): acceptsLoss
+        default: nil
+        }
+    }
+
     /// Whether the command makes the state list new files.
     var listsFiles: Bool {
         switch self {

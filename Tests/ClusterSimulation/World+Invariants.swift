@@ -8,7 +8,7 @@ import ShardStorage
 extension World {
     /// Checks what a command changed, and periodically everything.
     func checkTruth(after changes: ChangeSet, since before: [PeerRecord]) {
-        for member in truth.members {
+        for member in truth.holders {
             let taken = member.usedByteCount + member.reservedByteCount
             let old = before.first { $0.peer == member.peer }
             if taken > member.capacityByteCount + truth.reserveByteCount(of: member), let old,
@@ -24,7 +24,7 @@ extension World {
 
     func checkEverything() {
         for violation in truth.checkInvariants().sorted() { report("invalid state: \(violation)") }
-        for peer in peers { checkFiles(of: peer) }
+        truth.holders.compactMap { holder($0.peer) }.forEach(checkFiles(on:))
         checkRoots()
         checkHealthyRootsAreProtected()
     }
@@ -42,47 +42,48 @@ extension World {
 
     // MARK: Files
 
-    func checkFiles(of peer: SimulatedPeer) {
-        for held in truth.holdings(of: peer.id).copies where held.isGood {
-            checkListed(ShardCopyID(shard: held.shard, generation: held.generation), on: peer)
+    func checkFiles(on holder: SimulatedHolder) {
+        for held in truth.holdings(of: holder.id).copies where held.isGood {
+            checkListed(ShardCopyID(shard: held.shard, generation: held.generation), on: holder)
         }
     }
 
     func checkFiles(ofShard cid: CID) {
         guard let record = truth.shard(cid) else { return }
         for copy in record.copies where copy.isGood {
-            guard let holder = peer(copy.peer) else { continue }
+            guard let holder = holder(copy.peer) else { continue }
             checkListed(ShardCopyID(shard: cid, generation: copy.generation), on: holder)
         }
+        checkFragmentsAreOnDistinctHolders(of: record)
         for shard in unrecoverableShards(among: [cid])
         where !givenUp.contains(shard) && truth.isNeededByRoot(shard) {
             report("shard \(shard) cannot be recovered from its listed files")
         }
     }
 
-    func checkIsDurable(_ drop: DroppedShard, on peer: SimulatedPeer) {
-        for file in peer.disk.restorableFiles
+    func checkIsDurable(_ drop: DroppedShard, on holder: SimulatedHolder) {
+        for file in holder.disk.restorableFiles
         where file.shard == drop.shard && file.generation < drop.generation {
-            report("a power cut would undo the drop of \(file.shard) on peer \(peer.number)")
+            report("a power cut would undo the drop of \(file.shard) on \(holder.name)")
         }
     }
 
-    private func checkListed(_ copy: ShardCopyID, on peer: SimulatedPeer) {
-        var name: String { "\(copy.shard).\(copy.generation) on peer \(peer.number)" }
-        if peer.disk.vanished.contains(copy) { return }
-        guard let file = peer.disk.files[copy] else {
+    private func checkListed(_ copy: ShardCopyID, on holder: SimulatedHolder) {
+        var name: String { "\(copy.shard).\(copy.generation) on \(holder.name)" }
+        if holder.disk.vanished.contains(copy) { return }
+        guard let file = holder.disk.files[copy] else {
             return report("listed file is missing: \(name)")
         }
         if !file.isCorrect { report("listed file has wrong bytes: \(name)") }
-        if !peer.disk.isDurable(copy) { report("listed file is not durable: \(name)") }
+        if !holder.disk.isDurable(copy) { report("listed file is not durable: \(name)") }
     }
 
     // MARK: Redundancy
 
-    /// The peers on which a listed file really is intact.
-    func intactHolders(of cid: CID) -> [SimulatedPeer] {
+    /// The holders on which a listed file really is intact.
+    func intactHolders(of cid: CID) -> [SimulatedHolder] {
         (truth.shard(cid)?.copies ?? []).compactMap { copy in
-            let holder = peer(copy.peer)
+            let holder = holder(copy.peer)
             let file = holder?.disk.files[ShardCopyID(shard: cid, generation: copy.generation)]
             return file?.isIntact == true ? holder : nil
         }

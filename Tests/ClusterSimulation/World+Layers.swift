@@ -31,8 +31,10 @@ extension World {
             for peer in presentPeers {
                 let shards = truth.shards(ofUpload: stack.id)
                 let offline = Set(
-                    shards.filter { truth.strength(of: $0, offline: [peer.id]) == 0 }
-                        .map(\.description.cid))
+                    shards.filter {
+                        truth.strength(of: $0, offline: truth.withDisks([peer.id])) == 0
+                    }
+                    .map(\.description.cid))
                 let isNeeded = blocks(ofRoot: stack.root).contains {
                     offline.isSuperset(of: locations[$0] ?? [])
                 }

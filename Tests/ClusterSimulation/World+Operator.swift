@@ -30,12 +30,18 @@ extension World {
 
     /// In the end all are members with room, and nobody else is.
     func tidyUp() {
+        replaceDisks()
         for peer in presentPeers where peer.isReady {
-            if truth.peer(peer.id)?.isDraining == true {
+            let records = peer.holders.compactMap { truth.peer($0.id) }
+            if records.contains(where: { $0.isDraining && !diskErrands.contains($0.peer) }) {
                 peer.performPersistently(.undrainPeer(peer.id)) { _ in }
             }
-            if truth.peer(peer.id)?.capacityByteCount != 1 << 36 {
-                peer.performPersistently(.setCapacity(peer.id, byteCount: 1 << 36)) { _ in }
+            for record in records
+            where record.storesShards && record.capacityByteCount != Self.ampleByteCount
+                && (peer.storesShards || !record.isMember)
+            {
+                peer.performPersistently(.setCapacity(record.peer, byteCount: Self.ampleByteCount))
+                { _ in }
             }
         }
         for member in truth.members {
@@ -185,7 +191,7 @@ extension World {
 
     /// Without what a peer's member has, the others could still agree; with one or two voters, or none to
     /// spare, an operator has to recover the cluster.
-    private func canLose(_ peer: SimulatedPeer) -> Bool {
+    func canLose(_ peer: SimulatedPeer) -> Bool {
         let voters = voters.configuration.voters
         guard !self.voters.isChanging, voterStepCount == 0, voters.count >= 3 else { return false }
         let others = peers.count {

@@ -5,7 +5,21 @@ import ShardPlanner
 /// Checks that healthy means protected. It tries every placement, and shares no code with the rule.
 extension World {
     /// The failures that a placement survives.
-    private typealias Tolerance = (hosts: Int, zones: Int)
+    typealias Tolerance = (hosts: Int, zones: Int)
+
+    struct Location: Hashable {
+        let host: String?
+        let zone: String?
+
+        init(_ holder: PeerRecord) { (host, zone) = (holder.host, holder.zone) }
+    }
+
+    struct SpreadProblem: Hashable {
+        let fileCount: Int
+        let dataCount: Int
+        /// The most files that each host can take.
+        let limits: [Location: Int]
+    }
 
     func checkHealthyRootsAreProtected() {
         for root in truth.allRoots where truth.health(ofRoot: root.root) == .healthy {
@@ -30,10 +44,8 @@ extension World {
                     .filter { $0.status == .up }
             }.filter { !$0.isEmpty }
             let dataCount = shard.codings.first?.scheme.dataCount ?? 1
-            let allowed = allowedMembers(by: policy)
-            let inside = holders.joined().filter { holder in
-                policy.userAllocations.isEmpty || policy.userAllocations.contains(holder.peer)
-            }
+            let allowed = allowedHolders(by: policy)
+            let inside = holders.joined().filter { isAllowed($0, by: policy) }
             let count =
                 dataCount == 1 ? min(inside.count, policy.replicationMax) : holders.count
             let name = "shard \(shard.description.cid)"
@@ -41,7 +53,7 @@ extension World {
                 return "\(name) has \(inside.count) replicas within its allocations"
             }
             let (actual, possible) = (
-                tolerance(of: holders, dataCount: dataCount),
+                tolerance(of: holders.map { $0.map(Location.init) }, dataCount: dataCount),
                 bestTolerance(of: count, among: allowed, dataCount: dataCount)
             )
             guard actual.hosts < possible.hosts || actual.zones < possible.zones else { return nil }
@@ -49,31 +61,45 @@ extension World {
         }
     }
 
-    func allowedMembers(by policy: AllocationPolicy) -> [PeerRecord] {
-        truth.members.filter {
-            !$0.isDraining
-                && (policy.userAllocations.isEmpty || policy.userAllocations.contains($0.peer))
-        }
+    func allowedHolders(by policy: AllocationPolicy) -> [PeerRecord] {
+        truth.holders.filter { !$0.isDraining && isAllowed($0, by: policy) }
     }
 
-    private func bestTolerance(of count: Int, among peers: [PeerRecord], dataCount: Int)
+    private func isAllowed(_ holder: PeerRecord, by policy: AllocationPolicy) -> Bool {
+        policy.userAllocations.isEmpty
+            || policy.userAllocations.contains { $0 == holder.peer || $0 == holder.owner }
+    }
+
+    private func bestTolerance(of count: Int, among holders: [PeerRecord], dataCount: Int)
         -> Tolerance
     {
+        // In the failure domain `host`, fragments never move to a host that has another one.
+        let sharesHosts = dataCount == 1 || truth.failureDomain == .disk
+        let limits = Dictionary(grouping: holders, by: Location.init)
+            .mapValues { sharesHosts ? $0.count : 1 }
+        let problem = SpreadProblem(fileCount: count, dataCount: dataCount, limits: limits)
+        if let known = bestTolerances[problem] { return known }
+        var placements: [[Location]] = [[]]
+        for (location, limit) in limits {
+            placements = placements.flatMap { chosen in
+                (0...min(limit, count - chosen.count)).map {
+                    chosen + repeatElement(location, count: $0)
+                }
+            }
+        }
         var best: Tolerance = (-1, -1)
-        for mask in 0..<1 << peers.count where mask.nonzeroBitCount == count {
-            let chosen = peers.indices.filter { mask >> $0 & 1 == 1 }.map { peers[$0] }
-            // Fragments never move to a host that has another one.
-            guard dataCount == 1 || Set(chosen.map(\.host)).count == count else { continue }
+        for chosen in placements where chosen.count == count {
             let files = dataCount == 1 ? [chosen] : chosen.map { [$0] }
             let found = tolerance(of: files, dataCount: dataCount)
             if found > best { best = found }
         }
+        bestTolerances[problem] = best
         return best
     }
 
     /// - Parameter files: The holders of each distinct file.
-    private func tolerance(of files: [[PeerRecord]], dataCount: Int) -> Tolerance {
-        func survivedFailures(of label: (PeerRecord) -> String?) -> Int {
+    private func tolerance(of files: [[Location]], dataCount: Int) -> Tolerance {
+        func survivedFailures(of label: (Location) -> String?) -> Int {
             let domains = Array(Set(files.joined().map(label)))
             let masks = files.map { holders in
                 holders.reduce(0) { $0 | 1 << (domains.firstIndex(of: label($1)) ?? 0) }

@@ -11,6 +11,8 @@ final class World {
     private static let faultyTime = 90_000
     private static let patience = 400_000
     private static let clientCount = 4
+    /// The capacity of every holder after the faults.
+    static let ampleByteCount = 1 << 36
 
     let mistake: Mistake?
     let isTraced: Bool
@@ -27,6 +29,8 @@ final class World {
     var truthDigest: (index: LogIndex, value: [UInt8]) = (.beforeFirst, [])
     /// All there ever were.
     private(set) var peers: [SimulatedPeer] = []
+    private var holdersByID: [PeerID: SimulatedHolder] = [:]
+    private var diskCount = 0
     private(set) lazy var voters = SimulatedVoters(in: self)
     /// Leases last at least from then on.
     private var ledSince = 0
@@ -56,6 +60,10 @@ final class World {
     var cutLinks: Set<Set<Int>> = []
     /// Peers that an operator is about to remove or to bring back.
     var errands: Set<Int> = []
+    /// Disks that an operator is about to remove.
+    var diskErrands: Set<PeerID> = []
+    /// The result of `bestTolerance` for each problem that has occurred.
+    var bestTolerances: [SpreadProblem: Tolerance] = [:]
     var removalCount = 0
     /// Steps of voters that are on their way: who is lost meanwhile may be one too many.
     var voterStepCount = 0
@@ -78,7 +86,7 @@ final class World {
         var generator = SeededGenerator(seed: seed)
         let scenario = Scenario(
             sharingRoots: !seed.isMultiple(of: 2), editing: seed.isMultiple(of: 4),
-            layering: seed.isMultiple(of: 5),
+            layering: seed.isMultiple(of: 5), withDisks: seed % 9 >= 6,
             using: &generator)
         self.scenario = scenario
         random = generator
@@ -107,6 +115,9 @@ final class World {
         if scenario.disksRot { after(10_000, "rot") { [unowned self] in self.provokeRot() } }
         if scenario.isBalancing { after(10_000, "balance") { [unowned self] in self.balance() } }
         if scenario.hasOperator { after(15_000, "operator") { [unowned self] in self.operate() } }
+        if scenario.usesDisks {
+            after(12_000, "disk fault") { [unowned self] in self.provokeDiskFault() }
+        }
         after(Self.faultyTime, "heal") { [unowned self] in self.heal() }
         while findings.isEmpty, let event = queue.next() {
             now = event.time
@@ -220,7 +231,8 @@ final class World {
         let index = LogIndex(rawValue: newestIndex.rawValue + UInt64(2 + random(0...2)))
         log.append(
             LogEntry(index: index, place: place, requestID: id, time: time, command: command))
-        let (before, earlierClaims) = (truth.members, claims)
+        let (before, earlierClaims, seal) = (truth.holders, claims, pendingSeal(by: command))
+        let memberCount = truth.members.count
         let applied = mistake?.alter(command, in: truth) ?? command
         let (outcome, effects) = truth.apply(applied, requestID: id, logTime: time, logIndex: index)
         trace.add(id, at: index, isRefused: outcome.refusal != nil)
@@ -230,13 +242,14 @@ final class World {
         if outcome.refusal == nil {
             let changes = ChangeSet(effects)
             if scenario.usesDrafts { policies.check(after: command, changing: changes.shards) }
-            if case .forgetPeer(_, let acceptsLoss) = command {
+            if let acceptsLoss = command.acceptsLoss {
                 // An index does not keep a peer in the cluster, because it is rebuilt from the data.
                 let lost = unrecoverableShards(among: changes.shards)
                 givenUp.formUnion(lost.filter { acceptsLoss || truth.kind(ofShard: $0) == .index })
             }
             checkTruth(after: changes, since: before)
-            if truth.members.count > before.count { count(.join) }
+            if let seal { checkHasMinimum(seal) }
+            if truth.members.count > memberCount { count(.join) }
             if let kind = Counts.Kind(command) { count(kind) }
             provokeRot(after: command)
         }
@@ -271,6 +284,8 @@ final class World {
 
     func peer(_ id: PeerID) -> SimulatedPeer? { peers.first { $0.id == id } }
 
+    func holder(_ id: PeerID) -> SimulatedHolder? { holdersByID[id] }
+
     /// Those that an operator runs, whether they run at this moment or not.
     var presentPeers: [SimulatedPeer] { peers.filter { $0.presence == .here } }
 
@@ -287,12 +302,29 @@ final class World {
 
     @discardableResult
     func addPeer(on machine: Int) -> SimulatedPeer {
+        let diskCount = scenario.diskCounts.dropFirst(machine).first ?? 0
         let peer = SimulatedPeer(
-            peers.count, on: machine,
-            capacityByteCount: random(12...90) * scenario.capacityFactor * Block.fullByteCount,
+            peers.count, on: machine, storesShards: diskCount == 0,
+            capacityByteCount: randomCapacity(),
             clockSkew: random(0...SimulatedPeer.maximumClockSkew), in: self)
         peers.append(peer)
+        holdersByID[peer.id] = peer.directory
+        for _ in 0..<diskCount { addDisk(to: peer) }
         return peer
+    }
+
+    func addDisk(to peer: SimulatedPeer) {
+        diskCount += 1
+        // Peers have the numbers below 64.
+        let disk = SimulatedHolder(
+            63 + diskCount, name: "disk \(diskCount)", of: peer,
+            capacityByteCount: isFaulty ? randomCapacity() : Self.ampleByteCount)
+        holdersByID[disk.id] = disk
+        peer.disks.append(disk)
+    }
+
+    private func randomCapacity() -> Int {
+        random(12...90) * scenario.capacityFactor * Block.fullByteCount
     }
 
     // MARK: The end of faults
@@ -302,8 +334,10 @@ final class World {
         cutLinks = []
         for peer in peers {
             peer.reachesLog = true
-            peer.diskDelay = SimulatedPeer.fastDisk
-            peer.diskIsFull = false
+            for holder in peer.holders {
+                (holder.delay, holder.isFull) = (SimulatedHolder.fastDisk, false)
+                holder.isMounted = !holder.isDead
+            }
             if peer.presence == .here, !peer.isRunning { peer.start() }
         }
         after(15_000, "operator") { [unowned self] in tidyUp() }

@@ -18,6 +18,13 @@ struct ClusterSimulationTests {
         #expect(Run(seed: seed).finding == nil)
     }
 
+    @Test(arguments: [6, 8] as [UInt64])
+    func invariantsHoldWhileDisksFail(seed: UInt64) {
+        let run = Run(seed: seed)
+        #expect(run.finding == nil)
+        #expect(run.counts[.offlineDisk] > 0 && run.counts[.commit] > 0)
+    }
+
     @Test func twoRunsOfOneSeedAreTheSame() {
         let (first, second) = (Run(seed: 7), Run(seed: 7))
         #expect(first.trace == second.trace)

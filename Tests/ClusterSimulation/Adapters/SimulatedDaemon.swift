@@ -12,9 +12,10 @@ final class SimulatedDaemon {
     let tasks: TaskScope
     /// The uploads that this process coordinates.
     var liveUploads: Set<UploadID> = []
-    private(set) lazy var store = SimulatedStore(self)
-    private(set) lazy var intake = SimulatedIntake(self)
-    private(set) lazy var reconciler = SimulatedReconciler(self)
+    /// The data directory.
+    private(set) lazy var own = OpenHolder(peer.directory, in: self, tasks: tasks)
+    private(set) lazy var disks = SimulatedSupervisor(self)
+    private(set) lazy var repairer = SimulatedRepairer(self)
     private(set) lazy var reader = SimulatedReader(self)
     private(set) lazy var uploads = SimulatedUploads(self)
     private(set) lazy var maintenance = SimulatedMaintenance(self)
@@ -31,6 +32,20 @@ final class SimulatedDaemon {
 
     private var world: World { peer.world }
 
+    var store: SimulatedStore { own.store }
+    var intake: SimulatedIntake { own.intake }
+    var reconciler: SimulatedReconciler { own.reconciler }
+
+    /// The data directory, or a disk that is online.
+    func holder(_ id: PeerID) -> OpenHolder? {
+        id == peer.id ? own : disks.online[id].flatMap { $0.isOnline ? $0 : nil }
+    }
+
+    func kill() {
+        tasks.kill()
+        for disk in disks.all { disk.tasks.kill() }
+    }
+
     /// Recovers the disk and starts the background jobs. The peer has caught up and joined.
     func start(whenReady: @escaping () -> Void) {
         tasks.spawn { [self] () async throws -> Void in
@@ -40,7 +55,9 @@ final class SimulatedDaemon {
                 return peer.after(0, "failed start") { self.world.crash(self.peer, isKilled: true) }
             }
             reconciler.start()
-            SimulatedRepairer(self).start()
+            own.scrubber.start()
+            repairer.start()
+            disks.start()
             uploads.start()
             maintenance.start()
             compactor.start()
@@ -52,6 +69,9 @@ final class SimulatedDaemon {
 
     func notify(_ changes: ChangeSet) {
         reconciler.notify(.changed(changes))
+        for disk in disks.all where disk.isOnline && disk.tasks.isAlive {
+            disk.reconciler.note(changes)
+        }
         compactor.notify(changes)
         layers.notify(changes)
     }
@@ -106,16 +126,30 @@ final class SimulatedDaemon {
 
     // MARK: Disk and network
 
-    /// Waits for a disk operation, which takes effect when this returns.
+    /// Waits for an operation on the data directory, which takes effect when this returns.
     func disk(_ label: StaticString, needsSpace: Bool = false) async throws {
-        try await tasks.sleep(world.random(peer.diskDelay), label)
-        guard needsSpace, peer.diskIsFull else { return }
-        world.count(.fullDisk)
-        throw Failure.disk
+        try await own.disk(label, needsSpace: needsSpace)
     }
 
-    /// Peers whose last request timed out.
-    var unreachable: Set<PeerID> { Set(unreachableUntil.filter { $0.value > world.now }.keys) }
+    /// The holders of the peers whose last request timed out.
+    var unreachable: Set<PeerID> {
+        peer.state.withDisks(Set(unreachableUntil.filter { $0.value > world.now }.keys))
+    }
+
+    /// Runs a request on a holder, through the peer that the local state names as its owner.
+    func call<Value>(
+        holder id: PeerID, _ label: StaticString,
+        _ handler: @escaping (OpenHolder) async throws -> Value
+    ) async throws -> Value {
+        try await call(peer.state.owner(of: id), label) { daemon in
+            guard let local = daemon.holder(id) else { throw Failure.disk }
+            if local === daemon.own { return try await handler(local) }
+            let pending: TaskScope.Pending<Value> = local.tasks.spawn { try await handler(local) }
+            let result = try await daemon.tasks.wait(for: pending)
+            if case .failure(.disconnected) = result { throw Failure.disk }
+            return try result.get()
+        }
+    }
 
     func call<Value>(
         _ target: PeerID, _ label: StaticString,

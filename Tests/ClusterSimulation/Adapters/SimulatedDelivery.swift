@@ -101,19 +101,21 @@ final class SimulatedDelivery: Adapter {
         switch action {
         case .install:
             let copy = try await install(shard.cid)
-            return .stored(peer.receipt(for: shard, generation: copy.generation))
+            return .stored(peer.directory.receipt(for: shard, generation: copy.generation))
         case .renew(let generation):
             guard let old = own else { preconditionFailure("renewal follows installation") }
             own = try await daemon.reconciler.renewClaim(on: old, generation: generation)
-            return .stored(peer.receipt(for: shard, generation: generation))
+            return .stored(peer.directory.receipt(for: shard, generation: generation))
         case .send(let send):
-            if case .success(let receipt) = try await attempt({ try await transmit(send) }) {
-                return .stored(receipt)
-            }
-            if world.mistake == .forgesReceipt, let target = world.peer(send.target.peer) {
+            let result = try await attempt { try await transmit(send) }
+            if case .success(let receipt) = result { return .stored(receipt) }
+            if world.mistake == .forgesReceipt, let target = world.holder(send.target.peer) {
                 return .stored(target.receipt(for: send.file, generation: 0))
             }
-            return .sendFailed(send.target.peer)
+            switch result {
+            case .failure(.timeout), .failure(.disconnected): return .peerFailed(send.target.peer)
+            default: return .sendFailed(send.target.peer)
+            }
         case .perform(let command): return try await propose(command, untilKnown: false)
         case .settle(let command): return try await propose(command, untilKnown: true)
         case .fail(.refused(let refusal)): throw Failure.refused(refusal)

@@ -6,7 +6,7 @@ import ShardPlanner
 import ShardStorage
 
 /// Receives files under `IntakeRules`, and keeps them claimed until their upload ends.
-final class SimulatedIntake: Adapter {
+final class SimulatedIntake: HolderAdapter {
     /// The end of a transfer's body.
     enum Body {
         case complete(ShardDescription)
@@ -23,28 +23,30 @@ final class SimulatedIntake: Adapter {
 
     private static let idleTimeout = 8000
 
-    unowned let daemon: SimulatedDaemon
+    unowned let local: OpenHolder
     private var claimed: [Place: [ShardCopyID]] = [:]
     private var incoming: [Place: Incoming] = [:]
 
-    init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
+    init(_ local: OpenHolder) { self.local = local }
 
     /// Uploads with a marker or a claim, and no transfer in progress.
     var idleUploads: Set<UploadID> {
         Set(claimed.keys.map(\.upload)).subtracting(incoming.keys.map(\.upload))
     }
 
+    var uploads: Set<UploadID> { Set(claimed.keys.map(\.upload)) }
+
     func loadMarkers() {
-        for (place, shard) in peer.disk.markers {
-            let copies = world.mistake == .sweepsClaimedCopies ? [] : peer.disk.copies(of: shard)
-            for copy in copies { daemon.store.claim(copy) }
+        for (place, shard) in holder.disk.markers {
+            let copies = world.mistake == .sweepsClaimedCopies ? [] : holder.disk.copies(of: shard)
+            for copy in copies { local.store.claim(copy) }
             claimed[place] = copies
         }
     }
 
     func writeMarker(_ shard: CID, at place: Place) async throws {
-        try await daemon.disk("write a marker", needsSpace: true)
-        peer.disk.markers[place] = shard
+        try await local.disk("write a marker", needsSpace: true)
+        holder.disk.markers[place] = shard
         if claimed[place] == nil { claimed[place] = [] }
     }
 
@@ -55,21 +57,21 @@ final class SimulatedIntake: Adapter {
     /// Takes over a claim.
     func keep(_ copy: ShardCopyID, at place: Place) {
         if claimed[place, default: []].contains(copy) {
-            daemon.store.unclaim(copy)
+            local.store.unclaim(copy)
         } else {
             claimed[place, default: []].append(copy)
         }
-        daemon.reconciler.wake()
+        local.reconciler.wake()
     }
 
     /// Removes the markers of an upload and returns its claims.
     func forget(_ upload: UploadID) -> [ShardCopyID] {
         let places = claimed.keys.filter { $0.upload == upload && incoming[$0] == nil }.sorted()
-        for place in places { peer.disk.markers[place] = nil }
+        for place in places { holder.disk.markers[place] = nil }
         return places.flatMap { claimed.removeValue(forKey: $0) ?? [] }
     }
 
-    /// Sends a file to the intake of any peer, including this one.
+    /// Sends a file to the intake of any holder, including this one.
     func send(
         _ body: Promise<Body>, as framing: ShardFraming, at place: Place, to target: PeerID,
         allocationVersion: Int, minimumIndex: LogIndex
@@ -79,7 +81,7 @@ final class SimulatedIntake: Adapter {
             allocationVersion: allocationVersion,
             attempt: peer.state.clusterVersion >= 2 ? UInt64(world.now) : 0,
             minimumIndex: minimumIndex)
-        return try await daemon.call(target, "transfer") {
+        return try await daemon.call(holder: target, "transfer") {
             try await $0.intake.take(transfer, body, at: place)
         }
     }
@@ -88,14 +90,15 @@ final class SimulatedIntake: Adapter {
         async throws -> Receipt
     {
         try await daemon.catchUp(to: transfer.minimumIndex)
-        _ = try IntakeRules.admit(transfer, on: peer.id, in: peer.state)
+        try local.checkIsOpen()
+        _ = try IntakeRules.admit(transfer, on: holder.id, in: peer.state)
         if let other = incoming[place] { try IntakeRules.checkSupersedes(transfer, other.transfer) }
         let current = Incoming(transfer: transfer)
         body.observe { current.body.resolve($0) }
         defer {
             if incoming[place]?.exit === current.exit { incoming[place] = nil }
             current.exit.resolve(true)
-            daemon.reconciler.wake()
+            local.reconciler.wake()
         }
         if let previous = incoming.updateValue(current, forKey: place) {
             world.count(.supersededTransfer)
@@ -115,9 +118,9 @@ final class SimulatedIntake: Adapter {
         }
         claimed[place]?.removeAll { outdated.contains($0) }
         keep(copy, at: place)
-        for previous in outdated { try await daemon.reconciler.release(previous) }
+        for previous in outdated { try await local.reconciler.release(previous) }
         world.provokeCrash(of: peer)
-        return peer.receipt(for: shard, generation: copy.generation)
+        return holder.receipt(for: shard, generation: copy.generation)
     }
 
     private func receive(_ incoming: Incoming) async throws -> (
@@ -137,13 +140,13 @@ final class SimulatedIntake: Adapter {
         let transfer = incoming.transfer
         let isTrusted = world.mistake == .trustsStreams && transfer.framing == .stream
         guard file.isCorrect || isTrusted else { throw Failure.corrupt }
-        if try IntakeRules.reservedByteCount(for: transfer, on: peer.id, in: peer.state)
+        if try IntakeRules.reservedByteCount(for: transfer, on: holder.id, in: peer.state)
             < shard.fileByteCount
         {
             try await daemon.catchUp()
         }
-        try await daemon.disk("write a file", needsSpace: true)
-        if try IntakeRules.reservedByteCount(for: transfer, on: peer.id, in: peer.state)
+        try await local.disk("write a file", needsSpace: true)
+        if try IntakeRules.reservedByteCount(for: transfer, on: holder.id, in: peer.state)
             < shard.fileByteCount
         {
             throw Failure.rejected("the file exceeds its reservation")
@@ -153,15 +156,15 @@ final class SimulatedIntake: Adapter {
 
     private func install(_ file: SimulatedDisk.File, of shard: CID) async throws -> ShardCopyID {
         let copy = ShardCopyID(
-            shard: shard, generation: peer.state.generationToStore(ofShard: shard, on: peer.id))
-        try await daemon.store.install(file, as: copy, from: nil)
-        guard let generation = IntakeRules.renewal(of: copy, on: peer.id, in: peer.state) else {
+            shard: shard, generation: peer.state.generationToStore(ofShard: shard, on: holder.id))
+        try await local.store.install(file, as: copy, from: nil)
+        guard let generation = IntakeRules.renewal(of: copy, on: holder.id, in: peer.state) else {
             return copy
         }
         let result = try await attempt {
-            try await daemon.reconciler.renewClaim(on: copy, generation: generation)
+            try await local.reconciler.renewClaim(on: copy, generation: generation)
         }
-        if case .failure = result { try await daemon.reconciler.release(copy) }
+        if case .failure = result { try await local.reconciler.release(copy) }
         return try result.get()
     }
 }

@@ -1,9 +1,8 @@
 import Multiformats
 import Pinset
 import ShardPlanner
-import ShardStorage
 
-/// The periodic jobs that only act on a query of the state: scrub, housekeeping and index backfill.
+/// The periodic jobs that only act on a query of the state: housekeeping and index backfill.
 final class SimulatedMaintenance: Adapter {
     unowned let daemon: SimulatedDaemon
 
@@ -21,34 +20,6 @@ final class SimulatedMaintenance: Adapter {
         tasks.every(6000, "verify layouts") { [self] in
             if peer.state.firstPeerUp == peer.id { try await verifyLayouts() }
         }
-        tasks.every(3000, "inspect suspects") { [self] in
-            for copy in daemon.store.suspects.ordered { _ = try await inspect(copy) }
-        }
-        guard world.scenario.disksRot, world.mistake != .neverScrubs else { return }
-        tasks.every(20_000, "scrub") { [self] in
-            for copy in peer.disk.files.keys.ordered { _ = try await inspect(copy) }
-        }
-    }
-
-    /// Reads a listed file, and corrects the state if it disagrees.
-    func inspect(_ copy: ShardCopyID) async throws -> Bool {
-        guard let listed = peer.state.shard(copy.shard)?.copy(on: peer.id),
-            listed.generation == copy.generation
-        else { return false }
-        try await daemon.disk("scrub a file")
-        guard let isIntact = peer.disk.files[copy]?.isIntact else { return false }
-        if isIntact {
-            daemon.store.suspects.remove(copy)
-        } else {
-            daemon.store.suspects.insert(copy)
-        }
-        if isIntact != listed.isGood {
-            try await daemon.propose(
-                isIntact
-                    ? .markWhole(peer.id, shard: copy.shard, generation: copy.generation)
-                    : .markDamaged(peer.id, shard: copy.shard, generation: copy.generation))
-        }
-        return isIntact
     }
 
     private func proposePeriodicCommands() async throws {

@@ -79,7 +79,7 @@ final class SimulatedReader: Adapter {
     /// - Returns: The file as it is on the holder's disk. The holder scrubs it if it is damaged.
     func fetch(_ cid: CID, from holder: PeerID) async throws -> SimulatedDisk.File? {
         let result = try await attempt {
-            try await daemon.call(holder, "read") { try await $0.reader.serve(cid) }
+            try await daemon.call(holder: holder, "read") { try await Self.serve(cid, from: $0) }
         }
         guard case .success(let file) = result else { return nil }
         return file
@@ -93,12 +93,14 @@ final class SimulatedReader: Adapter {
         return false
     }
 
-    private func serve(_ cid: CID) async throws -> SimulatedDisk.File {
-        try await daemon.disk("read a file")
-        guard let copy = peer.disk.copies(of: cid).last, let file = peer.disk.files[copy] else {
+    private static func serve(_ cid: CID, from local: OpenHolder) async throws -> SimulatedDisk.File
+    {
+        try await local.disk("read a file")
+        let disk = local.holder.disk
+        guard let copy = disk.copies(of: cid).last, let file = disk.files[copy] else {
             throw Failure.disk
         }
-        if !file.isIntact { daemon.store.suspects.insert(copy) }
+        if !file.isIntact { local.store.suspects.insert(copy) }
         return file
     }
 }

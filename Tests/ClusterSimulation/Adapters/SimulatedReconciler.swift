@@ -5,26 +5,26 @@ import ShardPlanner
 import ShardStorage
 
 /// Performs the actions of `ReconcileWorkflow` on the simulated store.
-final class SimulatedReconciler: Adapter {
+final class SimulatedReconciler: HolderAdapter {
     private typealias Action = ReconcileWorkflow.Action
 
-    unowned let daemon: SimulatedDaemon
+    unowned let local: OpenHolder
     private(set) var workflow: ReconcileWorkflow
     private var wakeup = Promise<Bool>(true)
 
-    init(_ daemon: SimulatedDaemon) {
-        self.daemon = daemon
-        workflow = ReconcileWorkflow(peer: daemon.peer.id, auditSliceCount: 4)
+    init(_ local: OpenHolder) {
+        self.local = local
+        workflow = ReconcileWorkflow(peer: local.holder.id, auditSliceCount: 4)
     }
 
-    private var store: SimulatedStore { daemon.store }
+    private var store: SimulatedStore { local.store }
 
     func recover() async throws {
         let live = daemon.liveUploads
-        let check = ReconcileWorkflow.Event.check(.init(liveUploads: live))
+        var check: ReconcileWorkflow.Event { .check(.init(liveUploads: daemon.liveUploads)) }
         if world.mistake != .sweepsTooEarly { try await handle(check) }
-        peer.disk.staging = peer.disk.staging.filter { live.contains($0.key.upload) }
-        let files = peer.disk.files.keys.ordered
+        holder.disk.staging = holder.disk.staging.filter { live.contains($0.key.upload) }
+        let files = holder.disk.files.keys.ordered
         for action in step(
             .started(files: files, claimed: Set(store.claims.keys), time: peer.wallClock))
         {
@@ -49,11 +49,21 @@ final class SimulatedReconciler: Adapter {
         wake()
     }
 
+    /// Wakes a disk only for the changes that concern it.
+    func note(_ changes: ChangeSet) {
+        let listed = changes.shards.filter { peer.state.shard($0)?.copy(on: holder.id) != nil }
+        if let part = workflow.part(of: changes, listed: listed, in: peer.state) {
+            notify(.changed(part))
+        } else if !changes.endedUploads.isDisjoint(with: local.intake.uploads) {
+            wake()
+        }
+    }
+
     func release(_ copy: ShardCopyID) async throws {
         store.unclaim(copy)
         guard store.claims[copy] == nil else { return }
         var others: [ShardCopyID: UInt64] = [:]
-        for other in peer.disk.copies(of: copy.shard)
+        for other in holder.disk.copies(of: copy.shard)
         where copy.generation > 0 && other != copy && store.claims[other] == nil {
             others[other] = store.lastClaim(on: other)
         }
@@ -67,7 +77,7 @@ final class SimulatedReconciler: Adapter {
 
     /// Moves a claim to a later generation of its file.
     func renewClaim(on copy: ShardCopyID, generation: Int) async throws -> ShardCopyID {
-        let isListed = peer.state.listedFile(of: copy.shard, on: peer.id) == copy
+        let isListed = peer.state.listedFile(of: copy.shard, on: holder.id) == copy
         let renewed = try await store.renew(copy, generation: generation, keepsOld: isListed)
         try await release(copy)
         return renewed
@@ -90,7 +100,7 @@ final class SimulatedReconciler: Adapter {
         try await tasks.sleep(world.random(1...100), "reconcile")
         wakeup = Promise<Bool>()
         let activity = ReconcileWorkflow.Activity(
-            liveUploads: daemon.liveUploads, receivedUploads: daemon.intake.idleUploads,
+            liveUploads: daemon.liveUploads, receivedUploads: local.intake.idleUploads,
             rootsBeingRead: store.rootsBeingRead)
         if case .success = try await attempt({ try await handle(.check(activity)) }) { return }
         try await tasks.sleep(1000, "retry")
@@ -119,9 +129,10 @@ final class SimulatedReconciler: Adapter {
     }
 
     private func perform(_ action: Action) async throws {
+        try local.checkIsOpen()
         switch action {
-        case .propose(let command): try await daemon.propose(command)
-        case .suspect(let copy): if peer.disk.files[copy] != nil { store.suspects.insert(copy) }
+        case .propose(let command): try await local.propose(command)
+        case .suspect(let copy): if holder.disk.files[copy] != nil { store.suspects.insert(copy) }
         case .reportKept: break
         case .rename(let copy, let generation):
             let renamed = try await store.renew(copy, generation: generation)
@@ -134,13 +145,13 @@ final class SimulatedReconciler: Adapter {
             try await handle(.released(copy, lastClaim: store.lastClaim(on: copy), others: [:]))
             wake()
         case .releaseUpload(let upload):
-            try await daemon.disk("remove markers")
-            peer.disk.removeStaging(of: upload)
-            for copy in daemon.intake.forget(upload) { try await release(copy) }
+            try await local.disk("remove markers")
+            holder.disk.removeStaging(of: upload)
+            for copy in local.intake.forget(upload) { try await release(copy) }
         case .publish(let copies): store.published.formUnion(copies)
         case .publishAll:
-            for copy in Set(peer.disk.files.keys).subtracting(store.published)
-            where ReconcileWorkflow.isPublishable(copy, on: peer.id, in: peer.state) {
+            for copy in Set(holder.disk.files.keys).subtracting(store.published)
+            where ReconcileWorkflow.isPublishable(copy, on: holder.id, in: peer.state) {
                 store.published.insert(copy)
             }
         case .removeRecords(let uploads): try await removeRecords(uploads)
@@ -156,8 +167,8 @@ final class SimulatedReconciler: Adapter {
             world.count(.postponedDrop)
             try await handle(.postponed(action))
         case .confirm(let drop):
-            try await daemon.propose(
-                .confirmDropped(peer.id, shard: drop.shard, generation: drop.generation))
+            try await local.propose(
+                .confirmDropped(holder.id, shard: drop.shard, generation: drop.generation))
             try await handle(.confirmed(drop))
         }
     }

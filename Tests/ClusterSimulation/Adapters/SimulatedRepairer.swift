@@ -2,16 +2,12 @@ import ClusterCore
 import Multiformats
 import PeerRuntime
 import Pinset
-import ShardPlanner
-import ShardStorage
 
-/// Performs the actions of `RepairWorkflow`.
+/// Drives the `RepairWorkflow` of a process, with one lane for each open holder.
 final class SimulatedRepairer: Adapter {
-    private typealias Event = RepairWorkflow.Event
-    private typealias Slot = RepairWorkflow.Slot
-
     unowned let daemon: SimulatedDaemon
     private var workflow: RepairWorkflow
+    private var lanes: [PeerID: SimulatedRepairLane] = [:]
 
     init(_ daemon: SimulatedDaemon) {
         var timers = Timers()
@@ -22,161 +18,47 @@ final class SimulatedRepairer: Adapter {
         workflow = RepairWorkflow(
             peer: daemon.peer.id, gracePeriod: SimulatedDaemon.gracePeriod, timers: timers,
             movesData: true, batchCount: 3)
-        workflow.open(daemon.peer.id)
     }
 
     func start() {
+        open(daemon.own)
         tasks.spawn { [self] () async throws -> Void in
             while true { try await tick() }
         }
     }
 
+    func open(_ local: OpenHolder) {
+        lanes[local.holder.id] = SimulatedRepairLane(local: local)
+        workflow.open(local.holder.id)
+    }
+
+    func close(_ local: OpenHolder) {
+        lanes[local.holder.id] = nil
+        workflow.close(local.holder.id)
+    }
+
     private func tick() async throws {
         try await tasks.sleep(workflow.tickDelay.inMilliseconds + world.random(1...2000), "repair")
-        var actions =
-            workflow.tick(
-                kept: [peer.id: daemon.reconciler.workflow.keptCopies],
-                unreachable: daemon.unreachable, in: peer.state, at: .milliseconds(world.now)
-            ).first?.actions ?? []
-        while !actions.isEmpty {
-            var answer: Event?
-            for action in actions { answer = try await respond(to: action) }
+        for (holder, actions) in workflow.tick(
+            kept: lanes.mapValues { $0.local.reconciler.workflow.keptCopies },
+            unreachable: daemon.unreachable, in: peer.state, at: .milliseconds(world.now))
+        {
+            guard let lane = lanes[holder] else { continue }
+            trace("repair", lane.holder.name, actions)
+            lane.local.tasks.spawn { try await self.run(actions, on: lane) }
+        }
+    }
+
+    private func run(_ first: [RepairWorkflow.Action], on lane: SimulatedRepairLane) async throws {
+        var actions = first
+        while true {
+            var answer: RepairWorkflow.Event?
+            for action in actions { answer = try await lane.respond(to: action) }
             guard let answer else { return }
+            try lane.local.checkIsOpen()
             actions = workflow.step(
-                answer, on: peer.id, in: peer.state, at: .milliseconds(world.now))
-            trace("repair", answer, actions)
-        }
-    }
-
-    private func respond(to action: RepairWorkflow.Action) async throws -> Event? {
-        if let forged = world.mistake?.response(to: action) { return forged }
-        var action = action
-        if let mistake = world.mistake {
-            guard let altered = mistake.alter(action, in: peer.state) else {
-                return .failed(RepairWorkflow.Failure(mistake.explanation))
-            }
-            action = altered
-        }
-        do {
-            return try await attempt { try await perform(action) }.get()
-        } catch let failure as RepairWorkflow.Failure {
-            return .failed(failure)
-        } catch let failure as Failure {
-            return .failed(RepairWorkflow.Failure(world.isTraced ? "\(failure)" : ""))
-        }
-    }
-
-    private func perform(_ action: RepairWorkflow.Action) async throws -> Event? {
-        switch action {
-        case .catchUp: try await daemon.catchUp()
-        case .begin:
-            let upload = world.makeUploadID()
-            daemon.liveUploads.insert(upload)
-            return .began(upload)
-        case .perform(let command): return .applied(try await propose(command, untilKnown: false))
-        case .settle(let command): return .applied(try await propose(command, untilKnown: true))
-        case .send(let copy, let target, let slot):
-            guard try await isIntact(copy) else { throw Failure.corrupt }
-            return .stored(try await store(slot.file, on: target.peer, slot))
-        case .assemble(let slot):
-            _ = try await daemon.reader.blocks(of: slot.file.cid)
-            return .stored(try await store(slot.file, on: peer.id, slot))
-        case .rebuild(_, let sources, let slot), .decode(let sources, let slot):
-            let isCorrect = try await decode(sources)
-            return .stored(try await store(slot.file, isCorrect: isCorrect, on: peer.id, slot))
-        case .encode(let copy, let scheme, let targets, let slot):
-            return .encoded(try await encode(copy, as: scheme, on: targets, slot))
-        case .adopt(let kept, let generation, let slot):
-            let copy = try await daemon.store.renew(kept, generation: generation)
-            daemon.reconciler.notify(.renamed(kept, to: copy))
-            daemon.intake.keep(copy, at: Place(upload: slot.upload, number: 0))
-            world.count(.adoptedFile)
-            return .stored(peer.receipt(for: slot.file, generation: generation))
-        case .inspect(let copy):
-            return .verified(isIntact: try await daemon.maintenance.inspect(copy))
-        case .inspectKept(let copy, _): return .verified(isIntact: try await isIntact(copy))
-        case .verify(let sources): guard try await decode(sources) else { throw Failure.corrupt }
-        case .pace: try await tasks.sleep(world.random(1...100), "repair budget")
-        case .end(let upload):
-            if world.mistake != .forgetsToEndRepairs { daemon.unregister(upload) }
-            return nil
-        case .suspect(let copy):
-            if peer.disk.files[copy] != nil { daemon.store.suspects.insert(copy) }
-            return nil
-        case .report(let report):
-            count(report)
-            return nil
-        }
-        return .done
-    }
-
-    private func propose(_ command: Command, untilKnown: Bool) async throws -> Outcome {
-        world.provokeCrash(of: peer)
-        return try await daemon.perform(command, untilKnown: untilKnown)
-    }
-
-    private func isIntact(_ copy: ShardCopyID) async throws -> Bool {
-        try await daemon.disk("read a file")
-        return peer.disk.files[copy]?.isIntact == true
-    }
-
-    /// - Returns: Whether the k fragments that were accepted give the right bytes.
-    private func decode(_ sources: FragmentSources) async throws -> Bool {
-        var accepted: [Int: SimulatedDisk.File] = [:]
-        for source in sources.candidates where accepted[source.number] == nil {
-            guard let file = try await daemon.reader.fetch(source.fragment, from: source.holder),
-                file.isIntact
-                    || (file.damage == .swapped && world.mistake == .trustsSwappedFragments)
-            else { continue }
-            accepted[source.number] = file
-            if accepted.count == sources.scheme.dataCount {
-                return accepted.values.allSatisfy(\.isIntact)
-            }
-        }
-        throw Failure.rejected("too few fragments are readable")
-    }
-
-    private func encode(
-        _ copy: ShardCopyID, as scheme: ErasureScheme, on targets: [PeerRecord], _ slot: Slot
-    ) async throws -> CodedShard {
-        guard try await isIntact(copy) else { throw Failure.corrupt }
-        let fragments = Content.fragments(of: slot.file, scheme)
-        var receipts: [Receipt] = []
-        for (fragment, target) in zip(fragments, targets) {
-            world.provokeCrash(of: peer)
-            let receipt = try await store(fragment, on: target.peer, slot)
-            receipts.append(receipt)
-        }
-        return CodedShard(shard: slot.file, fragments: fragments, receipts: receipts)
-    }
-
-    private func store(
-        _ file: ShardDescription, isCorrect: Bool = true, on target: PeerID, _ slot: Slot
-    ) async throws -> Receipt {
-        let body = Promise<SimulatedIntake.Body>(isCorrect ? .complete(file) : .corrupt(file))
-        let result = try await attempt {
-            try await daemon.intake.send(
-                body, as: .archive(shard: file.cid, blockCount: file.blockCount),
-                at: Place(upload: slot.upload, number: 0),
-                to: target, allocationVersion: slot.allocationVersion,
-                minimumIndex: slot.minimumIndex)
-        }
-        if case .failure = result, target != peer.id {
-            throw RepairWorkflow.Failure("the transfer failed", target: target, isTransient: true)
-        }
-        return try result.get()
-    }
-
-    private func count(_ report: RepairWorkflow.Report) {
-        switch report {
-        case .completed(.replicate, _): world.count(.repairedReplica)
-        case .completed(.rebuild, _): world.count(.rebuiltFragment)
-        case .completed(.move, _): world.count(.movedFile)
-        case .completed(.relocate(let relocation), _):
-            world.count(relocation.cause.kind == .spread ? .spreadFile : .reallocatedFile)
-        case .completed(.encode, _): world.count(.encodedShard)
-        case .completed(.decode, _): world.count(.decodedShard)
-        default: break
+                answer, on: lane.holder.id, in: peer.state, at: .milliseconds(world.now))
+            trace("repair", (lane.holder.name, answer), actions)
         }
     }
 }

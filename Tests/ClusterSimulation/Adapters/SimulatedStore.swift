@@ -5,7 +5,7 @@ import ShardPlanner
 import ShardStorage
 
 /// The contract of `ShardStore` on a simulated disk: files, claims and read leases.
-final class SimulatedStore: Adapter {
+final class SimulatedStore: HolderAdapter {
     struct Read {
         let root: CID
         /// The local files of the root when the read began.
@@ -13,7 +13,7 @@ final class SimulatedStore: Adapter {
         let index: LogIndex
     }
 
-    unowned let daemon: SimulatedDaemon
+    unowned let local: OpenHolder
     private(set) var claims: [ShardCopyID: Int] = [:]
     var suspects: Set<ShardCopyID> = []
     var published: Set<ShardCopyID> = []
@@ -22,7 +22,7 @@ final class SimulatedStore: Adapter {
     private var syncCount = 0
     private var lastClaims: [ShardCopyID: UInt64] = [:]
 
-    init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
+    init(_ local: OpenHolder) { self.local = local }
 
     var rootsBeingRead: Set<CID> { Set(reads.values.map(\.root)) }
 
@@ -41,10 +41,10 @@ final class SimulatedStore: Adapter {
     /// Renames a staged file into the shard directory and claims it.
     func install(_ file: SimulatedDisk.File, as copy: ShardCopyID, from place: Place?) async throws
     {
-        try await daemon.disk("rename")
-        if let place, peer.disk.staging[place] == nil { throw Failure.disk }
-        world.note("peer \(peer.number) installs \(copy)")
-        peer.disk.install(file, as: copy, from: place)
+        try await local.disk("rename")
+        if let place, holder.disk.staging[place] == nil { throw Failure.disk }
+        world.note("\(holder.name) installs \(copy)")
+        holder.disk.install(file, as: copy, from: place)
         suspects.remove(copy)
         claim(copy)
         world.provokeRemoval(of: copy.shard)
@@ -55,12 +55,12 @@ final class SimulatedStore: Adapter {
     func renew(_ copy: ShardCopyID, generation: Int, keepsOld: Bool = false) async throws
         -> ShardCopyID
     {
-        try await daemon.disk("renew")
+        try await local.disk("renew")
         let renewed = ShardCopyID(shard: copy.shard, generation: generation)
-        if peer.disk.files[renewed] == nil, isUsable(copy) {
+        if holder.disk.files[renewed] == nil, isUsable(copy) {
             world.count(.renewedFile)
-            world.note("peer \(peer.number) renews \(copy) as \(generation)")
-            peer.disk.rename(
+            world.note("\(holder.name) renews \(copy) as \(generation)")
+            holder.disk.rename(
                 copy, to: renewed, keepingOld: keepsOld || claims[copy, default: 0] > 1)
             world.checkFiles(ofShard: copy.shard)
         }
@@ -83,7 +83,7 @@ final class SimulatedStore: Adapter {
     /// - Returns: `false` while a claim or a read protects one of the files.
     func remove(_ drop: DroppedShard, ignoringReadsOf roots: Set<CID>) async throws -> Bool {
         try await prepareRemoval()
-        let files = peer.disk.copies(of: drop.shard).filter { $0.generation < drop.generation }
+        let files = holder.disk.copies(of: drop.shard).filter { $0.generation < drop.generation }
 
         let readers = reads.values.filter { !$0.files.isDisjoint(with: files) }
         guard files.allSatisfy({ claims[$0] == nil }),
@@ -93,22 +93,22 @@ final class SimulatedStore: Adapter {
         for file in files { unlink(file) }
         if !files.isEmpty, world.mistake != .confirmsBeforeSync { try await synchronize() }
         // Another task may have deleted the file as unlisted and be about to sync.
-        if syncCount == 0 { world.checkIsDurable(drop, on: peer) }
+        if syncCount == 0 { world.checkIsDurable(drop, on: holder) }
         return true
     }
 
     private func isUsable(_ copy: ShardCopyID) -> Bool {
-        peer.disk.files[copy] != nil && !suspects.contains(copy)
+        holder.disk.files[copy] != nil && !suspects.contains(copy)
     }
 
     private func prepareRemoval() async throws {
-        try await daemon.disk("unlink")
+        try await local.disk("unlink")
         if world.mishap(3) { throw Failure.disk }
     }
 
     private func unlink(_ copy: ShardCopyID) {
-        world.note("peer \(peer.number) deletes \(copy)")
-        peer.disk.remove(copy)
+        world.note("\(holder.name) deletes \(copy)")
+        holder.disk.remove(copy)
         suspects.remove(copy)
         published.remove(copy)
         world.checkFiles(ofShard: copy.shard)
@@ -118,16 +118,8 @@ final class SimulatedStore: Adapter {
         syncCount += 1
         defer { syncCount -= 1 }
         world.provokeCrash(of: peer)
-        try await daemon.disk("sync the directory")
-        peer.disk.synchronizeDirectory()
-    }
-}
-
-extension SimulatedPeer {
-    func receipt(for file: ShardDescription, generation: Int) -> Receipt {
-        Receipt(
-            peer: id, storageID: storageID, generation: generation,
-            fileByteCount: file.fileByteCount)
+        try await local.disk("sync the directory")
+        holder.disk.synchronizeDirectory()
     }
 }
 
