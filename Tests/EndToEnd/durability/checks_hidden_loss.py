@@ -33,7 +33,7 @@ def verify_fails_for_a_version_whose_blocks_only_a_later_one_has(bench):
     report = json.loads(client.run('verify', '--enc', 'json', 'set@2', status=VERIFICATION_FAILED)[0])
     expect([entry['path'] for entry in report['paths']] == ['lost'], 'the report is %s', report)
     client.run('verify', '--all', status=VERIFICATION_FAILED)
-    token = call(daemon.api, 'POST', '/tokens', name='reader', scopes='read', datasets='set').json['token']
+    token = call(daemon.api, 'POST', '/tokens', name='reader', scopes='read', dataset='set').json['token']
     block = f'/ipfs/{report["damaged"][0]}?format=raw&root={older}'
     statuses = [with_token(daemon, token).get(block + extra).status for extra in ('', '&strict=true')]
     expect(statuses[0] == 200 and statuses[1] >= 400, 'a restricted token gets %s', statuses)
