@@ -43,7 +43,8 @@ package final class DirectoryLock: Sendable {
             try file.writeAll(
                 Array("\(getpid())\n".utf8), at: 0, file: source, line: line)
         } catch {
-            throw .failed(error)
+            // The process ID is only for messages, and a full disk must still serve its files.
+            guard error.isNoSpace else { throw .failed(error) }
         }
     }
 

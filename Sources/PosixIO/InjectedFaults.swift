@@ -64,6 +64,8 @@
             case (_, .close): return nil
             case (.errors, _): return EIO
             case (.readOnly, .change(let change)) where change != .synchronize: return EROFS
+            // Opening a file that exists needs no space.
+            case (.full, .change(.create)) where Glibc.access(path, F_OK) == 0: return nil
             case (.full, .change(let change)) where DiskFault.needsSpace.contains(change):
                 return ENOSPC
             case (.slow(let delay), .read), (.slow(let delay), .change(.write)),

@@ -135,6 +135,17 @@ import Testing
     }
 
     #if DEBUG
+        @Test func aFullDiskCanBeLocked() throws {
+            try FileSystem.saveFile(disk.file("lock"), [])
+            InjectedFaults.set(.full, below: disk.path)
+            defer { InjectedFaults.set(nil, below: disk.path) }
+            let lock = try DirectoryLock(disk.path)
+            #expect(throws: DirectoryLockError.held(directory: disk.path, processID: nil)) {
+                try DirectoryLock(disk.path)
+            }
+            withExtendedLifetime(lock) {}
+        }
+
         @Test func aFrozenDiskStallsAlthoughReadsSucceed() async throws {
             let (pool, path) = (try WorkerPool(disk: disk.path), disk.file("a"))
             try FileSystem.saveFile(path, [1])
