@@ -45,7 +45,7 @@ struct WantedRecord {
         self.content = content
         switch content {
         case .pin(let sequenced):
-            let newest = sequenced.draftBounds.map(\.dataset)
+            let newest = Set(sequenced.draftBounds.map(\.dataset))
             currentDatasets =
                 sequenced.pin.catalog?.datasets.filter { newest.contains($0.id) } ?? []
         case .layer(let layer):
@@ -70,9 +70,10 @@ struct WantedRecord {
     func isSatisfied(by stored: RecordedUse) -> Bool {
         let wanted = use
         let datasets = stored.pin?.catalog?.datasets ?? stored.write.map { [$0.dataset] } ?? []
+        let saved = Dictionary(datasets.map { ($0.id, $0) }) { first, _ in first }
         return stored.root == wanted.root && Self.isSame(stored.pin, wanted.pin)
             && Self.isSame(stored.write, wanted.write)
-            && currentDatasets.allSatisfy(datasets.contains)
+            && currentDatasets.allSatisfy { saved[$0.id] == $0 }
     }
 
     /// Whether writing this record erases a pin or a draft write.

@@ -158,12 +158,11 @@ extension RootRecord {
         var elsewhere: Set<ClaimID> = []
         for index in all.indices {
             let listed = all[index].claims
-            let keepers = claims.filter {
-                !all[index].hasOnlyReachableBlocks && listed?.keepers.contains($0.id) == true
-            }
+            let keeperIDs = Set(all[index].hasOnlyReachableBlocks ? [] : listed?.keepers ?? [])
+            let keepers = claims.filter { keeperIDs.contains($0.id) }
             // All claims of an owner use the same layout.
-            let owners = claims.filter { index > 0 && listed?.users.contains($0.id) == true }
-                .map(\.owner)
+            let userIDs = Set(index > 0 ? listed?.users ?? [] : [])
+            let owners = Set(claims.filter { userIDs.contains($0.id) }.map(\.owner))
             let users = claims.filter { owners.contains($0.owner) }
             if index > 0 { elsewhere.formUnion((keepers + users).map(\.id)) }
             all[index].chargedToken = nil
@@ -173,7 +172,7 @@ extension RootRecord {
         }
         // If every claim has a CAR of its own, all of them pay for the current layout.
         let (live, isUnused) = (claims.filter(\.isLive), elsewhere.count == claims.count)
-        let keepers = all[0].claims?.keepers ?? []
+        let keepers = Set(all[0].claims?.keepers ?? [])
         all[0].claims?.owners = Self.owners(
             of: live.filter { isUnused || keepers.contains($0.id) || !elsewhere.contains($0.id) })
         (layout, retained) = (all[0], Array(all.dropFirst()))
