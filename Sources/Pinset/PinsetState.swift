@@ -53,8 +53,8 @@ package struct PinsetState: Sendable {
     /// Leaf nodes, in order, of the cluster DAGs that have two levels.
     var clusterDAGLeaves: [CID: [CID]] = [:]
     var stacks: [UploadID: LayerStack] = [:]
-    /// The full cluster DAG leaves of the layers that stacks begin with.
-    var fullLeaves: [UploadID: [CID]] = [:]
+    /// The sum of `LayerStack.draftShardCount`.
+    var draftShardCount = 0
     var placements = PlacementIndex()
     var pinOverheads = PinOverheads()
     /// Layouts of pinned roots that need an index and have none.

@@ -47,6 +47,9 @@ struct SortedSet<Element: Comparable & Sendable>: Sequence, Sendable {
         return Swift.max(0, spanned - start.offset + end.offset)
     }
 
+    /// Arrays that share their storage are compared in constant time.
+    func hasSameRuns(as other: SortedSet) -> Bool { runs == other.runs }
+
     mutating func insert(_ element: Element) {
         guard !isEmpty else {
             runs = [[element]]

@@ -51,7 +51,7 @@ extension DatasetEditor {
         var options = try await peer.driver.read(.applied) { state in
             let id = try address.dataset(in: state)?.id
             let version = id.flatMap { state.version(.latest, of: $0) }
-            let drafts = id.map(state.drafts(of:))?.filter { !$0.isInternal } ?? []
+            let drafts = id.map(state.userDrafts(of:)) ?? []
             let own = drafts.first { $0.id.name == address.name }?.cidOptions
             let other = try drafts.compactMap(\.cidOptions).first { options in
                 try version.map { try ImportOptions(recorded: options).mayProduce($0.root) } ?? true

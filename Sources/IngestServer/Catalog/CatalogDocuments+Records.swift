@@ -26,7 +26,7 @@ extension CatalogEntry {
 extension PinsetState {
     /// The drafts that users see; `nil` if there is none.
     func draftNames(of dataset: DatasetID) -> [String]? {
-        let names = drafts(of: dataset).filter { !$0.isInternal }.map(\.id.name)
+        let names = userDrafts(of: dataset).map(\.id.name)
         return names.isEmpty ? nil : names
     }
 }

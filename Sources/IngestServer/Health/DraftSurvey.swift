@@ -27,7 +27,7 @@ extension DraftSurvey {
     init(_ survey: RootSurvey, in state: PinsetState) {
         let found = survey.unhealthyDrafts
         self.init(
-            healthyCount: state.allDrafts.count { !$0.isInternal && found[$0.id] == nil },
+            healthyCount: state.userDraftCount - found.keys.count { !$0.isInternal },
             unhealthy: found.sorted { $0.key < $1.key }.map { (state.label(of: $0.key), $0.value) })
     }
 }

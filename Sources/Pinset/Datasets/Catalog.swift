@@ -29,6 +29,9 @@ struct Catalog: Sendable {
     /// The size of the metadata in each owner's policies.
     private(set) var metadataByteCounts: [String: Int] = [:]
     private(set) var datasetsWithRetention = SortedSet<DatasetID>()
+    private(set) var draftNames: [DatasetID: SortedSet<String>] = [:]
+    /// The drafts that are not internal.
+    private(set) var userDrafts = SortedSet<DraftID>()
 
     mutating func save(_ claim: Claim) {
         delete(claim.id)
@@ -101,12 +104,20 @@ struct Catalog: Sendable {
         dirtyDrafts.insert(draft.id)
         drafts[id, default: [:]][draft.id.name] = draft.writes.isEmpty ? nil : draft
         if drafts[id]?.isEmpty == true { drafts[id] = nil }
+        if draft.writes.isEmpty {
+            draftNames.remove(draft.id.name, under: id)
+            userDrafts.remove(draft.id)
+        } else {
+            draftNames[id, default: SortedSet()].insert(draft.id.name)
+            if !draft.isInternal { userDrafts.insert(draft.id) }
+        }
         setEmpty(id, isEmpty(id) && datasets[id] != nil)
     }
 
     func isEmpty(_ id: DatasetID) -> Bool {
-        liveVersions[id] == nil && removedVersions[id] == nil
-            && drafts[id]?.values.allSatisfy(\.isInternal) != false
+        var following = userDrafts.elements { $0.dataset < id }
+        return liveVersions[id] == nil && removedVersions[id] == nil
+            && following.next()?.dataset != id
     }
 
     /// Whether a dataset is empty and has no open multipart upload either.

@@ -68,15 +68,19 @@ extension PinsetState {
 
     /// A page of the datasets, including those without a version, by name and then by owner.
     ///
-    /// - Parameter owner: An owner ID or `noOwner`; `nil` selects all.
+    /// - Parameters:
+    ///   - owner: An owner ID or `noOwner`; `nil` selects all.
+    ///   - prefix: Of the names, in ASCII. Other datasets are not visited.
     package func datasets(
-        ofOwner owner: String? = nil, after: DatasetCursor? = nil, limit: Int,
-        where isIncluded: (Dataset) -> Bool = { _ in true }
+        ofOwner owner: String? = nil, withPrefix prefix: String = "", after: DatasetCursor? = nil,
+        limit: Int, where isIncluded: (Dataset) -> Bool = { _ in true }
     ) -> [Dataset] {
         let keys = owner.map { catalog.datasetsByOwner[$0] ?? SortedSet() } ?? catalog.datasetOrder
         var found: [Dataset] = []
-        for key in keys.elements(after: after) {
-            guard found.count < limit else { break }
+        let following = keys.elements { key in key.name < prefix || after.map { key <= $0 } == true
+        }
+        for key in following {
+            guard found.count < limit, prefix.isEmpty || key.name.hasPrefix(prefix) else { break }
             let match = dataset(named: key.name, owner: key.owner == Self.noOwner ? nil : key.owner)
             if let match, isIncluded(match) { found.append(match) }
         }

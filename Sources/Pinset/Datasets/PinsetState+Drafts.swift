@@ -7,7 +7,20 @@ extension PinsetState {
 
     /// Includes internal drafts. Ordered by name.
     package func drafts(of dataset: DatasetID) -> [Draft] {
-        (catalog.drafts[dataset] ?? [:]).values.sorted { $0.id < $1.id }
+        catalog.draftNames[dataset]?.compactMap { catalog.drafts[dataset]?[$0] } ?? []
+    }
+
+    /// The drafts that are not internal, by name.
+    package func userDrafts(of dataset: DatasetID) -> [Draft] {
+        catalog.userDrafts.elements { $0.dataset < dataset }.prefix { $0.dataset == dataset }
+            .compactMap(draft)
+    }
+
+    /// The number of drafts that are not internal, in all datasets.
+    package var userDraftCount: Int { catalog.userDrafts.count }
+
+    package func draftNames(of dataset: DatasetID) -> DraftNames {
+        DraftNames(names: catalog.draftNames[dataset] ?? SortedSet())
     }
 
     package var allDrafts: [Draft] { catalog.drafts.keys.sorted().flatMap(drafts(of:)) }

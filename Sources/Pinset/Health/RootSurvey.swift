@@ -67,10 +67,7 @@ extension PinsetState {
         countLimitedShards(in: pinned, into: &survey)
         survey.rootCount = roots.count
         survey.singleReplicaCount = rootIndex.singleReplicaCount
-        survey.shards.total = rootIndex.shardCount
-        for layer in allDrafts.lazy.flatMap(\.writes).flatMap(\.layers) {
-            survey.shards.total += manifests[layer]?.sealedCount ?? 0
-        }
+        survey.shards.total = rootIndex.shardCount + draftShardCount
         for group in groups where group.placement.isPinned {
             for file in group.placement.files where !file.isGood {
                 survey.corrupt[file.peer, default: []].formUnion(group.members)

@@ -11,6 +11,10 @@ struct LayerStack: Sendable {
     var terms: StackTerms
     /// By layer, the numbers of the shards that an earlier layer has too.
     var repeated: [UploadID: Set<Int>] = [:]
+    /// The cluster DAG leaves of a layout that have the maximum number of links.
+    var fullLeaves: [CID] = []
+    /// The shards of a draft write's layers; 0 for a layout.
+    var draftShardCount = 0
 
     /// The pinned or restorable root whose content this is.
     var storedRoot: CID? { draft == nil ? root : nil }

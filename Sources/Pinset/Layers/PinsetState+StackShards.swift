@@ -1,14 +1,63 @@
 import Multiformats
 import ShardPlanner
 
+/// What an existing stack has already derived for the first layers of another.
+struct StackPrefix {
+    var layerCount = 0
+    var repeated: [UploadID: Set<Int>] = [:]
+    var fullLeaves: [CID] = []
+}
+
 /// The shard list of a stack: the shards of its layers in order, each once.
 ///
-/// Nothing here takes time for the shards of the first layer, which usually has nearly all of them.
+/// Of the layers that a stack shares with its base, only the shards in the last leaf of the cluster
+/// DAG take time.
 extension PinsetState {
-    func repeatedShards(in layers: [UploadID]) -> [UploadID: Set<Int>] {
-        var repeated: [UploadID: Set<Int>] = [:]
-        var earlier = Set(layers.prefix(1))
-        for layer in layers.dropFirst() {
+    /// The stacks of each layer that `knownPrefix` examines. Most of them begin alike.
+    private static let prefixCandidateCount = 8
+
+    /// Which stack is found differs between peers, but what is derived from it does not.
+    func knownPrefix(of layers: [UploadID]) -> StackPrefix {
+        for (index, last) in layers.enumerated().reversed() {
+            let shared = layers[...index]
+            for id in (manifests[last]?.stacks.ids ?? []).prefix(Self.prefixCandidateCount) {
+                guard let stack = stacks[id], stack.layers.starts(with: shared) else { continue }
+                var prefix = StackPrefix(layerCount: shared.count)
+                var shardCount = 0
+                for layer in shared {
+                    prefix.repeated[layer] = stack.repeated[layer]
+                    shardCount += listedCount(of: layer, skipping: stack.repeated)
+                }
+                let leafCount = shardCount / ListNode.maximumLinks
+                prefix.fullLeaves = Array(stack.fullLeaves.prefix(leafCount))
+                return prefix
+            }
+        }
+        return StackPrefix()
+    }
+
+    /// Fills in the fields of a stack that depend on its shards.
+    func describingShards(of stack: LayerStack) -> LayerStack {
+        var described = stack
+        let (layers, known) = (stack.layers, knownPrefix(of: stack.layers))
+        let repeated = repeatedShards(in: layers, after: known)
+        described.repeated = repeated
+        if stack.draft == nil {
+            let shardCount = layers.reduce(0) { $0 + listedCount(of: $1, skipping: repeated) }
+            described.fullLeaves = clusterLeaves(
+                of: layers, skipping: repeated, after: known.fullLeaves,
+                shardCount: shardCount - shardCount % ListNode.maximumLinks)
+        } else {
+            described.draftShardCount = layers.reduce(0) { $0 + (manifests[$1]?.sealedCount ?? 0) }
+        }
+        return described
+    }
+
+    func repeatedShards(in layers: [UploadID], after known: StackPrefix) -> [UploadID: Set<Int>] {
+        var repeated = known.repeated
+        let start = max(1, known.layerCount)
+        var earlier = Set(layers.prefix(start))
+        for layer in layers.dropFirst(start) {
             for (number, entry) in (manifests[layer]?.entries ?? []).enumerated() {
                 let uses = entry.shard.flatMap { shards[$0]?.uses } ?? []
                 guard uses.contains(where: { earlier.contains($0.upload) }) else { continue }
@@ -44,13 +93,14 @@ extension PinsetState {
         guard !omitted.contains(use.number) else { return nil }
         return stack.layers.prefix { $0 != use.upload }.reduce(
             use.number - omitted.count { $0 < use.number }
-        ) { $0 + (manifests[$1]?.entries.count ?? 0) - (stack.repeated[$1]?.count ?? 0) }
+        ) { $0 + listedCount(of: $1, skipping: stack.repeated) }
     }
 
     /// Makes a layout a stack of these layers, with their totals and cluster DAG.
     func setLayers(_ layers: [UploadID], of layout: inout ShardLayout) throws(Refusal) {
         try checkStack(layers)
-        let repeated = repeatedShards(in: layers)
+        let known = knownPrefix(of: layers)
+        let repeated = repeatedShards(in: layers, after: known)
         var (shardCount, blockCount, payloadByteCount) = (0, Int128(0), Int128(0))
         for layer in layers {
             guard let manifest = manifests[layer] else { throw .unknownUpload(layer) }
@@ -64,7 +114,7 @@ extension PinsetState {
                 payloadByteCount -= Int128(shard?.payloadByteCount ?? 0)
             }
         }
-        let leaves = clusterLeaves(of: layers, skipping: repeated)
+        let leaves = clusterLeaves(of: layers, skipping: repeated, after: known.fullLeaves)
         guard leaves.count <= ListNode.maximumLinks else {
             throw .badArgument("a root cannot have \(shardCount) shards")
         }
@@ -83,19 +133,25 @@ extension PinsetState {
     }
 
     /// The leaves of the cluster DAG over some layers. A single leaf is the whole DAG.
-    func clusterLeaves(of layers: [UploadID], skipping repeated: [UploadID: Set<Int>]) -> [CID] {
-        let (known, width) = (layers.first.flatMap { fullLeaves[$0] } ?? [], ListNode.maximumLinks)
-        let rest = shardCIDs(in: layers, skipping: repeated, from: known.count * width, limit: .max)
+    ///
+    /// - Parameters:
+    ///   - known: Full leaves that the result begins with.
+    ///   - shardCount: Limits the result to the leaves of the first shards.
+    func clusterLeaves(
+        of layers: [UploadID], skipping repeated: [UploadID: Set<Int>], after known: [CID],
+        shardCount: Int = .max
+    ) -> [CID] {
+        let width = ListNode.maximumLinks
+        let start = known.count * width
+        let rest = shardCIDs(in: layers, skipping: repeated, from: start, limit: shardCount - start)
         return known
             + stride(from: 0, to: rest.count, by: width).map {
                 Self.listNode(of: rest[$0...].prefix(width))
             }
     }
 
-    mutating func cacheFullLeaves(of layer: UploadID) {
-        let count = (manifests[layer]?.sealedCount ?? 0) / ListNode.maximumLinks
-        guard count > 0, fullLeaves[layer] == nil else { return }
-        fullLeaves[layer] = Array(clusterLeaves(of: [layer], skipping: [:]).prefix(count))
+    private func listedCount(of layer: UploadID, skipping repeated: [UploadID: Set<Int>]) -> Int {
+        (manifests[layer]?.entries.count ?? 0) - (repeated[layer]?.count ?? 0)
     }
 
     private static func listNode(of links: some Collection<CID>) -> CID {

@@ -51,14 +51,16 @@ extension PinsetState {
 
     /// Records which layers a stack lists, without updating their shards.
     mutating func link(_ stack: LayerStack?, as id: UploadID) {
+        // Before the old stack is removed, because it may have the same layers.
+        let new = stack.map(describingShards)
         if let old = stacks.removeValue(forKey: id) {
             for layer in old.layers { manifests[layer]?.stacks.remove(id, old.terms) }
+            draftShardCount -= old.draftShardCount
         }
-        guard var stack else { return }
-        for layer in stack.layers { manifests[layer]?.stacks.insert(id, stack.terms) }
-        stack.repeated = repeatedShards(in: stack.layers)
-        stacks[id] = stack
-        if stack.draft == nil, let first = stack.layers.first { cacheFullLeaves(of: first) }
+        guard let new else { return }
+        for layer in new.layers { manifests[layer]?.stacks.insert(id, new.terms) }
+        draftShardCount += new.draftShardCount
+        stacks[id] = new
     }
 
     /// Must follow every change to a layer's users or index.

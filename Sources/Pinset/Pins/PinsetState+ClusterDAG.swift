@@ -18,8 +18,10 @@ extension PinsetState {
         guard let root = root(ofClusterDAG: dag), root.shardCount > ListNode.maximumLinks,
             clusterDAGLeaves[dag] == nil
         else { return }
+        let stack = stacks[root.upload]
         clusterDAGLeaves[dag] = clusterLeaves(
-            of: layers(of: root.upload), skipping: stacks[root.upload]?.repeated ?? [:])
+            of: layers(of: root.upload), skipping: stack?.repeated ?? [:],
+            after: stack?.fullLeaves ?? [])
     }
 
     private func links(ofLeaf number: Int, in dag: CID) -> [CID] {

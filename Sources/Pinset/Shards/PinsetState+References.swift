@@ -117,7 +117,6 @@ extension PinsetState {
         }
         truncate(id, to: start)
         discardIndex(of: id)
-        fullLeaves[id] = nil
         if start > 0 {
             detach(id, as: .releasing)
         } else {

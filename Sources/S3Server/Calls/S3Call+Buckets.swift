@@ -11,8 +11,12 @@ extension S3Call {
         try await store.catchUp()
         let (prefix, after) = (head.parameter("prefix"), head.parameter("continuation-token"))
         let limit = max(1, try head.number("max-buckets") ?? .max)
+        // Bucket names are ASCII, where names and their bytes have the same order.
+        let ascii = { (bytes: [UInt8]?) in Array((bytes ?? []).prefix { $0 < 0x80 }).lossyText }
+        let (start, cursor) = (ascii(prefix), DatasetCursor(name: ascii(after), owner: ""))
         let found = try await store.driver.read { [token] state in
-            state.datasets(limit: min(limit, .max - 1) + 1) { dataset in
+            state.datasets(withPrefix: start, after: cursor, limit: min(limit, .max - 1) + 1) {
+                dataset in
                 let name = dataset.name.utf8
                 // An ambiguous name is no bucket.
                 return !dataset.isRemoved && name.starts(with: prefix ?? [])
@@ -92,7 +96,7 @@ extension S3Call {
         }
         let hasHistory = try await store.driver.read { state in
             state.versionCount(of: dataset.id) != (0, 0)
-                || state.drafts(of: dataset.id).contains { !$0.isInternal && $0.id != draft?.id }
+                || state.userDrafts(of: dataset.id).contains { $0.id != draft?.id }
         }
         guard !hasHistory else {
             throw S3Error(

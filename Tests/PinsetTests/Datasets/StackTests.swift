@@ -167,5 +167,9 @@ struct StackTests {
         #expect(
             cluster.state.links(ofClusterNode: last)
                 == (names.suffix(1) + ["u", "v"]).map(Names.cid))
+
+        let layers = cluster.state.layers(of: try cluster.layout(of: "v3"))
+        let first = cluster.state.links(ofClusterNode: dag)?.first
+        #expect(cluster.state.knownPrefix(of: layers).fullLeaves == [try #require(first)])
     }
 }
