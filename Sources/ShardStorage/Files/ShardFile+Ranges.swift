@@ -14,15 +14,24 @@ extension ShardFile {
     /// Reads a range without verifying it.
     ///
     /// The first read of a large range bypasses the page cache: filling the cache costs more CPU than
-    /// hashing, and most bulk data is read once. Repeated reads use it.
+    /// hashing, and most bulk data is read once. Repeated reads use it. So do all reads from a hard
+    /// disk, which is limited by its seeks.
     ///
     /// - Returns: The bytes, and a record if they are in the page cache.
     package func read(_ range: Range<Int>) throws -> (bytes: ByteBuffer, cached: CachedRead?) {
+        if let hardDisk { prefetch(for: range, from: hardDisk) }
         guard range.count >= VerifiedBlocks.leastByteCount else {
             var bytes = ByteBuffer()
             try bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: range.count) {
                 try file.readAll(into: .init(rebasing: $0[..<range.count]), at: range.lowerBound)
                 return range.count
+            }
+            return (bytes, nil)
+        }
+        if hardDisk != nil {
+            // A prefetch may have replaced verified bytes in the page cache.
+            let bytes = try ByteBuffer(pooledByteCount: range.count) {
+                try file.readAll(into: .init(rebasing: $0[..<range.count]), at: range.lowerBound)
             }
             return (bytes, nil)
         }
@@ -66,6 +75,11 @@ extension ShardFile {
             done += count
         }
         return skipped
+    }
+
+    private func prefetch(for range: Range<Int>, from hardDisk: HardDisk) {
+        let ahead = sequentialReads.withLock { $0.prefetchRange(for: range) }
+        hardDisk.prefetch(ahead.clamped(to: 0..<byteCount), of: file)
     }
 
     private func descriptor(forFirstReadOf range: Range<Int>) -> FileDescriptor? {

@@ -34,9 +34,15 @@ package final class ShardFile: Sendable {
     let verified = VerifiedBlocks()
     /// Start offsets of the ranges that were read with direct I/O, and the descriptor for it.
     let directReads = Mutex<(starts: Set<Int>, file: FileDescriptor?)>(([], nil))
+    /// Set if the file is on a hard disk other than the data directory's.
+    let hardDisk: HardDisk?
+    let sequentialReads = Mutex(SequentialReads())
     private let onClose = Mutex<(@Sendable () -> Void)?>(nil)
 
-    package init(path: String, copy: ShardCopyID, serial: UInt32) throws {
+    package init(path: String, copy: ShardCopyID, serial: UInt32, on hardDisk: HardDisk? = nil)
+        throws
+    {
+        self.hardDisk = hardDisk
         self.path = path
         self.copy = copy
         self.serial = serial
@@ -152,7 +158,7 @@ package final class ShardFile: Sendable {
     fileprivate func read(
         _ block: VerifiedBlocks.Block, into space: UnsafeMutableRawBufferPointer
     ) throws -> Bool {
-        let isRemembered = block.byteCount >= VerifiedBlocks.leastByteCount
+        let isRemembered = hardDisk == nil && block.byteCount >= VerifiedBlocks.leastByteCount
         let changeTime = isRemembered ? try file.loadChangeTime() : nil
         if let changeTime, verified.contains(block, changeTime: changeTime),
             file.readCached(into: space, at: block.offset)

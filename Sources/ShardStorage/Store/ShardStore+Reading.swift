@@ -113,7 +113,7 @@ extension ShardStore {
         let path = path(of: copy, serial: serial)
         let file: ShardFile
         do {
-            file = try ShardFile(path: path, copy: copy, serial: serial)
+            file = try ShardFile(path: path, copy: copy, serial: serial, on: hardDisk)
         } catch let error as IOError where error.isNotFound {
             // Removed or renamed between the look-up and the opening.
             if isCurrent(copy, serial: serial) { throw error }

@@ -17,6 +17,8 @@ package final class ShardStore: Sendable {
     private let catalogueDirectory: String
     /// Whether the files are on a disk that may be unmounted or hang, not in the data directory.
     let isDisk: Bool
+    /// `nil` for the data directory, whatever its device.
+    let hardDisk: HardDisk?
     let limits: ShardStoreLimits
     let state = ShardStoreLock()
     /// Orders the workers that change or test the names of one shard's files.
@@ -63,6 +65,7 @@ package final class ShardStore: Sendable {
         directory = root + "/shards"
         self.catalogueDirectory = catalogueDirectory
         self.isDisk = isDisk
+        hardDisk = isDisk ? try HardDisk(holding: root) : nil
         self.limits = limits
         staging = try StagingArea(
             dataDirectory: root, pool: pool, workers: workers, scratch: scratch,
