@@ -96,7 +96,7 @@ struct WireTests {
                 }
                 return StateRow(table: .header, key: row.key, value: CBOR.map(changed).encoded)
             }
-            let newest: UInt64 = field == "format" ? 4 : 2
+            let newest: UInt64 = field == "format" ? 4 : 3
             #expect(throws: WireError.newerVersion(what: what, found: 9, newest: newest)) {
                 try PinsetState(rows: newer)
             }

@@ -87,10 +87,10 @@ extension PinsetState {
         }
         logTime = try fields.take("time")
         let rules = try fields.takeCount("rules")
-        guard rules <= AllocationRules.newest else {
+        guard rules <= AllocationRules.sharingHosts else {
             throw .newerVersion(
                 what: "placement rules", found: UInt64(rules),
-                newest: UInt64(AllocationRules.newest))
+                newest: UInt64(AllocationRules.sharingHosts))
         }
         lastGeneration = try fields.takeCount("generation")
         let limit = try fields.takeCount("requestLimit")
