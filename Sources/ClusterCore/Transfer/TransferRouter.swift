@@ -40,9 +40,14 @@ package final class TransferRouter: Sendable {
         return workers.stallDuration > stallLimit
     }
 
-    /// The holders that are silent, or whose daemon is.
+    /// The holders that are silent or whose daemon is, and this daemon's disks that are not open.
     func unreachableHolders(in state: PinsetState) -> Set<PeerID> {
-        state.withDisks(Set((state.members + state.holders).lazy.map(\.peer).filter(isSilent)))
+        let holders = state.holders
+        let closed = local.withLock { open in
+            holders.filter { $0.disk?.owner == peer && open[$0.peer] == nil }
+        }
+        let silent = (state.members + holders).filter { isSilent($0.peer) }
+        return state.withDisks(Set((closed + silent).map(\.peer)))
     }
 
     /// Stores a file and returns the unverified receipt.
