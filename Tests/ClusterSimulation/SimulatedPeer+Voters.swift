@@ -143,7 +143,7 @@ extension SimulatedPeer {
     private func candidates(_ found: [PeerID: SimulatedVoters.Announcement]) -> [VoterCandidate] {
         var candidates: [VoterCandidate] = []
         for (peer, announcement) in found.sorted(by: { $0.key < $1.key }) {
-            guard let record = state.peer(peer) else {
+            guard let record = state.member(peer) else {
                 voters.propose(.withdrawal(peer, since: announcement.revision))
                 continue
             }

@@ -29,9 +29,15 @@ final class EditOracle {
         version = dataset.tree(truth.editedVersion?.root)
         changes = dataset.changes(of: truth.editedDraft?.writes ?? [])
         let (before, view) = (oldVersion.applying(oldChanges), version.applying(changes))
-        if view != before { history.append((world.log.count, view)) }
+        defer { if view != history.last?.view { history.append((world.log.count, view)) } }
         switch command {
         case .catalog(.writeDraft(let commit, _)):
+            // A request can fail because of an earlier one in its batch that a later one undoes.
+            var partial = before
+            for request in requests[commit.upload] ?? [] {
+                partial = partial.applying(request.changes)
+                history.append((world.log.count, partial))
+            }
             let expected = apply(requestsOf: commit.upload, to: before)
             expect(view == expected && version == oldVersion, "a write differs from its requests")
         case .commitUpload(let upload, _) where isCommit(upload):
