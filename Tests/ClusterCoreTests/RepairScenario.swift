@@ -158,7 +158,8 @@ struct RepairScenario {
     private mutating func perform(_ action: Action, on peer: PeerID) throws -> RepairWorkflow.Event?
     {
         switch action {
-        case .begin: return .began(nextUpload)
+        case .begin:
+            return .began(UploadID(high: UInt64(peer.publicKey[0]) << 8, low: nextUpload.low))
         case .perform(let command), .settle(let command): return .applied(try apply(command))
         case .send(_, let target, let slot): return .stored(receipt(slot.file, on: target.peer))
         case .assemble(let slot), .rebuild(_, _, let slot), .decode(_, let slot),
