@@ -165,8 +165,9 @@ struct Setting: Sendable {
     static let repairRate = Setting(
         name: "cluster.repair-rate", defaultValue: "100MiB",
         help: """
-            Maximum bytes per second that this peer moves for repair, rebalancing, conversion,
-            compaction and index backfill. 0: disabled.
+            Maximum bytes per second that each disk moves for repair, rebalancing and conversion,
+            and that this peer moves for compaction and index backfill. Without disks they share one
+            limit. 0: disabled.
             """)
     static let disks = Setting(
         name: "storage.disks", defaultValue: "",
@@ -190,8 +191,8 @@ struct Setting: Sendable {
     static let scrubRate = Setting(
         name: "storage.scrub-rate", defaultValue: "50MiB",
         help: """
-            Bytes per second for verifying local shards; a quarter of that during uploads. 0:
-            disabled.
+            Bytes per second for verifying the shards of each disk; a quarter of that during
+            uploads. 0: disabled.
             """)
     static let scrubPeriod = Setting(
         name: "storage.scrub-period", defaultValue: "168h",
