@@ -84,7 +84,8 @@ struct Daemon: Sendable {
         let disks = DiskTable()
         let storage = LocalStorage(
             store: store,
-            roots: try RootRecords(dataDirectory: directory, workers: disk, disks: disks),
+            roots: try RootRecords(
+                dataDirectory: directory, workers: disk, disks: { disks.mirrorTargets }),
             received: try ReceivedShards(dataDirectory: directory, store: store, workers: disk),
             journals: try UploadJournals(dataDirectory: directory), scratch: scratch,
             workers: disk,

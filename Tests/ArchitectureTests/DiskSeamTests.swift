@@ -46,6 +46,7 @@ struct DiskSeamTests {
         "not a file operation": [
             "ErasureCoding/ISALibrary.swift: guard let address = dlsym(handle, name) else { throw loaderError() }",
             "IngestServer/Content/KuboContentRoutes.swift: try await listing.write(to: $0, opening: open)",
+            "ingestd/Configuration/DiskList.swift: let start = path.hasPrefix(\"/\") ? \"\" : FileManager.default.currentDirectoryPath + \"/\"",
             "UploadService/Base/ReusableKeys.swift: key.write(to: space)",
         ],
         "a pipe or the terminal": [
@@ -55,7 +56,12 @@ struct DiskSeamTests {
             "PosixIO/StandardStreams.swift: for (number, access) in [O_WRONLY, O_RDONLY, O_RDWR].enumerated()",
             "ingest-cli/Support/Progress.swift: guard ioctl(STDERR_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else { return 80 }",
             "ingestd/StateCommand.swift: FileHandle.standardError.write(Data(\"Error: \\(error)\\n\".utf8))",
+            "ingestd/CheckConfigCommand.swift: FileHandle.standardError.write(Data(lines.map { $0 + \"\\n\" }.joined().utf8))",
             "ingestd/JSONLogHandler.swift: try? FileHandle.standardError.write(contentsOf: Data(line(event, at: .now)))",
+        ],
+        "the owner and the mode of a file that an offline command has saved": [
+            "ingestd/Configuration/ConfigurationEdit.swift: guard chmod(path, permissions) == 0 else {",
+            "ingestd/Configuration/FileOwner.swift: guard lchown(path, user, group) == 0 else {",
         ],
         "transactions pass the seam": [
             "ReplicatedLog/StateStore.swift: let pool = try DatabasePool(path: path, configuration: configuration)",

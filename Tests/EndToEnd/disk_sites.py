@@ -70,6 +70,15 @@ NOT_REACHED = {
     'only a separate disk is probed': (
         'DiskProbe writeAndRead: FileDescriptor', 'DiskProbe writeAndRead: writeAll',
         'DiskProbe writeAndRead: synchronizeData'),
+    'only a command that prepares or recovers separate disks does it': (
+        'ConfigurationEdit save: saveFile', 'DiskAddition apply: makeDirectory', 'DiskAddition apply: makeDirectory 2',
+        'DiskAddition lock: DirectoryLock', 'DiskInventory describe: makeDirectory', 'DiskInventory describe: removeTree',
+        'DiskInventory init: removeTree', 'DiskInventory init: removeTree 2', 'DiskLabel save: saveFile',
+        'NoShardsMarker save: saveFile', 'RootRecords+Mirrors recover: makeDirectory'),
+    'only separate disks have copies of the root records': (
+        'RecordFolder remove: removeFile', 'RecordFolder removeManifest: removeFile', 'RecordFolder save: makeDirectory',
+        'RecordFolder save: saveFile', 'RecordFolder save: saveFile 2', 'RecordFolder setAside: makeDirectory',
+        'RecordFolder setAside: rename', 'RecordFolder setAside: synchronizeDirectory'),
     'it never makes a file': ('UploadJournal open: FileDescriptor',),
 }
 # Calls that it comes to when the process happens to be stopped between the name of a shard and its seal.

@@ -35,7 +35,8 @@ struct RootMirrorsTests {
         var delays = RootMirrors.Delays()
         delays.write = writeTimeout
         roots = try RootRecords(
-            dataDirectory: data.directory, workers: data.workers, disks: table, delays: delays)
+            dataDirectory: data.directory, workers: data.workers,
+            disks: { [table] in table.mirrorTargets }, delays: delays)
     }
 
     private func bringOnline(_ disk: Int, workers: WorkerPool? = nil) throws {

@@ -12,6 +12,14 @@ import Synchronization
 /// manifest's `current` list first, so a rebuild ignores its outdated records, and another disk takes
 /// its place. No failure of a disk is an error for the writer.
 package final class RootMirrors: Sendable {
+    package struct Disk: Sendable {
+        let path: String
+        let workers: WorkerPool
+    }
+
+    /// Returns the disks that are online.
+    package typealias Disks = @Sendable () -> [PeerID: Disk]
+
     package struct Delays: Sendable {
         /// The longest wait of a writer for one disk.
         var write = Duration.seconds(10)
@@ -60,7 +68,7 @@ package final class RootMirrors: Sendable {
     private let source: RecordFolder
     private let isKnown: @Sendable (UploadID) -> Bool
     private let workers: WorkerPool
-    private let disks: DiskTable
+    private let disks: Disks
     private let delays: Delays
     /// Never held across I/O.
     private let state: Mutex<State>
@@ -70,7 +78,7 @@ package final class RootMirrors: Sendable {
 
     /// - Parameter isKnown: Whether the data directory has a record, or is about to write it.
     init(
-        of source: RecordFolder, workers: WorkerPool, on disks: DiskTable, delays: Delays,
+        of source: RecordFolder, workers: WorkerPool, on disks: @escaping Disks, delays: Delays,
         isKnown: @escaping @Sendable (UploadID) -> Bool
     ) throws {
         self.source = source
@@ -85,7 +93,7 @@ package final class RootMirrors: Sendable {
 
     /// Applies the data directory's change of a record to all mirrors, even if the task is cancelled.
     func update(_ id: UploadID, strength: Int = 1) async {
-        guard !disks.all.isEmpty || isInUse else { return }
+        guard !disks().isEmpty || isInUse else { return }
         state.withLock { $0.change { $0.strength = max($0.strength, strength) } }
         // Unstructured, so that the caller's cancellation does not look like a failure of the disks.
         await Task {
@@ -106,7 +114,7 @@ package final class RootMirrors: Sendable {
     ///
     /// - Throws: The last failure since the previous call, for the log.
     package func maintain() async throws {
-        let online = disks.all
+        let online = disks()
         let isDue = state.withLock { state in
             let isComplete = state.mirrors.allSatisfy { online[$0] != nil }
             state.offlineSince = isComplete ? nil : state.offlineSince ?? .now
@@ -125,10 +133,10 @@ package final class RootMirrors: Sendable {
     // MARK: Choosing mirrors
 
     /// The mirrors, after the offline ones have been replaced and the manifest is durable.
-    private func select() async -> [PeerID: LocalStorage] {
+    private func select() async -> [PeerID: Disk] {
         await locking(manifestLock) {
             while true {
-                let online = disks.all
+                let online = disks()
                 state.withLock { state in
                     for id in state.mirrors where online[id] == nil { state.drop(id) }
                     let spare = online.keys.filter { id in
@@ -152,7 +160,7 @@ package final class RootMirrors: Sendable {
         let (manifest, targets, isSaved) = state.withLock {
             ($0.manifest, $0.mirrors.subtracting($0.informed), $0.isSaved)
         }
-        let online = disks.all.filter { targets.contains($0.key) }
+        let online = disks().filter { targets.contains($0.key) }
         let informed = await perform(on: online) { try $0.save(manifest) }
         state.withLock { if $0.manifest == manifest { $0.informed.formUnion(informed) } }
         if isSaved { return }
@@ -186,7 +194,7 @@ package final class RootMirrors: Sendable {
 
     // MARK: Copying
 
-    private func copy(_ id: UploadID, to targets: [PeerID: LocalStorage]) async {
+    private func copy(_ id: UploadID, to targets: [PeerID: Disk]) async {
         do {
             if !isKnown(id) {
                 await perform(on: targets) { try $0.remove(id) }
@@ -199,7 +207,7 @@ package final class RootMirrors: Sendable {
     }
 
     /// Makes a mirror equal to the data directory, and then lists it as current.
-    private func audit(_ id: PeerID, _ disk: LocalStorage) async throws {
+    private func audit(_ id: PeerID, _ disk: Disk) async throws {
         let isComplete = try await visitRecords(on: id, disk, andSource: true) { record, isOwn in
             guard isKnown(record) else {
                 return await perform(on: [id: disk]) { try $0.discard(record, isOwn: isOwn) }
@@ -224,7 +232,7 @@ package final class RootMirrors: Sendable {
     }
 
     /// Deletes the records of a previous mirror, or of a merged daemon.
-    private func clear(_ id: PeerID, _ disk: LocalStorage) async throws {
+    private func clear(_ id: PeerID, _ disk: Disk) async throws {
         if await perform(on: [id: disk], { try $0.removeManifest() }).isEmpty { return }
         let isComplete = try await visitRecords(on: id, disk, andSource: false) { record, isOwn in
             // A writer may have chosen the disk meanwhile.
@@ -242,7 +250,7 @@ package final class RootMirrors: Sendable {
     ///   returns the disk if it has succeeded.
     /// - Returns: Whether every record was visited.
     private func visitRecords(
-        on id: PeerID, _ disk: LocalStorage, andSource includesSource: Bool,
+        on id: PeerID, _ disk: Disk, andSource includesSource: Bool,
         _ body: (UploadID, Bool) async throws -> Set<PeerID>
     ) async throws -> Bool {
         let (isOwn, failedAt) = state.withLock { ($0.auditedAt[id] != nil, $0.failedAt[id]) }
@@ -266,12 +274,12 @@ package final class RootMirrors: Sendable {
     /// - Returns: The disks on which it succeeded.
     @discardableResult
     private func perform(
-        on targets: [PeerID: LocalStorage], _ job: @escaping @Sendable (RecordFolder) throws -> Void
+        on targets: [PeerID: Disk], _ job: @escaping @Sendable (RecordFolder) throws -> Void
     ) async -> Set<PeerID> {
         await withTaskGroup(of: PeerID?.self) { group in
             for (id, disk) in targets {
                 group.addTask {
-                    let folder = RecordFolder(in: disk.store.dataDirectory)
+                    let folder = RecordFolder(in: disk.path)
                     do {
                         let done: Void? = try await withTimeout(self.delays.write) {
                             try await disk.workers.runUnlessCancelled { try job(folder) }

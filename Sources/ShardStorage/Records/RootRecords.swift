@@ -30,7 +30,7 @@ package final class RootRecords: Sendable {
     ///
     /// - Parameter disks: Where the records are mirrored.
     package init(
-        dataDirectory: String, workers: WorkerPool, disks: DiskTable = DiskTable(),
+        dataDirectory: String, workers: WorkerPool, disks: @escaping RootMirrors.Disks = { [:] },
         delays: RootMirrors.Delays = RootMirrors.Delays()
     ) throws {
         let folder = RecordFolder(in: dataDirectory)
