@@ -53,9 +53,6 @@ def a_missing_disk_is_unreachable_and_costs_the_files_that_status_names(bench):
         daemon.expect_disks()
 
         root = upload(daemon, files, **copies(1))
-        # Its skeleton must survive, so that the other files stay readable.
-        victim = next(disk for disk in daemon.disks if len(disk.shard_paths) == len(list(disk.path.glob('shards/*'))))
-        victim_id = victim.id
         predicted = client.run('status', root, '--files', '--without', victim_id, status=PARTIAL)[0]
         lose_victim()
         named = client.run('status', root, '--files', status=PARTIAL)[0]
