@@ -1,7 +1,7 @@
 """What operators and clients see of disks."""
 from catalog import mark
 from client import LOCAL, PARTIAL, REFUSED, VERIFICATION_FAILED, Client
-from cluster import VotingCluster, dataset
+from cluster import Cluster, dataset
 from daemon import eventually, expect
 from disks.servers import Servers, server
 from forms import random_bytes
@@ -54,14 +54,15 @@ def a_missing_disk_is_named(bench):
         receipt.write_text(receipt.read_text().replace(first.id, daemon.id))
         client.run('receipt', 'verify', receipt, status=VERIFICATION_FAILED)
 
+        missing = first.id
         first.unmount()
-        daemon.expect_disks('failed', [first])
+        daemon.expect_disks('failed', [missing])
         report, _ = client.run('health', status=PARTIAL)
         expect(f'disk {first.path} of peer server' in report and 'is missing' in report, 'the report is %s', report)
         expect('failed (missing)' in client.run('disks', 'ls')[0], 'the table does not show the fault')
-        series = f'ingestd_disk_failed{{disk="{first.id}",path="{first.path}"}} 1'
+        series = f'ingestd_disk_failed{{disk="{missing}",path="{first.path}"}} 1'
         expect(series in client.run('health', 'metrics')[0], 'there is no series %s', series)
-        expect(first.id not in client.run('receipt', 'get', root)[0], 'the receipt lists the missing disk')
+        expect(missing not in client.run('receipt', 'get', root)[0], 'the receipt lists the missing disk')
         first.mount()
         daemon.expect_disks()
         client.run('status', '--wait', '1m')
@@ -84,6 +85,7 @@ def a_write_during_an_outage_is_reported(bench):
         client.run('status', 'data', '--files', '--without', 'h2')
 
         lost = [disk.id for disk in last.disks]
+        cluster.expect_voters(3)
         last.stop()
         first.expect_disks('down', lost)
         eventually(lambda: first.states()[last.id] == 'down', 'the peer is not down')
@@ -100,7 +102,7 @@ def a_write_during_an_outage_is_reported(bench):
 
 @mark('ci')
 def small_writes_succeed_while_the_code_lacks_a_host(bench):
-    with VotingCluster(bench, 3, environment={'INGESTD_CLUSTER_ERASURE': '2+1'}) as cluster:
+    with Cluster(bench, 3, environment={'INGESTD_CLUSTER_ERASURE': '2+1'}) as cluster:
         first, _, last = cluster.peers
         client = Client(bench, first.api)
         large, small = source(bench, 'large', random_bytes(1, LARGE)), source(bench, 'small', b'hello')
