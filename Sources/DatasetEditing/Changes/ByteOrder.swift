@@ -11,10 +11,10 @@ extension [UInt8] {
     }
 }
 
-extension Array {
+extension RandomAccessCollection where Index == Int {
     /// The elements of a sorted array whose keys are not below `bound`.
-    func suffix(from bound: [UInt8], by key: (Element) -> [UInt8]) -> ArraySlice<Element> {
-        var (low, high) = (0, count)
+    package func suffix(from bound: [UInt8], by key: (Element) -> [UInt8]) -> SubSequence {
+        var (low, high) = (startIndex, endIndex)
         while low < high {
             let middle = (low + high) / 2
             if key(self[middle]).precedes(bound) { low = middle + 1 } else { high = middle }

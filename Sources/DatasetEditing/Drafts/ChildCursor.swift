@@ -7,6 +7,9 @@ struct ChildCursor: Sendable {
         let entry: ViewEntry
     }
 
+    /// So many consecutive names without an entry are remembered as a gap.
+    private static let gapNameCount = 16
+
     private let parent: ViewNode
     private let counter: PathCounter?
     private var listing: PathCounter.Listing?
@@ -15,7 +18,11 @@ struct ChildCursor: Sendable {
     private var isStarted = false
     private var stored: ArraySlice<DirectoryEntry> = []
     /// Continues `stored` for a HAMT.
-    private var table: SortedDirectory?
+    private var table: SortedListing?
+    /// The gaps that `bound` has not reached.
+    private var gaps: [NameGaps.Gap] = []
+    /// Of the gaps that it has reached, the one that ends last.
+    private var skipped: NameGaps.Gap?
     /// The next name in each of the parent's runs.
     private var changedNames: [[UInt8]?] = []
     /// One of the skipped names that cannot be part of a path. Only a CAR can contain them.
@@ -32,16 +39,24 @@ struct ChildCursor: Sendable {
 
     mutating func next() async throws -> Child? {
         if !isStarted { try await start() }
-        while let node = try await nextNode() {
+        let first = bound
+        var (found, missingCount) = (Child?.none, 0)
+        while found == nil, let node = try await nextNode() {
             try listing?.count()
-            if let entry = try await node.resolve() { return Child(node: node, entry: entry) }
+            found = try await node.resolve().map { Child(node: node, entry: $0) }
+            // An emptied directory may have cost any number of names.
+            if found == nil { missingCount += node.runs.isEmpty ? 1 : Self.gapNameCount }
         }
-        return nil
+        if missingCount >= Self.gapNameCount, invalidName == nil {
+            parent.noteGap(from: first, to: found?.entry.path.name)
+        }
+        return found
     }
 
     private mutating func start() async throws {
         isStarted = true
-        for run in parent.runs { changedNames.append(try await nextName(in: run)) }
+        gaps = parent.knownGaps
+        for run in parent.runs { changedNames.append(try await nextName(in: run, from: bound)) }
         let reader = parent.reader
         guard let cid = parent.stored?.cid, let node = try await reader.directory(of: parent.stored)
         else { return }
@@ -49,15 +64,16 @@ struct ChildCursor: Sendable {
         if node.shards.isEmpty {
             stored = node.entries.suffix(from: bound) { $0.name }
         } else {
-            table = try await reader.cache.sortedDirectory(
-                cid, entries: EntryCursor(node, reader: reader))
+            table = try await reader.sortedListing(of: cid, at: parent.path)
             invalidName = table?.invalidName
         }
     }
 
     private mutating func nextNode() async throws -> ViewNode? {
+        if !gaps.isEmpty { try await skipGaps() }
         if stored.isEmpty, let table {
-            stored = try table.entries(from: bound)
+            let start = skipped?.ends(after: bound) == true ? skipped?.end : bound
+            stored = try start.map(table.entries(from:)) ?? []
             if stored.isEmpty { self.table = nil }
         }
         while let link = stored.first, !link.isPathComponent {
@@ -70,14 +86,32 @@ struct ChildCursor: Sendable {
         var runs: [Run] = []
         for index in changedNames.indices where changedNames[index] == name {
             runs.append(parent.runs[index])
-            changedNames[index] = try await nextName(in: parent.runs[index])
+            changedNames[index] = try await nextName(in: parent.runs[index], from: bound)
         }
+        // Within a gap, the link and the older runs have been skipped.
+        if skipped?.ends(after: name) == true { return try await parent.child(name) }
         let link = stored.first?.name == name ? stored.removeFirst() : nil
         return try await ViewNode(
             parent.path.child(name), link: link, runs: runs, reader: parent.reader)
     }
 
-    private func nextName(in run: Run) async throws -> [UInt8]? {
+    /// Moves the underlying entries, and the runs that a gap accounts for, to the gap's end.
+    private mutating func skipGaps() async throws {
+        let reached = gaps.filter { !bound.precedes($0.start) }.sorted { $0.ends(after: $1) }
+        gaps.removeAll { [bound] in !bound.precedes($0.start) }
+        for gap in reached where gap.ends(after: bound) {
+            if skipped.map(gap.ends(after:)) ?? true { skipped = gap }
+            stored = gap.end.map { stored.suffix(from: $0) { $0.name } } ?? []
+            for index in 0..<gap.runCount {
+                guard let name = changedNames[index], gap.ends(after: name) else { continue }
+                changedNames[index] = nil
+                guard let end = gap.end else { continue }
+                changedNames[index] = try await nextName(in: parent.runs[index], from: end)
+            }
+        }
+    }
+
+    private func nextName(in run: Run, from bound: [UInt8]) async throws -> [UInt8]? {
         let next = try await parent.reader.position(from: parent.path.child(bound).key, in: run)
         return next.flatMap { parent.path.childName(toward: $0.path) }
     }

@@ -21,7 +21,7 @@ package struct KeyPage: Equatable, Sendable {
 
 extension DraftView {
     /// Lists keys as S3 does. The cost of a page does not depend on its position, once each HAMT on
-    /// the way has been sorted.
+    /// the way has been sorted and its removed names have been passed once.
     ///
     /// - Parameters:
     ///   - delimiter: Keys that contain it after `prefix` are grouped. Empty for no grouping.
@@ -68,6 +68,15 @@ extension DraftView {
             }
         }
         return page
+    }
+
+    /// Whether a listing returns a directory's own key. It usually sorts no HAMT.
+    package func isObject(_ directory: ViewEntry, isMarker: (ViewEntry) async throws -> Bool)
+        async throws -> Bool
+    {
+        guard !directory.path.isRoot else { return false }
+        if try await isMarker(directory) { return true }
+        return try await !rootNode().descendant(directory.path.components).hasEntries()
     }
 }
 

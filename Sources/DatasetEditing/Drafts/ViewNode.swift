@@ -24,6 +24,8 @@ package struct ViewEntry: Equatable, Sendable {
 
 /// Everything that decides what is at a path, whether or not it exists.
 struct ViewNode: Sendable {
+    private static let probeCount = 64
+
     let path: EditPath
     let reader: TreeReader
     /// The entry of the underlying tree, unless a change hides it.
@@ -86,18 +88,21 @@ struct ViewNode: Sendable {
     }
 
     func hasEntries() async throws -> Bool {
-        // The underlying entries come first: a draft can hold a long sequence of removals.
-        var links = EntryCursor(try await reader.directory(of: stored), reader: reader)
-        while let link = try await links.next() {
-            guard !runs.isEmpty, link.isPathComponent else { return true }
-            let node = try await ViewNode(
-                path.child(link.name), link: link, runs: runs, reader: reader)
-            if try await node.resolve() != nil { return true }
+        let node = try await reader.directory(of: stored)
+        var links = EntryCursor(node, reader: reader)
+        if runs.isEmpty { return try await links.next() != nil }
+        // A cursor sorts a HAMT, which a few of its entries usually make unnecessary.
+        if node?.shards.isEmpty == false, knownGaps.isEmpty {
+            for _ in 0..<Self.probeCount {
+                guard let link = try await links.next() else { break }
+                guard link.isPathComponent else { return true }
+                let child = try await ViewNode(
+                    path.child(link.name), link: link, runs: runs, reader: reader)
+                if try await child.resolve() != nil { return true }
+            }
         }
-        var changed = self
-        changed.stored = nil
-        var children = ChildCursor(changed, counter: nil)
-        return try await children.next() != nil
+        var children = ChildCursor(self, counter: nil)
+        return try await children.next() != nil || children.invalidName != nil
     }
 
     private var isExplicit: Bool {

@@ -28,6 +28,9 @@ package struct TreeReader: Sendable {
     /// An entry whose block is lost counts as a file, so that it can be removed or replaced. A
     /// listing must not do that, because the entry may be a directory.
     package var toleratesLoss = false
+    /// Identifies the dataset, so that the listing of a large directory can be derived from that of
+    /// its previous version.
+    package var lineage: Int?
 
     package init(_ source: any BlockSource, cache: TreeCache) {
         self.source = source

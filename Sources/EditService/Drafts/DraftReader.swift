@@ -74,8 +74,10 @@ package final class DraftReader: Sendable {
             [root = basis.root] state in
             id.map { state.indexedLayers(of: $0, with: root) } ?? []
         }
+        var reader = tree(content)
+        reader.lineage = basis.dataset?.id.rawValue
         return DraftSnapshot(
-            basis: basis, view: DraftView(root: basis.root, runs: runs, reader: tree(content)),
+            basis: basis, view: DraftView(root: basis.root, runs: runs, reader: reader),
             content: content)
     }
 }

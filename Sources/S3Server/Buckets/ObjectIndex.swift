@@ -37,11 +37,8 @@ struct ObjectIndex: Sendable {
         guard let (path, isDirectory) = try? EditPath.of(key: key),
             let entry = try await view.entry(at: path), (entry.kind == .directory) == isDirectory
         else { return nil }
-        guard isDirectory else { return try await object(entry) }
-        // The listing decides whether a directory is an object.
-        let page = try await view.list(
-            prefix: key, delimiter: [ObjectKey.slash], after: [], limit: 1, isMarker: isMarker)
-        return page.items.first?.key == key ? try await object(entry) : nil
+        if isDirectory, try await !view.isObject(entry, isMarker: isMarker) { return nil }
+        return try await object(entry)
     }
 
     func list(_ query: ListingQuery) async throws -> ObjectListing {
