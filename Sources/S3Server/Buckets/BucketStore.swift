@@ -22,6 +22,7 @@ struct BucketStore: Sendable {
     let services: ListenerServices
     let firstReads: FirstReads
     let md5Lanes = MD5Lanes()
+    let openUploads = OpenUploadIndex()
 
     var maker: UploadMaker { services.maker }
     var driver: any ReplicatedState { maker.peer.driver }

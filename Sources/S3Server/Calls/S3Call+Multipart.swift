@@ -14,7 +14,10 @@ extension S3Call {
         let dataset = try await writableDataset()
         let destination = try await store.destination(in: dataset, for: token)
         try await ObjectWrite(request, in: dataset, store: store).check(in: destination)
-        guard try await uploadIDs(of: dataset).count < MultipartUpload.limit else {
+        let openCount = try await store.driver.read {
+            MultipartUpload.count(among: $0.draftNames(of: dataset.id))
+        }
+        guard openCount < MultipartUpload.limit else {
             throw S3Error(
                 .slowDown,
                 "the bucket has \(MultipartUpload.limit) open multipart uploads; abort some")
@@ -67,7 +70,7 @@ extension S3Call {
                 in: snapshot.view, after: marker, limit: limit + 1)
             return .xml("ListPartsResult") { xml in
                 add(upload, to: &xml)
-                add(detailsOf: upload, in: dataset, to: &xml)
+                add(detailsOf: dataset, upload.checksum, to: &xml)
                 xml.add("PartNumberMarker", marker)
                 xml.add("NextPartNumberMarker", parts.prefix(limit).last?.number ?? marker)
                 xml.add("MaxParts", limit)
@@ -88,8 +91,10 @@ extension S3Call {
     func listMultipartUploads() async throws -> Response {
         let (query, dataset) = (try ListingQuery(request), try await writableDataset())
         let afterID = head.parameter("upload-id-marker")?.lossyText ?? ""
-        var items: [(key: [UInt8], upload: MultipartUpload?)] = []
-        for upload in try await uploads(of: dataset) where upload.key.starts(with: query.prefix) {
+        var items: [(key: [UInt8], upload: OpenUploadIndex.Upload?)] = []
+        let start = query.prefix.lexicographicallyPrecedes(query.after) ? query.after : query.prefix
+        for upload in try await uploads(of: dataset).suffix(from: start, by: \.key) {
+            guard upload.key.starts(with: query.prefix), items.count <= query.limit else { break }
             let group = query.commonPrefix(of: upload.key)
             let key = group ?? upload.key
             let continuesKey =
@@ -115,7 +120,7 @@ extension S3Call {
                     $0.add("Key", key: upload.key)
                     $0.add("UploadId", upload.id)
                     $0.add("Initiated", upload.initiated.documentText)
-                    add(detailsOf: upload, in: dataset, to: &$0)
+                    add(detailsOf: dataset, upload.checksum, to: &$0)
                 }
             }
         }
@@ -148,27 +153,20 @@ extension S3Call {
         }
     }
 
-    private func uploadIDs(of dataset: Dataset) async throws -> [String] {
-        try await store.driver.read { state in
-            state.drafts(of: dataset.id).compactMap { MultipartUpload.id(ofDraft: $0.id.name) }
-        }
-    }
-
     /// By key, and then by age.
-    private func uploads(of dataset: Dataset) async throws -> [MultipartUpload] {
-        var found: [MultipartUpload] = []
-        for id in try await uploadIDs(of: dataset) {
+    private func uploads(of dataset: Dataset) async throws -> [OpenUploadIndex.Upload] {
+        let drafts = try await store.driver.read { $0.draftNames(of: dataset.id) }
+        return try await store.openUploads.uploads(of: dataset.id, among: drafts) { id in
             do {
-                found.append(
-                    try await MultipartUpload.read(id, key: nil, of: dataset, in: store) {
-                        upload, _ in upload
-                    })
+                return try await MultipartUpload.read(id, key: nil, of: dataset, in: store) {
+                    upload, _ in
+                    .init(
+                        id: id, key: upload.key, checksum: upload.checksum,
+                        initiated: upload.initiated)
+                }
             } catch let error as S3Error where error.code == .noSuchUpload {
-                // It has ended meanwhile.
+                return nil
             }
-        }
-        return found.sorted {
-            $0.key == $1.key ? $0.id < $1.id : $0.key.lexicographicallyPrecedes($1.key)
         }
     }
 
@@ -179,13 +177,13 @@ extension S3Call {
     }
 
     private func add(
-        detailsOf upload: MultipartUpload, in dataset: Dataset, to xml: inout XMLWriter
+        detailsOf dataset: Dataset, _ checksum: MultipartChecksum?, to xml: inout XMLWriter
     ) {
         let owner = dataset.owner ?? PinsetState.noOwner
         xml.add(owner: owner, as: "Initiator")
         xml.add(owner: owner)
         xml.add("StorageClass", "STANDARD")
-        xml.add("ChecksumAlgorithm", upload.checksum?.algorithm.rawValue)
-        xml.add("ChecksumType", upload.checksum?.type.rawValue)
+        xml.add("ChecksumAlgorithm", checksum?.algorithm.rawValue)
+        xml.add("ChecksumType", checksum?.type.rawValue)
     }
 }

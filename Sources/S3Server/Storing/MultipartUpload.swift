@@ -71,6 +71,12 @@ struct MultipartUpload: Sendable {
         name.hasPrefix(draftPrefix) ? String(name.dropFirst(draftPrefix.count)) : nil
     }
 
+    static func count(among drafts: DraftNames) -> Int { drafts.count(withPrefix: draftPrefix) }
+
+    static func ids(among drafts: DraftNames) -> [String] {
+        drafts.all(withPrefix: draftPrefix).compactMap(id(ofDraft:))
+    }
+
     /// Reads the upload with this ID and key. `body` may be repeated.
     static func read<Value>(
         _ id: String, key: [UInt8]?, of dataset: Dataset, in store: BucketStore,
