@@ -40,7 +40,8 @@ struct UploadEdit {
         }
         let outcome = try await editor.put(
             entry.cid, totals: archive == nil ? (fileCount, content.contentByteCount) : nil,
-            from: payload, at: EditPath(path), in: destination)
+            from: payload, reusedByteCount: reuse?.reusedByteCount ?? 0, at: EditPath(path),
+            in: destination)
         let root = outcome.root.map {
             ImportedEntry(
                 path: [], cid: $0.cid, cumulativeByteCount: $0.cumulativeByteCount,

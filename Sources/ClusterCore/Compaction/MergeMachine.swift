@@ -58,7 +58,7 @@ package struct MergeMachine: Sendable {
             let runs = stack.layers.split { merging.contains($0) || !Self.canMerge($0, in: state) }
             if runs.joined().count < stack.layers.count { deferred.insert(id) }
             for run in runs.reversed() {
-                let sizes = run.map { state.layer($0)?.blockCount ?? 0 }
+                let sizes = run.map(state.listedBlockCount(ofLayer:))
                 guard let group = Self.group(ofSizes: sizes) else { continue }
                 guard isPeriodic || sizes[group].reduce(0, +) <= promptBlockLimit else {
                     deferred.insert(id)

@@ -48,10 +48,12 @@ package final class DatasetEditor: Sendable {
 
     /// Makes the root of a payload the entry at a path. A directory merges with an existing one.
     ///
-    /// - Parameter totals: The files below a directory, if the caller has counted them.
+    /// - Parameters:
+    ///   - totals: The files below a directory, if the caller has counted them.
+    ///   - reusedByteCount: What the payload's upload took from its base.
     package func put(
         _ root: CID, totals: (fileCount: Int, byteCount: UInt64)?, from payload: Payload,
-        at path: EditPath, in destination: EditDestination
+        reusedByteCount: Int = 0, at path: EditPath, in destination: EditDestination
     ) async throws -> EditOutcome {
         try destination.checkCIDOptions(of: root, recorded: nil)
         let tree = try await tree(of: payload)
@@ -61,11 +63,11 @@ package final class DatasetEditor: Sendable {
         } else if destination.draft == nil {
             entry = try await tree.counting(entry)
         }
+        let edit = TreeEdit(
+            operation: .put(entry, at: path), payload: payload, reusedByteCount: reusedByteCount)
         var outcome =
             destination.draft == nil
-            ? try await apply(
-                TreeEdit(operation: .put(entry, at: path), payload: payload), to: destination,
-                .apply)
+            ? try await apply(edit, to: destination, .apply)
             : try await writeToDraft(entry, from: tree, payload, at: path, in: destination, .apply)
         outcome.document.entry = root.description
         return outcome

@@ -102,7 +102,8 @@ struct EditAttempt {
         }
         var sharesLayers = try await mayShareLayers(keptByteCount: baseByteCount)
         let result = try await write(to: nodes, isFlat: !sharesLayers, reading: blocks)
-        let kept = try await keptByteCount(after: result, reading: blocks)
+        let added = try await newByteCount(in: result)
+        let kept = try await keptByteCount(after: result, adding: added, reading: blocks)
         if sharesLayers, try await !mayShareLayers(keptByteCount: kept) {
             sharesLayers = false
             _ = try await write(to: nodes, isFlat: true, reading: blocks)
@@ -118,7 +119,7 @@ struct EditAttempt {
             contentByteCount: Self.total(totals.byteCount, adding: result.fileByteCountDelta),
             storedByteCount: builder.storedByteCount)
         content.fileCount = Self.total(totals.fileCount, adding: result.fileCountDelta)
-        let listed = absorbed.isEmpty && !isCommit ? 0 : addedByteCount
+        let listed = absorbed.isEmpty && !isCommit ? 0 : added
         content.reusedByteCount = sharesLayers ? kept + listed : builder.borrowedByteCount
         content.composition = Composition(sharesLayers: sharesLayers, absorbed: absorbed)
         try await builder.writer.commit(content)
@@ -239,10 +240,26 @@ struct EditAttempt {
         }
     }
 
+    /// What the edit adds, without the blocks that its payload has in common with the base.
+    ///
+    /// These count as new if the payload lists most blocks of the dataset. A flat version then
+    /// costs no more than the payload did, whereas a stack would soon need a merge of that size.
+    private func newByteCount(in result: EditResult) async throws -> Int {
+        guard edit.reusedByteCount > 0, let payload = edit.payload.upload?.upload,
+            let base = basis.base
+        else { return addedByteCount }
+        let isUnchanged = result.root.cid == base.root
+        let isShared = try await editor.peer.driver.read { state in
+            state.upload(payload)?.options.base == base.upload
+                && (isUnchanged || state.listedBlockCount(ofLayer: payload) < base.blockCount / 2)
+        }
+        return isShared ? max(0, addedByteCount - edit.reusedByteCount) : addedByteCount
+    }
+
     /// Estimates how much of the base the new version needs, from the sizes of the two DAGs.
-    private func keptByteCount(after result: EditResult, reading blocks: OverlaidBlocks)
-        async throws -> Int
-    {
+    private func keptByteCount(
+        after result: EditResult, adding addedByteCount: Int, reading blocks: OverlaidBlocks
+    ) async throws -> Int {
         guard let root = basis.base?.root else { return 0 }
         let before = Double(try await editor.tree(blocks).entry(root).cumulativeByteCount)
         let kept = Double(result.root.cumulativeByteCount) - Double(addedByteCount)

@@ -20,6 +20,8 @@ struct TreeEdit: Sendable {
 
     let operation: Operation
     var payload = Payload.none
+    /// The bytes of the payload's blocks that its upload took from its base.
+    var reusedByteCount = 0
     /// In a dry run, has the blocks that would be the payload.
     var source: DatasetReader?
 
