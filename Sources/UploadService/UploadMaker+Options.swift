@@ -61,7 +61,8 @@ extension UploadMaker {
         let pin = parameters.pin
         var options = UploadOptions(
             name: pin.name, policy: try defaults.policy(for: pin),
-            shardLimitByteCount: parameters.shardByteLimit, coordinator: peer.id,
+            shardLimitByteCount: parameters.isSharded
+                ? pin.requestedShardByteLimit ?? defaultShardByteLimit : nil, coordinator: peer.id,
             metadata: PinMetadata(pin.metadata), origins: pin.origins)
         switch pin.expiry {
         case .at(let time): options.expireAt = LogTime(time)

@@ -25,11 +25,12 @@ package struct UploadMaker: Sendable {
     let journalQuota: JournalQuota
     let slabs: SlabPool
     let defaults: DefaultRedundancy
+    let defaultShardByteLimit: Int
 
     package init(
         peer: CommitEnvironment, client: (any PeerNetwork)?, reader: BlockReader,
         editor: DatasetEditor, owners: Owners, slabs: SlabPool, defaults: DefaultRedundancy,
-        log: Logger
+        defaultShardByteLimit: Int, log: Logger
     ) {
         self.peer = peer
         self.client = client
@@ -37,6 +38,7 @@ package struct UploadMaker: Sendable {
         self.owners = owners
         self.slabs = slabs
         self.defaults = defaults
+        self.defaultShardByteLimit = defaultShardByteLimit
         self.log = log
         journalQuota = JournalQuota(peer)
         bases = BaseCatalog(peer: peer, reader: reader)

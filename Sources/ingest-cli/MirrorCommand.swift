@@ -60,7 +60,7 @@ struct MirrorCommand: AsyncParsableCommand {
     @Option(help: ArgumentHelp("Erasure code of new pins, e.g. 4+2.", valueName: "K+M"))
     var erasure: String?
 
-    @Option(help: "Shard size limit of new pins. Default: 100MiB.")
+    @Option(help: "Shard size limit of new pins. Default: the destination's cluster.shard-size.")
     var shardSize: String?
 
     @Option(help: "How long to retry without progress, e.g. 90s or 1h. Default: 10m.")

@@ -39,7 +39,8 @@ package struct APIService: Sendable {
             editor: DatasetEditor(peer: peer.commits, reader: reader, drafts: drafts),
             owners: owners, slabs: slabs,
             defaults: DefaultRedundancy(
-                replicaCount: settings.defaultReplicas, erasure: settings.defaultErasure), log: log)
+                replicaCount: settings.defaultReplicas, erasure: settings.defaultErasure),
+            defaultShardByteLimit: settings.defaultShardByteLimit, log: log)
         self.maker = maker
         uploads = OpenUploads(
             maker: maker, lease: settings.uploadLease,

@@ -9,6 +9,7 @@ package struct APISettings: Sendable {
     package let defaultReplicas: Int
     /// Takes precedence over `defaultReplicas`.
     package var defaultErasure: ErasureParameters?
+    package var defaultShardByteLimit = PinParameters.defaultShardByteLimit
     /// `nil` disables authentication.
     package var fileTokens: (@Sendable () -> [TokenRecord])?
     /// Why the token file's current contents are not in force.

@@ -187,7 +187,7 @@ struct UploadRoutes: Sendable {
         }
         let pin = try PinParameters(parsing: query, now: .now)
         // Without a name no dataset is involved, so a restricted token may plan too.
-        let policy = try await maker.options(for: pin, by: pin.name.isEmpty ? nil : token).policy
+        let options = try await maker.options(for: pin, by: pin.name.isEmpty ? nil : token)
         // The log does not wait for it, nor does who has hung up.
         var (plan, owners) = try await driver.read { state in
             (
@@ -197,12 +197,13 @@ struct UploadRoutes: Sendable {
         }
         let upload = UploadID.random()
         var answer = PlanAnswer(shards: [])
+        answer.shardSize = UInt64(options.shardLimitByteCount ?? 0)
         if owners.contains(where: { $0 != $1 }) { answer.disks = [] }
         var slice = TimeSlice()
         for (number, byteCount) in sizes.enumerated() {
             try await slice.yieldIfElapsed()
             let holders = try plan.place(
-                upload, number: number, fileByteCount: byteCount, policy: policy)
+                upload, number: number, fileByteCount: byteCount, policy: options.policy)
             var seen: Set<PeerID> = []
             let peers = holders.compactMap { owners[$0] }.filter { seen.insert($0).inserted }
             answer.shards.append(peers.map(\.description))

@@ -54,7 +54,7 @@ paths:
         - {name: base-owner, in: query, description: 'Owner of the base name', schema: {type: string}}
         - {name: content-size, in: query, description: 'With format=car: bytes of file content, for listings', schema: {type: integer, minimum: 0}}
         - {name: file-count, in: query, description: 'With format=car: number of files, for listings', schema: {type: integer, minimum: 0}}
-        - {name: shard-size, in: query, description: 'Upper limit on the total block size of a shard, in bytes or with a unit, e.g. 1GiB', schema: {type: [integer, string], minimum: 1, default: 104857600}}
+        - {name: shard-size, in: query, description: 'Upper limit on the total block size of a shard, in bytes or with a unit, e.g. 1GiB. Default: the dataset''s, or the setting cluster.shard-size', schema: {type: [integer, string], minimum: 1}}
         - {name: user-allocations, in: query, description: 'Comma-separated peer IDs; replicas are stored only on these peers', schema: {type: string}}
         - {name: expire-at, in: query, schema: {type: string, format: date-time}}
         - {name: expire-in, in: query, description: 'Pin lifetime from the completion of the upload, e.g. 72h or 1h30m', schema: {type: string}}
@@ -1402,7 +1402,7 @@ paths:
           description: The peers selected for each shard, and their disks if any peer has disks.
           content:
             application/json:
-              schema: {type: object, properties: {shards: &holderLists {type: array, items: {type: array, items: {type: string}}}, disks: *holderLists}}
+              schema: {type: object, properties: {shards: &holderLists {type: array, items: {type: array, items: {type: string}}}, disks: *holderLists, shard_size: {type: integer, description: 'The shard size limit that the upload would get; 0 for none'}}}
         4XX: *failure
         5XX: *unable
 

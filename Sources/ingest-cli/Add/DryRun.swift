@@ -18,6 +18,7 @@ struct DryRun {
     func run(
         _ inputs: [AddInput], bar: ProgressBar, _ report: ([WalkOmissions]) -> Bool
     ) async throws -> Bool {
+        let shardByteLimit = try await loadShardByteLimit()
         var isPartial = false
         for input in inputs {
             let sink = PlanSink(shardLimit: shardByteLimit, scratch: context.workshop.scratch)
@@ -35,11 +36,20 @@ struct DryRun {
     }
 
     /// The service applies the rest of the policy when it places the shards.
-    private var shardByteLimit: Int? {
-        guard parameters.pin.requestedShardByteLimit == nil, let inherited = policy?.shardSize
-        else {
+    private func loadShardByteLimit() async throws -> Int? {
+        guard parameters.pin.requestedShardByteLimit == nil else {
             return parameters.shardByteLimit
         }
+        var inherited = policy?.shardSize
+        if inherited == nil, parameters.isSharded {
+            do {
+                inherited = try await client.plan(fileByteCounts: [], parameters.pin.queryItems)
+                    .shardSize
+            } catch ClientError.unreachable {
+                // `place` reports that.
+            }
+        }
+        guard let inherited else { return parameters.shardByteLimit }
         return inherited == 0 ? nil : Int(clamping: inherited)
     }
 

@@ -158,8 +158,10 @@ struct PinFlags: ParsableArguments {
 /// Options of an upload that decide about its shards and their redundancy.
 struct StorageFlags: ParsableArguments {
     @Option(
-        help:
-            "Size limit for the blocks of one shard, e.g. 500MiB. Default: the dataset's, or 100MiB."
+        help: """
+            Size limit for the blocks of one shard, e.g. 500MiB. Default: the dataset's, or the \
+            daemon's cluster.shard-size.
+            """
     )
     var shardSize: String?
 

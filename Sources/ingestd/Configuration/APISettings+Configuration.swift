@@ -9,6 +9,7 @@ extension APISettings {
         if let tokens = configuration.tokens { fileTokens = { tokens.file.content } }
         tokenFileFailure = { configuration.tokens?.file.failure }
         defaultErasure = configuration.erasure
+        defaultShardByteLimit = configuration.shardByteLimit
         if configuration.s3.address != nil { s3Credentials = s3.credentials }
         fetch = configuration.fetch
         corsOrigins = configuration.corsOrigins

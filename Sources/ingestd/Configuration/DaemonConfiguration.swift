@@ -95,6 +95,8 @@ struct DaemonConfiguration: Sendable {
     var copyCount = 1
     /// The code for uploads that specify no redundancy; it takes precedence over `copyCount`.
     var erasure: ErasureParameters?
+    /// The shard size limit for uploads that specify none.
+    var shardByteLimit = PinParameters.defaultShardByteLimit
     /// How long a peer or disk must be down before its shards are repaired.
     var gracePeriod: Duration
     var machineName: String
@@ -170,6 +172,7 @@ struct DaemonConfiguration: Sendable {
         storesShards = try !NoShardsMarker(in: dataDirectory).exists
         configuredDomain = try values.failureDomain()
         erasure = try values.erasure()
+        shardByteLimit = try values.shardByteLimit()
         if cluster != nil || !storesShards || !disks.paths.isEmpty {
             copyCount = try values.integer(.copies, in: 1...ReplicationFactors.maximum)
             gracePeriod = try values.gracePeriod()

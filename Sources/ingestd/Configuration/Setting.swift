@@ -139,6 +139,12 @@ struct Setting: Sendable {
             Default replicas per shard for uploads through this peer. With 1, losing a disk loses
             data. An existing dataset keeps its redundancy.
             """)
+    static let shardSize = Setting(
+        name: "cluster.shard-size", defaultValue: "100MiB",
+        help: """
+            Default shard size limit for uploads through this peer, at least 4MiB. A dataset's own
+            limit takes precedence. Larger shards need fewer flushes, but more space for spools.
+            """)
     static let failureDomain = Setting(
         name: "cluster.failure-domain", defaultValue: "",
         help: """
@@ -237,7 +243,8 @@ struct Setting: Sendable {
         clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdUser, etcdPasswordFile,
         etcdCompact, etcdClientListen,
         etcdPeerListen, etcdQuota, peerListen, advertise,
-        copies, erasure, failureDomain, maxVersion, keptCommands, gracePeriod, repairRate,
+        copies, erasure, shardSize, failureDomain, maxVersion, keptCommands, gracePeriod,
+        repairRate,
         disks, capacity,
         headroom, scrubRate, scrubPeriod, memory,
         pinSources, pinAuthority, pinTimeout,

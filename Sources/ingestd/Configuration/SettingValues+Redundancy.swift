@@ -11,6 +11,15 @@ extension SettingValues {
         }
     }
 
+    /// Every block must fit into a shard.
+    func shardByteLimit() throws -> Int {
+        guard let byteCount = try byteCount(.shardSize), byteCount >= 4 << 20 else {
+            throw ConfigurationError.value(
+                .shardSize, given: text(.shardSize), allowed: "a size of at least 4MiB")
+        }
+        return byteCount
+    }
+
     func failureDomain() throws -> FailureDomain? {
         let given = text(.failureDomain)
         if given.isEmpty { return nil }
