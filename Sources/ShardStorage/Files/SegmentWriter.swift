@@ -6,8 +6,9 @@ import struct NIOCore.ByteBuffer
 /// fills. One task uses it.
 ///
 /// The file is opened for direct I/O where the file system allows it: pages of the page cache are
-/// costly to fill and nobody reads them soon. The last segment is padded to the alignment and the
-/// padding is cut off again when the file is finished.
+/// costly to fill and nobody reads them soon. Only the header and the bytes after the last whole unit
+/// of the alignment go through it: padding them would make the file system read that unit back in
+/// order to cut the padding off.
 final class SegmentWriter {
     /// Alignment of addresses, lengths and offsets that direct I/O asks for.
     static let alignment = 4096
@@ -55,6 +56,13 @@ final class SegmentWriter {
         return file
     }
 
+    /// The bytes after the last whole unit of the alignment.
+    private var unalignedRest: [UInt8] {
+        let filled = current.bytes[..<filledByteCount]
+        return Array(
+            UnsafeRawBufferPointer(rebasing: filled.suffix(filledByteCount % Self.alignment)))
+    }
+
     /// Whether `finish` synchronizes the file.
     var isDurable: Bool { stalls == nil }
 
@@ -88,8 +96,7 @@ final class SegmentWriter {
     @discardableResult
     func startNewSegment() async throws -> [UInt8] {
         let wholeByteCount = filledByteCount / Self.alignment * Self.alignment
-        let rest = Array(
-            UnsafeRawBufferPointer(rebasing: current.bytes[wholeByteCount..<filledByteCount]))
+        let rest = unalignedRest
         if wholeByteCount > 0 {
             filledByteCount = wholeByteCount
             try await turnSegment()
@@ -162,17 +169,16 @@ final class SegmentWriter {
     func finish(header: [UInt8]) async throws {
         precondition(header.count <= Self.alignment)
         let byteCount = byteCount
-        if let head {
-            head.bytes.copyBytes(from: header)
-        } else {
-            current.bytes.copyBytes(from: header)
-        }
+        let head = head
+        (head ?? current).bytes.copyBytes(from: header)
+        let rest = unalignedRest
         try await writeCurrent()
         try await tap?.finish(header: header)
         try await settleAll()
         let file = openFile
-        let head = head
         try await workers.run { [isDurable] in
+            file.setDirect(false)
+            try file.writeAll(rest, at: byteCount - rest.count)
             if let head { try file.writeAll(UnsafeRawBufferPointer(head.bytes), at: 0) }
             try file.truncate(to: byteCount)
             if isDurable { try file.synchronizeData() }
@@ -204,7 +210,7 @@ final class SegmentWriter {
         current = pool.makeSegment()
     }
 
-    /// Hands the open segment to a worker. `current` must be replaced before more is appended.
+    /// Hands the whole units of the open segment to a worker. `current` must be replaced before more is appended.
     private func writeCurrent() async throws {
         guard filledByteCount > 0 else { return }
         if writtenByteCount == 0 && filledByteCount >= Self.alignment {
@@ -212,14 +218,12 @@ final class SegmentWriter {
             copy.base.copyMemory(from: current.base, byteCount: Self.alignment)
             head = copy
         }
-        let padded = (filledByteCount + Self.alignment - 1) / Self.alignment * Self.alignment
-        (current.base + filledByteCount).initializeMemory(
-            as: UInt8.self, repeating: 0, count: padded - filledByteCount)
+        let wholeByteCount = filledByteCount / Self.alignment * Self.alignment
         let (segment, offset, file) = (current, writtenByteCount, openFile)
-        let preallocation = nextPreallocation(upTo: offset + padded)
+        let preallocation = nextPreallocation(upTo: offset + filledByteCount)
         let completion = workers.start {
             if let preallocation { try file.preallocate(preallocation) }
-            let bytes = UnsafeRawBufferPointer(start: segment.base, count: padded)
+            let bytes = UnsafeRawBufferPointer(start: segment.base, count: wholeByteCount)
             try file.writeAll(bytes, at: offset)
         }
         inFlight.append(completion)
