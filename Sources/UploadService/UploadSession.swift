@@ -28,6 +28,7 @@ final class UploadSession: BlockSink {
     private let index: IndexRecorder?
     /// Lists only the new blocks, in case the version becomes a stack.
     private let layerIndex: IndexRecorder?
+    private var isIndexPublished = false
     /// Set once the version is known to be a stack: the bytes of the subtrees that it omits whole.
     private var provenByteCount: Int?
     private let totals: AddParameters.Totals
@@ -288,6 +289,7 @@ final class UploadSession: BlockSink {
     {
         let entry = try await content.finish()
         try entry.cid.checkIsExpected(root)
+        try await publishIndexDuringDelivery(of: entry.cid)
         let newShards = try await writer.seal()
         if provenByteCount == nil, content.archiveSummary?.hasUnreachableBlocks != true,
             try await sharesLayers(keeping: base?.reusedByteCount ?? 0)
@@ -352,9 +354,21 @@ final class UploadSession: BlockSink {
         return prepared.map(\.entry)
     }
 
+    /// On disks, this lets the index and the last shard share their flushes and round trips.
+    ///
+    /// With a base, the kind of index depends on the sealed shards, and a quota is checked first.
+    private func publishIndexDuringDelivery(of root: CID) async throws {
+        guard base == nil, writer.plan.quotaByteCount == nil,
+            try await peer.driver.read({ $0.hasDisks })
+        else { return }
+        await publishIndex(of: root, newShards: try await writer.close())
+    }
+
     /// The index is derived data, so a failure here does not fail the upload.
     private func publishIndex(of root: CID, newShards: [CID]) async {
-        guard let index = provenByteCount == nil ? index : layerIndex else { return }
+        guard !isIndexPublished, let index = provenByteCount == nil ? index : layerIndex else {
+            return
+        }
         do {
             let needsIndex = try await peer.driver.read {
                 [blockCount = writer.blockCount, plan = writer.plan] state in
@@ -366,6 +380,7 @@ final class UploadSession: BlockSink {
             guard needsIndex || !borrowedShards.isEmpty else { return }
             let built = try await index.finish(root: root, newShards: newShards)
             try await IndexPublisher(peer).publish(built, for: id)
+            isIndexPublished = true
         } catch {
             log.warning(
                 "cannot store the dataset index; it will be rebuilt in the background",

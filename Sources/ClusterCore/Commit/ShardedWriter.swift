@@ -101,6 +101,12 @@ package final class ShardedWriter {
 
     // MARK: Completion
 
+    /// Starts delivering the last shard, and returns all shards by number. `seal` must follow.
+    package func close() async throws -> [CID] {
+        try await closeShard()
+        return driver.machine.read(\.shards)
+    }
+
     /// Waits until all blocks are in sealed shards, and returns those by number.
     package func seal() async throws -> [CID] {
         try await closeShard()
