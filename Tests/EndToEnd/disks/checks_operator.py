@@ -1,10 +1,13 @@
 """What operators and clients see of disks."""
+from browser import open_browser
 from catalog import mark
 from client import LOCAL, PARTIAL, REFUSED, VERIFICATION_FAILED, Client
 from cluster import Cluster, dataset
 from daemon import eventually, expect
 from disks.servers import Servers, server
 from forms import random_bytes
+from s3_clients import listening
+from s3_requests import S3Client
 
 LARGE = 300_000
 
@@ -102,8 +105,11 @@ def a_write_during_an_outage_is_reported(bench):
 
 @mark('ci')
 def small_writes_succeed_while_the_code_lacks_a_host(bench):
-    with Cluster(bench, 3, environment={'INGESTD_CLUSTER_ERASURE': '2+1'}) as cluster:
-        first, _, last = cluster.peers
+    cluster = Cluster(bench, 3, environment={'INGESTD_CLUSTER_ERASURE': '2+1'})
+    first, _, last = cluster.peers
+    variables, s3_api = listening()
+    first.environment |= variables
+    with cluster:
         client = Client(bench, first.api)
         large, small = source(bench, 'large', random_bytes(1, LARGE)), source(bench, 'small', b'hello')
         client.run('add', '-w', '--name', 'data', large, source(bench, 'old', b'old'))
@@ -115,11 +121,30 @@ def small_writes_succeed_while_the_code_lacks_a_host(bench):
         client.run('rm', '--draft', 'd', 'data/small')
         client.run('commit', 'data', '--draft', 'd')
         expect(client.run('cat', 'data/copy')[0] == 'hello', 'the file has changed')
+        s3 = S3Client(s3_api)
+        s3.request('PUT', 'data/object', body=b'hello')
+        s3.request('DELETE', 'data/copy')
+        client.run('commit', 'data', '--draft', 's3')
+        expect(set(keys := s3.objects('data')) == {'large', 'object'}, 'the keys are %s', keys)
         other = source(bench, 'other', random_bytes(2, LARGE))
         _, error = client.run('put', '--retry-for', '1s', other, 'data/', status=REFUSED)
         expect('needs 3 peers' in error, 'the error is %s', error)
 
 
+@mark('ci')
+def the_page_counts_the_files_on_a_server(bench):
+    with server(bench, 3, '--erasure', '2+1') as daemon, open_browser(bench) as page:
+        root = daemon.add({'file': random_bytes(3, LARGE)}, shard_size=1 << 20)
+        missing = daemon.disks[0].id
+        daemon.disks[0].unmount()
+        daemon.expect_disks('failed', [missing])
+        page.open(f'{daemon.api.url}/ui/#root={root}&tab=placement')
+        page.expect_text('#dataset-page', '\N{MULTIPLICATION SIGN}3', 'peer or disk offline', '1 failed disk')
+        page.click('.shard')
+        page.expect_text('#answer', f'server:{daemon.disks[1].path}', '0 disk failures')
+        page.expect_no_complaints()
+
+
 CHECKS = [
     a_disk_is_drained_and_removed, a_missing_disk_is_named, a_write_during_an_outage_is_reported,
-    small_writes_succeed_while_the_code_lacks_a_host]
+    small_writes_succeed_while_the_code_lacks_a_host, the_page_counts_the_files_on_a_server]
