@@ -210,7 +210,8 @@ package final class LocalPeer: Sendable {
         try await driver.catchUp(logger: log)
         let check = StartupCheck(
             id: id, driver: driver, store: storage.store, roots: storage.roots,
-            journals: storage.journals, workers: storage.workers, log: log, isAlone: client == nil)
+            journals: storage.journals, workers: storage.workers, log: log, isAlone: client == nil,
+            hasDisks: !settings.disks.paths.isEmpty)
         try await check.checkState()
         if wasMember, try await driver.read({ [id] in $0.member(id) == nil && !$0.members.isEmpty })
         {

@@ -16,6 +16,8 @@ struct StartupCheck: Sendable {
     let workers: WorkerPool
     let log: Logger
     let isAlone: Bool
+    /// The shards are then elsewhere, and the root records stand for them.
+    let hasDisks: Bool
 
     /// A state that knows neither this peer nor any of its shards is not the one they were made by, but a new
     /// one in the place of one that was lost, or another cluster's: by it, all that is on the disk would be
@@ -31,10 +33,14 @@ struct StartupCheck: Sendable {
             throw StateOutdated(path: driver.statePath, records: missing.map(roots.path))
         }
         let (shards, rootCount) = (Set(store.copies.map(\.shard)), roots.uploads.count)
-        guard !shards.isEmpty || isAlone && rootCount > 0 else { return }
+        guard !shards.isEmpty || (isAlone || hasDisks) && rootCount > 0 else { return }
+        let records = hasDisks ? roots.uploads : []
         let members = try await driver.read { state in
             // One that was removed comes back with what is on its disk.
-            isAlone || !shards.contains { state.shard($0) != nil } ? state.members.map(\.peer) : nil
+            let isKnown =
+                shards.contains { state.shard($0) != nil }
+                || records.contains(where: state.knowsRecord)
+            return isAlone || !isKnown ? state.members.map(\.peer) : nil
         }
         guard let members else { return }
         throw StateMismatch(
