@@ -156,7 +156,9 @@ extension S3Call {
     /// By key, and then by age.
     private func uploads(of dataset: Dataset) async throws -> [OpenUploadIndex.Upload] {
         let drafts = try await store.driver.read { $0.draftNames(of: dataset.id) }
-        return try await store.openUploads.uploads(of: dataset.id, among: drafts) { id in
+        return try await store.openUploads.uploads(
+            of: dataset.id, among: drafts, ids: MultipartUpload.ids(among:)
+        ) { id in
             do {
                 return try await MultipartUpload.read(id, key: nil, of: dataset, in: store) {
                     upload, _ in

@@ -92,7 +92,8 @@ struct PeerSearch: Sendable {
                     pendingCount += 1
                 }
                 guard let (member, first) = try await group.next() else {
-                    return (nil, failure.isEmpty ? try await offlineDisks() : failure)
+                    if failure.isEmpty { failure = try await offlineDisks() }
+                    return (nil, failure)
                 }
                 pendingCount -= 1
                 var response = first

@@ -28,14 +28,15 @@ final class OpenUploadIndex: Sendable {
 
     /// - Parameters:
     ///   - drafts: Those that the dataset has now.
+    ///   - ids: The uploads among `drafts`. Only evaluated if the drafts have changed.
     ///   - read: Returns `nil` for an upload that has ended meanwhile.
     func uploads(
-        of dataset: DatasetID, among drafts: DraftNames,
+        of dataset: DatasetID, among drafts: DraftNames, ids: (DraftNames) -> [String],
         read: (String) async throws -> Upload?
     ) async throws -> [Upload] {
         let known = listings.withLock { $0.value(for: dataset) }
         if let known, known.drafts.map(drafts.isUnchanged(since:)) == true { return known.uploads }
-        let ids = MultipartUpload.ids(among: drafts)
+        let ids = ids(drafts)
         var unread = Set(ids)
         var uploads = known?.uploads.filter { unread.remove($0.id) != nil } ?? []
         for id in unread {
