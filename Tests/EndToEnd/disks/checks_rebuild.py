@@ -26,7 +26,7 @@ def fill(daemon):
 
 def versions(bench, daemon):
     lines = Client(bench, daemon.api).run('versions', 'set', '--enc', 'json')[0].splitlines()
-    return [(version['number'], version['root']) for version in map(json.loads, lines)]
+    return [(version['version'], version['root']) for version in map(json.loads, lines)]
 
 
 def expect_recovered(bench, daemon, roots, listed):

@@ -14,7 +14,7 @@ def the_default_shard_size_applies_unless_a_request_or_dataset_has_one(bench):
         for number, (flags, count) in enumerate([
                 ((), 2), (('--name', 'large', '--shard-size', '8MiB'), 1), (('--name', 'large', '--no-base'), 1)]):
             file.write_bytes(random_bytes(number, 5 * MIB))
-            plan = json.loads(client.run('add', '--dry-run', '--json', *flags, str(file))[0])
+            plan = json.loads(client.run('add', '--dry-run', '--enc', 'json', *flags, str(file))[0])
             root = client.run('add', '-Q', *flags, str(file))[0].strip()
             shards = [shard['cid'] for shard in daemon.api.get_json('/shards/' + root)['shards']]
             expect(len(shards) == count, 'with %s there are %d shards', flags, len(shards))
