@@ -32,8 +32,13 @@ final class DiskList: Sendable {
         guard abs(Date().timeIntervalSince1970 - changed) > Self.settlingSeconds else {
             return paths
         }
-        let text = try SettingValues.readFile(file)[Setting.disks.name] ?? ""
-        let loaded = try Self.parse(text, dataDirectory: dataDirectory)
+        // An editor may have truncated the file. That must not take every disk offline.
+        let text = try SettingValues.readFile(file)[Setting.disks.name]
+        guard text != nil || paths.isEmpty else {
+            throw ConfigurationError.malformedFile(
+                path: file, reason: "it has no storage.disks; to use no disk, set that to \"\"")
+        }
+        let loaded = try Self.parse(text ?? "", dataDirectory: dataDirectory)
         latest.withLock { $0 = (status, loaded) }
         return loaded
     }
