@@ -33,7 +33,7 @@ struct RootMirrorsTests {
 
     private mutating func restart(writeTimeout: Duration = .seconds(600)) throws {
         var delays = RootMirrors.Delays()
-        delays.write = writeTimeout
+        (delays.write, delays.follow) = (writeTimeout, .zero)
         roots = try RootRecords(
             dataDirectory: data.directory, workers: data.workers,
             disks: { [table] in table.mirrorTargets }, delays: delays)
@@ -88,6 +88,21 @@ struct RootMirrorsTests {
         #expect(try recovered(from: 1, 2) == [1])
     }
 
+    @Test func theOtherDisksFollowSoThatAnyDiskHasAllRecords() async throws {
+        try await write(1)
+        try await roots.mirrors.maintain()
+        try await write(2)
+        try await roots.remove(UploadID(high: 0, low: 1))
+        #expect(try mirrored == [[2], [2], [1]])
+        #expect(try recovered(from: 1, 2) == [2])
+
+        try await roots.mirrors.maintain()
+        let target = data.directory + "/rebuilt"
+        let isCurrent = try RootRecords.recover(into: target, from: [disks[2].id: path(2)])
+        #expect(!isCurrent)
+        #expect(try numbers(in: target) == [2])
+    }
+
     @Test func aDiskThatMissedARemovalDoesNotUndoIt() async throws {
         for number: UInt64 in [1, 2] { try await write(number) }
         try await roots.mirrors.maintain()
@@ -97,7 +112,7 @@ struct RootMirrorsTests {
 
         try bringOnline(0)
         try await roots.mirrors.maintain()
-        #expect(try mirrored == [[], [2], [2]])
+        #expect(try mirrored == [[2], [2], [2]])
         #expect(try numbers(in: path(0) + "/unknown").isEmpty)
     }
 
@@ -106,7 +121,7 @@ struct RootMirrorsTests {
         try await roots.mirrors.maintain()
         disks[0].fixture.workers.fail(with: CancellationError())
         try await write(2)
-        #expect(try mirrored == [[1], [1, 2], [2]])
+        #expect(try mirrored == [[1], [1, 2], [1, 2]])
         await #expect(throws: CancellationError.self) { try await roots.mirrors.maintain() }
         #expect(try recovered(from: 0, 2) == [1, 2])
     }
@@ -126,7 +141,7 @@ struct RootMirrorsTests {
     @Test mutating func anIdleRestartWritesNothing() async throws {
         try await write(1)
         try await roots.mirrors.maintain()
-        let files = [0, 1].map(path).flatMap {
+        let files = [0, 1, 2].map(path).flatMap {
             [$0 + "/roots.json", RecordFolder(in: $0).path(of: UploadID(high: 0, low: 1))]
         }
         let before = try files.map { try #require(try FileSystem.loadStatus($0)) }

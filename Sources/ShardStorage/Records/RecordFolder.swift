@@ -93,12 +93,6 @@ struct RecordFolder: Sendable {
             epoch: document.epoch, strength: max(1, document.strength), current: Set(current))
     }
 
-    func removeManifest() throws {
-        if try FileSystem.loadStatus(manifestPath) != nil {
-            try FileSystem.removeFile(manifestPath)
-        }
-    }
-
     /// Also creates the folder, but never below the mount point of a missing disk.
     func save(_ manifest: MirrorManifest) throws {
         if try FileSystem.loadStatus(path) == nil {

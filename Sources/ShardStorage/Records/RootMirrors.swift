@@ -11,6 +11,8 @@ import Synchronization
 /// A change reaches every mirror before it is acknowledged. A disk that misses one leaves the
 /// manifest's `current` list first, so a rebuild ignores its outdated records, and another disk takes
 /// its place. No failure of a disk is an error for the writer.
+///
+/// The other disks follow in the background, so that any disk with shards also has their records.
 package final class RootMirrors: Sendable {
     package struct Disk: Sendable {
         let path: String
@@ -28,6 +30,8 @@ package final class RootMirrors: Sendable {
         var retry = Duration.seconds(30)
         /// Between comparisons of a mirror with the data directory.
         var audit = Duration.seconds(86_400)
+        /// Between updates of the disks that are not mirrors. Most draft writes are merged sooner.
+        var follow = Duration.seconds(30)
 
         package init() {}
     }
@@ -42,8 +46,11 @@ package final class RootMirrors: Sendable {
         var failedAt: [PeerID: ContinuousClock.Instant] = [:]
         /// The last complete comparison. Until its first, a disk may have records of a newer state.
         var auditedAt: [PeerID: ContinuousClock.Instant] = [:]
-        /// Disks that are no mirrors, and have no records.
-        var emptied: Set<PeerID> = []
+        /// Disks that are not mirrors, and lack only the changes in `unfollowed`.
+        var followers: Set<PeerID> = []
+        var unfollowed: Set<UploadID> = []
+        /// The last update of the followers, and the manifest that they received.
+        var followed: (at: ContinuousClock.Instant, epoch: UInt64)?
         var offlineSince: ContinuousClock.Instant?
         var failure: (any Error)?
 
@@ -61,6 +68,7 @@ package final class RootMirrors: Sendable {
 
         mutating func drop(_ disk: PeerID) {
             filling.remove(disk)
+            followers.remove(disk)
             change { $0.current.remove(disk) }
         }
     }
@@ -107,9 +115,10 @@ package final class RootMirrors: Sendable {
                 }
             }
         }.value
+        state.withLock { _ = $0.unfollowed.insert(id) }
     }
 
-    /// Replaces offline mirrors, fills new ones, and clears other disks. It writes nothing if all
+    /// Replaces offline mirrors, fills new ones, and updates the other disks. It writes nothing if all
     /// are up to date.
     ///
     /// - Throws: The last failure since the previous call, for the log.
@@ -124,8 +133,8 @@ package final class RootMirrors: Sendable {
         if isDue {
             let mirrors = await select()
             for (id, disk) in mirrors where needsAudit(id) { try await audit(id, disk) }
-            for (id, disk) in online where isSurplus(id) { try await clear(id, disk) }
             await locking(manifestLock) { await publish() }
+            try await updateFollowers(among: online.filter { mirrors[$0.key] == nil })
         }
         if let failure = state.withLock({ $0.failure.take() }) { throw failure }
     }
@@ -144,7 +153,7 @@ package final class RootMirrors: Sendable {
                     }
                     let missing = max(0, state.manifest.strength - state.mirrors.count)
                     state.filling.formUnion(spare.sorted().prefix(missing))
-                    state.emptied.subtract(state.filling)
+                    state.followers.subtract(state.filling)
                 }
                 await publish()
                 let (mirrors, informed) = state.withLock { ($0.mirrors, $0.informed) }
@@ -184,14 +193,6 @@ package final class RootMirrors: Sendable {
         }
     }
 
-    private func isSurplus(_ id: PeerID) -> Bool {
-        state.withLock { state in
-            state.filling.isEmpty && state.manifest.current.count >= state.manifest.strength
-                && !state.mirrors.contains(id) && !state.emptied.contains(id)
-                && !hasFailed(id, in: state)
-        }
-    }
-
     // MARK: Copying
 
     private func copy(_ id: UploadID, to targets: [PeerID: Disk]) async {
@@ -206,9 +207,10 @@ package final class RootMirrors: Sendable {
         }
     }
 
-    /// Makes a mirror equal to the data directory, and then lists it as current.
+    /// Makes a disk equal to the data directory, and then lists it as current or as a follower.
     private func audit(_ id: PeerID, _ disk: Disk) async throws {
-        let isComplete = try await visitRecords(on: id, disk, andSource: true) { record, isOwn in
+        let wasMirror = state.withLock { $0.mirrors.contains(id) }
+        let isComplete = try await visitRecords(on: id, disk) { record, isOwn in
             guard isKnown(record) else {
                 return await perform(on: [id: disk]) { try $0.discard(record, isOwn: isOwn) }
             }
@@ -224,33 +226,50 @@ package final class RootMirrors: Sendable {
             }
         }
         state.withLock { state in
-            guard isComplete, state.mirrors.contains(id) else { return }
+            guard isComplete, state.mirrors.contains(id) == wasMirror else { return }
             state.auditedAt[id] = .now
+            guard wasMirror else {
+                state.followers.insert(id)
+                return
+            }
             state.filling.remove(id)
             state.change { $0.current.insert(id) }
         }
     }
 
-    /// Deletes the records of a previous mirror, or of a merged daemon.
-    private func clear(_ id: PeerID, _ disk: Disk) async throws {
-        if await perform(on: [id: disk], { try $0.removeManifest() }).isEmpty { return }
-        let isComplete = try await visitRecords(on: id, disk, andSource: false) { record, isOwn in
-            // A writer may have chosen the disk meanwhile.
-            guard isSurplus(id) else { return [] }
-            let own = try await workers.run { [source] in try source.loadIfValid(record) }
-            return await perform(on: [id: disk]) { folder in
-                if !isOwn { try folder.setAside(record, ifNewerThan: own) }
-                try folder.remove(record)
+    /// Passes the recent changes to the followers, and makes one more disk a follower. One at a time,
+    /// because a mirror that must be replaced waits for this.
+    private func updateFollowers(among others: [PeerID: Disk]) async throws {
+        let (manifest, changes, followers, newcomer) = state.withLock { state in
+            state.followers.formIntersection(others.keys)
+            let isDue =
+                state.followed.map { .now - $0.at >= delays.follow } ?? true
+                && (!state.unfollowed.isEmpty || state.followed?.epoch != state.manifest.epoch)
+            if isDue { state.followed = (.now, state.manifest.epoch) }
+            return (
+                state.manifest, isDue ? exchange(&state.unfollowed, with: []) : [],
+                isDue ? state.followers : [],
+                others.first { !state.followers.contains($0.key) && !hasFailed($0.key, in: state) }
+            )
+        }
+        // The manifest tells a rebuild that these records may be outdated.
+        let targets = others.filter { followers.contains($0.key) || $0.key == newcomer?.key }
+        let informed = await perform(on: targets) { try $0.save(manifest) }
+        for id in changes where !followers.isEmpty {
+            try Task.checkCancellation()
+            let working = state.withLock { $0.followers }
+            await locking(stripe(of: id)) {
+                await copy(id, to: others.filter { working.contains($0.key) })
             }
         }
-        state.withLock { if isComplete, !$0.mirrors.contains(id) { $0.emptied.insert(id) } }
+        if let (id, disk) = newcomer, informed.contains(id) { try await audit(id, disk) }
     }
 
     /// - Parameter body: Also receives whether this process has put all records on the disk. It
     ///   returns the disk if it has succeeded.
     /// - Returns: Whether every record was visited.
     private func visitRecords(
-        on id: PeerID, _ disk: Disk, andSource includesSource: Bool,
+        on id: PeerID, _ disk: Disk,
         _ body: (UploadID, Bool) async throws -> Set<PeerID>
     ) async throws -> Bool {
         let (isOwn, failedAt) = state.withLock { ($0.auditedAt[id] != nil, $0.failedAt[id]) }
@@ -260,7 +279,7 @@ package final class RootMirrors: Sendable {
             found.withLock { $0 = records }
         }
         if listed.isEmpty { return false }
-        let own = includesSource ? try await workers.run { [source] in try source.loadIDs() } : []
+        let own = try await workers.run { [source] in try source.loadIDs() }
         for record in found.withLock({ $0 }).union(own) {
             try Task.checkCancellation()
             let done = try await locking(stripe(of: record)) { try await body(record, isOwn) }

@@ -53,7 +53,7 @@ extension RootRecords {
         }
         // Last, because it marks the data directory's records as complete.
         if let newest { try target.save(newest) }
-        return isIntact || ids.isEmpty
+        return isIntact || ids.isEmpty && newest?.current.isEmpty != false
     }
 
     private static func newestCopy(of id: UploadID, in folders: [RecordFolder]) throws -> (

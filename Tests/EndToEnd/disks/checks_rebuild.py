@@ -67,8 +67,9 @@ def a_lost_data_directory_is_rebuilt_in_place_from_the_disks(bench):
 
         # Two of the three disks with root records are lost together with the data directory.
         daemon.kill()
+        current = json.loads((daemon.directory / 'roots.json').read_text())['current']
         shutil.rmtree(daemon.directory)
-        mirrors = [disk for disk in daemon.disks if (disk.path / 'roots.json').exists()]
+        mirrors = [disk for disk in daemon.disks if disk.id in current]
         expect(len(mirrors) == 3, '%d disks have the root records', len(mirrors))
         daemon.disks = [disk for disk in daemon.disks if disk not in mirrors[:2]]
         expect('ingestd rebuild' in daemon.ingestd('init', *daemon.disk_flags(), status=None), 'init took the disks')
@@ -127,15 +128,20 @@ def a_disk_that_missed_a_deletion_does_not_undo_it_in_a_rebuild(bench):
         files = dataset('kept', MIB)
         kept = daemon.add(files, name='set')
         deleted = daemon.add(dataset('deleted', MIB))
-        absent = next(disk for disk in daemon.disks if any(disk.path.glob('roots/*.car')))
+
+        def mirrors():
+            return json.loads((daemon.directory / 'roots.json').read_text())['current']
+        eventually(lambda: len(mirrors()) == 2, 'there are no two mirrors')
+        absent = next(disk for disk in daemon.disks if disk.id in mirrors())
         absent_id = absent.id
         absent.unmount()
         daemon.expect_disks('failed', [absent_id])
         daemon.unpin(deleted)
-        others = [disk for disk in daemon.disks if disk is not absent]
-        eventually(
-            lambda: sorted(len(list(disk.path.glob('roots/*.car'))) for disk in others) == [0, 0, 1, 1],
-            'another disk has not replaced the mirror')
+
+        def is_replaced():
+            current = [disk for disk in daemon.disks if disk is not absent and disk.id in mirrors()]
+            return [len(list(disk.path.glob('roots/*.car'))) for disk in current] == [1, 1]
+        eventually(is_replaced, 'another disk has not replaced the mirror')
         daemon.stop()
         absent.mount()
         shutil.rmtree(daemon.directory)
