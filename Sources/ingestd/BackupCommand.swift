@@ -106,7 +106,17 @@ struct RestoreCommand: AsyncParsableCommand {
         }
         let values = try await settings.values()
         let configuration = try settings.configuration(values)
+        func listDisks() throws {
+            let owner = DiskOwner(configuration, peer: saved.peer)
+            let paths = try disks.paths.map(DiskAddition.absolutePath)
+            if let blank = try paths.first(where: { try DiskLabel.load(from: $0) == nil }) {
+                throw RebuildDiskError.noLabel(blank)
+            }
+            let unlisted = paths.filter { !owner.paths.contains($0) }
+            if !unlisted.isEmpty { try owner.add(unlisted, in: values) }
+        }
         if configuration.cluster != nil {
+            try listDisks()
             print("pins and tokens were not restored: this peer gets them from the cluster")
             print(
                 "if every peer has lost its state, run on one of them: ingestd recover --data "
@@ -117,6 +127,7 @@ struct RestoreCommand: AsyncParsableCommand {
                 backup: try Backup.loadSavedState(in: folder, through: directory))
             print("restored \(DataOption.stateFileName)")
         } else {
+            try listDisks()
             print("kept the existing \(DataOption.stateFileName); pins and tokens are unchanged")
         }
         // Behind the state: a directory with an identity is complete.

@@ -51,18 +51,22 @@ struct DisksCommand: AsyncParsableCommand {
             guard configuration.maxVersion >= 4 else {
                 throw ConfigurationError.disksNeedVersion(given: values.text(.maxVersion))
             }
-            let owner = DiskOwner(configuration, peer: peer)
-            let additions = try DiskAddition.plan(paths, for: owner)
-            let edit = try owner.listing(additions.map(\.path), in: values)
-            for addition in additions { try addition.apply(as: FileOwner(of: directory)) }
-            try edit?.save()
-            for warning in owner.sharedFileSystems(among: additions.map(\.path)) { print(warning) }
+            try DiskOwner(configuration, peer: peer).add(paths, in: values)
             print("a running daemon attaches disks within seconds; check with: ingest-cli disks ls")
         }
     }
 }
 
 extension DiskOwner {
+    /// Labels the disks and lists them in the configuration.
+    func add(_ given: [String], in values: SettingValues) throws {
+        let additions = try DiskAddition.plan(given, for: self)
+        let edit = try listing(additions.map(\.path), in: values)
+        for addition in additions { try addition.apply(as: FileOwner(of: dataDirectory)) }
+        try edit?.save()
+        for warning in sharedFileSystems(among: additions.map(\.path)) { print(warning) }
+    }
+
     /// The change that adds paths to `storage.disks`; `nil` if it has them all.
     func listing(_ added: [String], in values: SettingValues) throws -> ConfigurationEdit? {
         let new = added.filter { !paths.contains($0) }

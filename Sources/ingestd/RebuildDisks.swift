@@ -5,12 +5,12 @@ import Pinset
 import PosixIO
 import ShardStorage
 
-/// The options with which `rebuild` and `restore` find the disks of a standalone daemon.
+/// The options with which `rebuild` and `restore` find the disks of a daemon.
 struct RebuildDiskOptions: ParsableArguments {
     @Option(
         name: .customLong("disk"),
         help: ArgumentHelp(
-            "A disk of the standalone daemon that storage.disks does not list. Repeat it for each.",
+            "A disk of the daemon that storage.disks does not list. Repeat it for each.",
             valueName: "path"))
     var paths: [String] = []
 

@@ -82,7 +82,7 @@ enum DiskRules {
         let own = reports.filter { $0.disk == disk }
         if own.contains(where: { $0.status == .online }) { return nil }
         guard let report = own.first ?? reports.first(where: { $0.path == attachment.path }) else {
-            return DiskFailure(.missing, detail: "its path is not in storage.disks")
+            return .unlisted
         }
         if let other = report.disk, other != disk {
             return DiskFailure(.foreign, detail: "its path now has another disk, \(other)")
@@ -90,4 +90,8 @@ enum DiskRules {
         if case .failed(let failure) = report.status { return failure }
         return attachment.fault ?? starting
     }
+}
+
+extension DiskFailure {
+    package static let unlisted = DiskFailure(.missing, detail: "its path is not in storage.disks")
 }

@@ -78,7 +78,7 @@ final class DiskSupervisor: Sendable {
     /// Closes the disk, and makes `run` return.
     func unlist() {
         state.withLock { $0.isListed = false }
-        interrupt(DiskFailure(.missing, detail: "its path is not in storage.disks"))
+        interrupt(.unlisted)
     }
 
     /// Takes the disk offline if it hangs or keeps returning errors.

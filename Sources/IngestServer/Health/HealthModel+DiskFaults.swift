@@ -1,3 +1,4 @@
+import ClusterCore
 import IngestAPI
 import Multiformats
 import PeerRuntime
@@ -70,6 +71,8 @@ extension HealthModel {
     {
         let (condition, fix) =
             switch fault.kind {
+            case .missing where fault == .unlisted:
+                ("is missing", "list it with `ingestd disks add` on its server")
             case .missing: ("is missing", "mount it at that path")
             case .readOnly: ("is read-only", "check its file system and remount it for writing")
             case .errors: ("returns I/O errors", "check the kernel log, the disk and its cabling")
@@ -77,7 +80,9 @@ extension HealthModel {
             case .foreign: ("holds another disk", "mount the right disk at that path")
             case .starting: ("\(disks.count == 1 ? "is" : "are") still being checked", "")
             }
-        let name = disks[0].name
+        // A replacement at the same path has the same name.
+        let isReplaced = observed.attachedDisks.count { $0.name == disks[0].name } > 1
+        let name = isReplaced ? "\(disks[0].peer)" : disks[0].name
         let replacement =
             disks[0].isDraining
             ? "once `ingest-cli disks ls` shows it as drained, run"
@@ -88,8 +93,10 @@ extension HealthModel {
                 + (fault.detail.isEmpty ? "" : " (\(fault.detail))"),
             remedy: fault.kind == .starting
                 ? "wait; the peer uses a disk once it has compared its files with the state"
-                : "\(fix), and the peer uses it again automatically; \(replacement) "
-                    + "`ingest-cli disks rm \(name)`",
+                : (isReplaced
+                    ? "another disk has taken its path"
+                    : "\(fix), and the peer uses it again automatically")
+                    + "; \(replacement) `ingest-cli disks rm \(name)`",
             peers: [peer], holders: disks)
     }
 

@@ -170,9 +170,9 @@ extension [DiskDocument] {
     func only(matching text: String) throws -> DiskDocument? {
         let found = matching(text)
         guard found.count > 1 else { return found.first }
-        let examples = found.prefix(5).map(\.label).joined(separator: ", ")
+        let examples = found.prefix(5).map { "\($0.id) (\($0.name))" }.joined(separator: ", ")
         throw CommandOutcome(
             .local,
-            "\(found.count) disks match '\(text)', such as \(examples); use PEER:PATH or an ID")
+            "\(found.count) disks match '\(text)', such as \(examples); use its ID")
     }
 }

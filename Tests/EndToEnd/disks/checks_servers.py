@@ -146,6 +146,8 @@ def disks_are_added_and_unlisted_while_the_daemon_runs(bench):
         expect('disk is offline' not in daemon.log_text, 'a truncated file took disks offline')
         settings.write_text(re.sub(', *' + re.escape(str(added.path)), '', listed))
         expect_fault(daemon, added.id, 'missing', 'storage.disks')
+        report, _ = Client(bench, daemon.api).run('health', status=PARTIAL)
+        expect('ingestd disks add' in report, 'the report is %s', report)
         daemon.expect_files(root, files)
         settings.write_text(listed)
         daemon.expect_disks()
@@ -252,6 +254,35 @@ def disks_wait_for_the_cluster_version_and_serve_without_quorum(bench):
         cluster.expect_up()
 
 
+def health_names_a_replaced_disk_by_its_id(bench):
+    with server(bench, 2, environment=QUICK_PROBES) as daemon:
+        disk = daemon.disks[0]
+        failed = disk.id
+        lose(daemon, [disk])
+        daemon.add_disks(disk)
+        daemon.expect_disks()
+        client = Client(bench, daemon.api)
+        report, _ = client.run('health', status=PARTIAL)
+        expect(f'disks rm {failed}`' in report, 'the report is %s', report)
+        client.run('disks', 'rm', failed)
+        expect_healthy(bench, daemon)
+
+
+@mark('ci')
+def a_restore_lists_the_disks_that_a_cluster_peer_has_gained(bench):
+    with Servers(bench, peers=1, disks=1, environment=QUICK_PROBES) as cluster:
+        peer, backup = cluster.peers[0], bench.directory / 'backup'
+        peer.ingestd('backup', backup)
+        added = peer.new_disk('added')
+        peer.add_disks(added)
+        peer.expect_disks()
+        peer.stop()
+        (peer.directory / 'ingestd.yaml').unlink()
+        peer.ingestd('restore', backup, '--disk', bench.directory / 'mistyped', status=None)
+        peer.ingestd('restore', backup, '--disk', added.path)
+        cluster.start()
+
+
 def a_daemon_exits_when_its_data_directory_vanishes(bench):
     daemon = bench.make_daemon(environment=QUICK_PROBES).start()
     daemon.directory.rename(daemon.directory.with_name('detached'))
@@ -269,5 +300,7 @@ CHECKS = [
     an_emptied_disk_is_filled_again,
     an_upload_to_disks_resumes_after_a_crash,
     disks_wait_for_the_cluster_version_and_serve_without_quorum,
+    health_names_a_replaced_disk_by_its_id,
+    a_restore_lists_the_disks_that_a_cluster_peer_has_gained,
     a_daemon_exits_when_its_data_directory_vanishes,
 ]

@@ -147,6 +147,7 @@ class Servers(VotingCluster):
     def start(self):
         """Returns when every peer lists all peers and disks as up."""
         super().start()
-        for peer in self.peers:
+        # A released daemon has no route for disks.
+        for peer in self.peers if self.disks else []:
             peer.expect_disks(disks=self.disks)
         return self
