@@ -33,7 +33,7 @@ import Testing
             let dataset = try #require(state.datasets(named: "data").first).id
             var read: [String] = []
             let known = try await api.daemon.s3.responder.store.openUploads.uploads(
-                of: dataset, among: state.draftNames(of: dataset)
+                of: dataset, among: state.draftNames(of: dataset), ids: MultipartUpload.ids(among:)
             ) {
                 read.append($0)
                 return nil
