@@ -33,6 +33,7 @@ struct RebuildDisks {
             } catch {
                 guard options.skipMissingDisks else { throw RebuildDiskError.unusable(error) }
                 print("warning: skipping a disk: \(error)")
+                print("if it returns and datasets are still unavailable, rebuild the state again")
             }
         }
         let directory = owner.dataDirectory

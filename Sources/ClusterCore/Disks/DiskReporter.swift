@@ -12,6 +12,7 @@ final class DiskReporter: Sendable {
     private let environment: DiskEnvironment
     /// Whether the state has had the settings. Afterwards, only an operator changes `storesShards`.
     private let isConfigured = Atomic(false)
+    private let wasHolder = Atomic(false)
     private let hasDisabledShards = Atomic(false)
     /// The disks of this daemon in the state, at the last report. Probes read it.
     private let attached = Mutex<[PeerID: String]>([:])
@@ -34,6 +35,9 @@ final class DiskReporter: Sendable {
         } else if isConfigured.load(ordering: .relaxed), !own.storesShards {
             storesShards = false
             await recordRemovalOfDataDirectory()
+        }
+        if wasHolder.exchange(own.storesShards, ordering: .relaxed), !own.storesShards {
+            try await daemon.reconciler.releaseAll()
         }
         let domain = settings.failureDomain()
         if own.storesShards != storesShards || own.failureDomain != domain {

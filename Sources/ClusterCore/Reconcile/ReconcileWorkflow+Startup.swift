@@ -41,9 +41,12 @@ extension ReconcileWorkflow {
                 unaccounted.append(copy)
             }
         }
-        if state.members.count == 1, !missing.isEmpty || hasDamage {
-            // Compaction may have moved the lost blocks to these files. With their root records, a
-            // rebuild finds them here.
+        func hasLossOnOtherDisks() -> Bool {
+            !unaccounted.isEmpty && state.hasDisks && state.survey(offline: []).shards.lost > 0
+        }
+        if state.members.count == 1, !missing.isEmpty || hasDamage || hasLossOnOtherDisks() {
+            // Compaction may have moved the lost blocks to these files, or the last rebuild has not
+            // seen this disk. With their root records, a rebuild finds them here.
             actions += unaccounted.map(Action.reportKept)
         } else if !unaccounted.isEmpty {
             actions.append(.setAside(unaccounted))

@@ -240,6 +240,13 @@ package final class Reconciler: BackgroundWorker {
         try await handle(.released(copy, lastClaim: lastClaim, others: others))
     }
 
+    /// Deletes the files of a data directory that is no longer a holder, unless a shard may need them.
+    func releaseAll() async throws {
+        let files = storage.store.copies
+        let known = try await driver.read { state in files.filter { state.shard($0.shard) != nil } }
+        try await attempt(known.map(Action.reassess))
+    }
+
     func noteRenewal(of copy: ShardCopyID, as renewed: ShardCopyID) async throws {
         try await handle(.renamed(copy, to: renewed))
     }

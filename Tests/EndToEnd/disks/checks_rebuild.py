@@ -151,7 +151,29 @@ def a_disk_that_missed_a_deletion_does_not_undo_it_in_a_rebuild(bench):
         daemon.expect_files(kept, files)
 
 
+@mark('ci')
+def disks_that_a_rebuild_has_skipped_keep_their_files_for_the_next(bench):
+    with server(bench, 3, '--erasure', '2+1', environment={'INGESTD_TIMERS_DISK_PROBE': '1s'}) as daemon:
+        files = dataset('late', MIB)
+        root = daemon.add(files, name='set')
+        daemon.stop()
+        late = daemon.disks[1:]
+        for disk in late:
+            disk.unmount()
+        lose_state(daemon)
+        daemon.ingestd('rebuild', '--skip-missing-disks')
+        daemon.start()
+        for disk in late:
+            disk.mount()
+        daemon.expect_disks()
+        daemon.stop()
+        lose_state(daemon)
+        daemon.ingestd('rebuild')
+        daemon.start().expect_files(root, files)
+
+
 CHECKS = [
+    disks_that_a_rebuild_has_skipped_keep_their_files_for_the_next,
     a_lost_data_directory_is_rebuilt_in_place_from_the_disks,
     a_backup_restores_a_daemon_with_disks_and_what_was_added_since,
     a_disk_that_missed_a_deletion_does_not_undo_it_in_a_rebuild]

@@ -79,6 +79,7 @@ def a_daemon_without_disks_gains_some_and_gives_up_its_data_directory(bench):
         client.run('disks', 'drain', 'server', '--wait', '2m')
         client.run('disks', 'rm', 'server')
         eventually(lambda: (daemon.directory / 'no-shards').exists(), 'the removal is not recorded')
+        eventually(lambda: not daemon.shard_paths, 'the data directory keeps its files')
         daemon.restart()
         expect(daemon.id not in daemon.listed_disks(), 'the data directory stores shards again')
         daemon.expect_files(root, files)
