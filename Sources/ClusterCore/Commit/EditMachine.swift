@@ -98,7 +98,9 @@ package struct EditMachine: Sendable {
             attempted.request?.conflictCount = lostCount
         }
         if !isDryRun, state.mustYield(attempted) { return .wait(Self.yieldDelay) }
-        DatasetPolicy(deferredBy: writes)?.specify(
+        let deferred = DatasetPolicy(deferredBy: writes)
+        if !writes.isEmpty { attempted.request?.deferred = deferred }
+        deferred?.specify(
             in: &attempted, intent: &intent, members: (state.members + state.holders).map(\.peer))
         let listed = [base?.upload].compactMap(\.self) + writes.map(\.id)
         let addedCount = writes.reduce(options.sources.count + 1) { $0 + $1.layers.count }

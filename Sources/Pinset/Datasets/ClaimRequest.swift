@@ -38,7 +38,8 @@ package struct ClaimRequest: Equatable, Sendable {
     package var isEdit = false
     /// For an attempt of an edit, how often other versions came first. Needs cluster version 4.
     package var conflictCount: Int?
-    /// The options of a write to a draft, which take effect at its commit. Needs cluster version 4.
+    /// The options of a write to a draft, which take effect at its commit; for a commit, those that
+    /// it applies. Needs cluster version 4.
     package var deferred: DatasetPolicy?
 
     package init() {}

@@ -127,6 +127,12 @@ extension PinsetState {
         guard !writes.isEmpty, Set(writes.map(\.id)) == sources else {
             throw .catalog(.draftChanged)
         }
+        // Otherwise the commit would apply options that a change of the dataset has replaced since.
+        if let applied = upload.options.request?.deferred,
+            applied != DatasetPolicy(deferredBy: writes)
+        {
+            throw .catalog(.draftChanged)
+        }
         return Array(writes)
     }
 

@@ -74,6 +74,26 @@ struct DatasetPolicyTests {
         #expect(DatasetPolicy(deferredBy: cluster.writes) == nil)
     }
 
+    @Test mutating func aCommitThatHasBegunWithReplacedOptionsIsRefused() throws {
+        try cluster.addVersion("v1", requesting: "2")
+        try cluster.write("w", to: "draft", requesting: "1")
+        var options = try cluster.options()
+        options.sources = cluster.writes.map(\.id)
+        options.request?.draft = "draft"
+        options.request?.commitsDraft = true
+        options.request?.deferred = DatasetPolicy(deferredBy: cluster.writes)
+        let id = Names.upload("commit")
+        try cluster.run(.openUpload(id, options))
+        let upload = try #require(cluster.state.upload(id))
+        #expect(try cluster.state.committedWrites(of: upload, besides: []).count == 1)
+
+        try cluster.setRedundancy(replicas: 3)
+        let state = cluster.state
+        #expect(throws: Refusal.catalog(.draftChanged)) {
+            try state.committedWrites(of: upload, besides: [])
+        }
+    }
+
     @Test func activationRaisesTheDraftsThatVersion3LeftBehind() throws {
         var cluster = DatasetCluster(peers: "abc", version: 3)
         try cluster.addVersion("v1")
