@@ -33,8 +33,8 @@ extension HealthModel {
                 HealthIssue(
                     code: .diskRejected,
                     message: "peer \(label(peer)) does not use its disk \(path): \(reason)",
-                    remedy: "mount the disk, prepare a new one with `ingestd disks add`, or remove "
-                        + "the path from storage.disks",
+                    remedy: "remove the path from storage.disks, or put a usable disk there: mount "
+                        + "the right one, or add it with `ingestd disks add`",
                     peers: [peer])
             }
         }

@@ -21,9 +21,16 @@ extension PinsetState {
             data.append("\(lost.count.counting("root")): \(NamedRoot.list(named, limit: 100))")
         }
         if !drafts.isEmpty { data.append(DraftSurvey.text(drafts, limit: 100)) }
+        let endangered = holders.filter { withDisks([$0]).isSubset(of: holders) }
+            .flatMap { roots(unreadableWithout: $0) }
+        let risk =
+            endangered.isEmpty
+            ? ""
+            : ", and lose data of \(Set(endangered).count.counting("root")) unless the other peers "
+                + "or disks that are down return"
         let loss =
             data.isEmpty
-            ? "leave shards under-replicated"
+            ? "leave shards under-replicated" + risk
             : "lose data of " + data.joined(separator: ", and of ")
         return "holds \(held), and removing it would \(loss)"
     }

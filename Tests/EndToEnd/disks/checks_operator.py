@@ -66,7 +66,13 @@ def a_missing_disk_is_named(bench):
         series = f'ingestd_disk_failed{{disk="{missing}",path="{first.path}"}} 1'
         expect(series in client.run('health', 'metrics')[0], 'there is no series %s', series)
         expect(missing not in client.run('receipt', 'get', root)[0], 'the receipt lists the missing disk')
-        first.mount()
+        other = second.id
+        second.unmount()
+        daemon.expect_disks('failed', [other])
+        _, refusal = client.run('disks', 'rm', missing, status=REFUSED)
+        expect('lose data of 1 root unless' in refusal, 'the refusal is %s', refusal)
+        for disk in first, second:
+            disk.mount()
         daemon.expect_disks()
         client.run('status', '--wait', '1m')
         client.run('health')
