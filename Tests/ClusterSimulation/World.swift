@@ -246,6 +246,8 @@ final class World {
                 // An index does not keep a peer in the cluster, because it is rebuilt from the data.
                 let lost = unrecoverableShards(among: changes.shards)
                 givenUp.formUnion(lost.filter { acceptsLoss || truth.kind(ofShard: $0) == .index })
+                // A machine that returned earlier may since have deleted its file as surplus.
+                if acceptsLoss { returned.subtract(lost) }
             }
             checkTruth(after: changes, since: before)
             if let seal { checkHasMinimum(seal) }
