@@ -139,6 +139,8 @@ struct InitCommand: AsyncParsableCommand {
             try replacingCredentials && FileSystem.loadStatus(data.configurationFile) != nil
         if !isRetry { try credentials?.checkFilesAreNew() }
         var defaults = membership?.defaults ?? [:]
+        // On a hard disk, the flushes of each shard take as long as several MiB of transfer.
+        if !paths.isEmpty { defaults[Setting.shardSize.name] = "1GiB" }
         // A peer that joins must not change the rule of an existing cluster.
         if !paths.isEmpty, membership?.file.joins == nil {
             defaults[Setting.failureDomain.name] = FailureDomain.disk.rawValue

@@ -55,6 +55,8 @@ package final class ShardDelivery: Sendable {
         streams.withLock { $0 = opened }
         // The spool will not become a replica, so it need not be durable.
         if !isResumable, scheme != nil || !storesShards { writer.makeTransient() }
+        // The device of the state would limit all disks, and the log's syncs would wait for the spool.
+        if !isResumable, !storesShards { writer.avoidDisk() }
         guard let scheme else { return writer.attach(ReplicaTap(streams: Array(opened.values))) }
         var numbered: [Int: ShardStream] = [:]
         for (target, stream) in opened {

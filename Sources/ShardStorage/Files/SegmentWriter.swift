@@ -127,6 +127,12 @@ final class SegmentWriter {
     /// Omits the final fsync, and continues in the page cache if the disk cannot keep up.
     func makeTransient() { stalls = DiskStalls(since: .now) }
 
+    /// Writes to the page cache and allocates no blocks, so that a short-lived file never reaches the disk.
+    func avoidDisk() {
+        openFile.setDirect(false)
+        preallocatedByteCount = .max
+    }
+
     /// Counts bytes that the file has already. Nothing may be appended before `resume`.
     func skip(_ count: Int) {
         writtenByteCount += count

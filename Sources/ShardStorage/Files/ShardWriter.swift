@@ -84,6 +84,9 @@ package final class ShardWriter {
     /// Declares the file a spool that need not survive a crash.
     package func makeTransient() { segments.makeTransient() }
 
+    /// Keeps a transient spool in the page cache for as long as the kernel allows.
+    package func avoidDisk() { segments.avoidDisk() }
+
     /// Appends a block, given as the runs of bytes it consists of.
     package func append(
         _ cid: CID, _ prefix: UnsafeRawBufferPointer, _ payload: UnsafeRawBufferPointer,
