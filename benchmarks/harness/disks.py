@@ -53,13 +53,17 @@ class Traffic(NamedTuple):
 
 
 @contextlib.contextmanager
-def hard_disks(rig: Rig, count: int, megabytes_per_second: int = 150) -> Iterator[list[Disk]]:
-    """Mounts empty disks, whose contents are kept in memory. The rig's servers are killed before they are unmounted."""
+def hard_disks(rig: Rig, count: int, megabytes_per_second: int = 150, mib: int | None = None) -> Iterator[list[Disk]]:
+    """Mounts empty disks, whose contents are kept in memory. The rig's servers are killed before they are unmounted.
+
+    `mib` is their size, and that memory is allocated in advance. In a virtual machine, the first write to a page can
+    otherwise take as long as the modelled transfer.
+    """
     program = rig.dir / "hard_disk"
     if not program.exists():
         run("cc", "-O2", MODEL_SOURCE, "-o", program, *run("pkg-config", "--cflags", "--libs", "fuse3").split())
     with contextlib.ExitStack() as stack:
-        disks = [_mount(stack, program, megabytes_per_second) for _ in range(count)]
+        disks = [_mount(stack, program, megabytes_per_second, mib) for _ in range(count)]
         try:
             yield disks
         finally:
@@ -67,11 +71,13 @@ def hard_disks(rig: Rig, count: int, megabytes_per_second: int = 150) -> Iterato
                 server.kill()
 
 
-def _mount(stack: contextlib.ExitStack, program: Path, megabytes_per_second: int) -> Disk:
+def _mount(stack: contextlib.ExitStack, program: Path, megabytes_per_second: int, mib: int | None) -> Disk:
     mount = Path(tempfile.mkdtemp(prefix="disk-", dir=program.parent))
     backing = stack.enter_context(tempfile.NamedTemporaryFile(prefix="disk-", dir="/dev/shm"))  # noqa: SIM115
-    backing.truncate(8 << 30)
+    backing.truncate((mib or 8192) << 20)
     run("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", backing.name)
+    if mib:
+        os.posix_fallocate(backing.fileno(), 0, mib << 20)
     file = mount.with_suffix(".model")
     file.touch()
     stack.callback(subprocess.Popen([program, backing.name, file, str(megabytes_per_second)]).wait)
