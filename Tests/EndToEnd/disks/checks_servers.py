@@ -53,9 +53,10 @@ def expect_healthy(bench, daemon):
     client.run('health')
 
 
-@mark('ci')
+@mark('full', reduced=True)
 def three_servers_survive_a_server_or_four_disks(bench):
-    with Servers(bench, peers=3, disks=12, erasure='8+4', environment=QUICK_PROBES) as cluster:
+    disks, parity = (3, 2) if bench.is_reduced else (12, 4)
+    with Servers(bench, peers=3, disks=disks, erasure=f'{2 * parity}+{parity}', environment=QUICK_PROBES) as cluster:
         first, second, third = cluster.peers
         environment, api = listening()
         first.environment |= environment
@@ -66,7 +67,7 @@ def three_servers_survive_a_server_or_four_disks(bench):
         s3.request('PUT', 'bucket')
         stored = {cluster.add(files, shard_size=MIB): files}
         counts = [sum(len(disk.shard_paths) for disk in peer.disks) for peer in cluster.peers]
-        expect(min(counts) >= 8 and not any(peer.shard_paths for peer in cluster.peers), 'the files: %s', counts)
+        expect(min(counts) >= 2 * parity and not any(peer.shard_paths for peer in cluster.peers), 'the files: %s', counts)
 
         # The others write before they know that the server is down.
         third.kill()
@@ -88,7 +89,8 @@ def three_servers_survive_a_server_or_four_disks(bench):
             peer.start()
             third.expect_disks(disks=cluster.disks)
 
-        for lost in fullest(cluster.disks, 4), fullest(first.disks, 2) + fullest(third.disks, 2):
+        on_two_servers = fullest(first.disks, parity // 2) + fullest(third.disks, parity // 2)
+        for lost in fullest(cluster.disks, parity), on_two_servers:
             lose(first, lost)
             for root, files in stored.items():
                 cluster.expect_reads(root, files)
