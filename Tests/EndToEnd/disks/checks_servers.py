@@ -67,7 +67,7 @@ def three_servers_survive_a_server_or_four_disks(bench):
         s3.request('PUT', 'bucket')
         stored = {cluster.add(files, shard_size=MIB): files}
         counts = [sum(len(disk.shard_paths) for disk in peer.disks) for peer in cluster.peers]
-        expect(min(counts) >= 2 * parity and not any(peer.shard_paths for peer in cluster.peers), 'the files: %s', counts)
+        expect(min(counts) >= 2 * parity and not any(peer.shard_paths for peer in cluster.peers), 'files: %s', counts)
 
         # The others write before they know that the server is down.
         third.kill()

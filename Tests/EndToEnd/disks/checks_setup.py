@@ -34,7 +34,7 @@ def the_manual_on_disks_works_on_one_server(bench):
         return shell.run('\n'.join([f'export INGEST_API={daemon.api.url}' if daemon.api else '', *lines]))
 
     run('Set up one server', 0)
-    expect('shard-size: 1GiB' in (daemon.directory / 'ingestd.yaml').read_text(), 'the shard size is not that for disks')
+    expect('shard-size: 1GiB' in (daemon.directory / 'ingestd.yaml').read_text(), 'the shard size is not 1 GiB')
     daemon.start()
     run('Set up one server', 1)
     expect(sum(bool(disk.shard_paths) for disk in daemon.disks) >= 10, 'fewer than ten disks have a fragment')
