@@ -35,14 +35,14 @@ package final class SingleRequestUpload {
     private var request: Request
     private let content: any UploadContent
     /// `nil` after a commit or an abort.
-    private var session: (any ImportSession)?
+    private var session: UploadSession?
 
     package init(_ id: UploadID, _ request: Request, maker: UploadMaker) async throws {
         let form = UploadReader(boundary: request.boundary, followsKubo: request.followsKubo)
         let splitsRoots =
             try request.followsKubo && request.parameters.target == nil
             && !request.parameters.importOptions().wrap
-        func makeTree(_ session: some ImportSession) throws -> FileTreeContent {
+        func makeTree(_ session: UploadSession) throws -> FileTreeContent {
             let tree = FileTreeContent(
                 boundary: request.boundary,
                 pipeline: try maker.makePipeline(request.parameters, session),
@@ -117,19 +117,19 @@ package final class SingleRequestUpload {
 
     /// - Returns: `nil` unless the request is a short form with a target.
     private static func openSmallEdit(_ id: UploadID, _ request: Request, _ maker: UploadMaker)
-        async throws -> SmallEditSession?
+        async throws -> UploadSession?
     {
         let parameters = request.parameters
-        guard let target = parameters.target, parameters.format == .unixfs, parameters.base == nil,
+        guard parameters.target != nil, parameters.format == .unixfs, parameters.base == nil,
             let byteCount = request.expectedByteCount, byteCount <= Payload.memoryByteLimit
         else { return nil }
         var (options, token) = try await maker.admit(parameters, author: request.author)
         options.expectedByteCount = byteCount
-        let plan = maker.plan(id, options, parameters, token: token)
-        return SmallEditSession(
-            UploadEdit(target, plan: plan, editor: maker.editor),
-            payload: PayloadWriter(plan, peer: maker.peer, reader: maker.bases.reader),
-            report: request.report)
+        let session = maker.makeSession(
+            id, options, parameters, token: token, base: nil, isIndexed: true, isResumable: false,
+            buffers: true, log: request.log)
+        session.report = request.report
+        return session
     }
 
     private static func open<Source>(

@@ -98,13 +98,13 @@ package struct UploadMaker: Sendable {
 
     func makeSession(
         _ id: UploadID, _ options: UploadOptions, _ parameters: AddParameters, token: TokenRecord?,
-        base: UploadBase?, isIndexed: Bool, isResumable: Bool, log: Logger
+        base: UploadBase?, isIndexed: Bool, isResumable: Bool, buffers: Bool = false, log: Logger
     ) -> UploadSession {
         var plan = plan(id, options, parameters, token: token)
         plan.isResumable = isResumable
         let session = UploadSession(
             plan, in: peer, reader: bases.reader, base: base, isIndexed: isIndexed,
-            totals: parameters.totals, log: log)
+            buffers: buffers, totals: parameters.totals, log: log)
         session.mayReadStoredBlocks = token?.mayListAllPins ?? !owners.hasAccessControl
         session.mayCreatePlainPins = token?.isRestricted != true
         session.edit = parameters.target.map { UploadEdit($0, plan: plan, editor: editor) }
@@ -113,7 +113,7 @@ package struct UploadMaker: Sendable {
 
     /// - Parameter isRecorded: Its steps are kept for the journal.
     func makePipeline(
-        _ parameters: AddParameters, _ session: some ImportSession, isRecorded: Bool = false
+        _ parameters: AddParameters, _ session: UploadSession, isRecorded: Bool = false
     ) throws -> ImportPipeline {
         let adopted = try session.edit.map {
             try parameters.adoptingCIDOptions($0.destination.options.request?.cidOptions)

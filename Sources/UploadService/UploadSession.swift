@@ -12,32 +12,21 @@ import Pinset
 import ShardPlanner
 import ShardReading
 import ShardStorage
-import Spill
 
-/// Routes each distinct block of an import to the base or to a new shard, and indexes it.
+/// Routes each distinct block of an import to the base or to its layer, and commits the result.
 ///
 /// One task uses it. To continue an earlier session, `putAgain` its blocks and call `resume`.
 final class UploadSession: BlockSink {
-    private typealias Location = (shard: IndexRecorder.Shard, extent: BlockExtent)
-
     private let peer: CommitEnvironment
-    private let writer: ShardedWriter
+    private let layer: LayerBuilder
     private let reader: BlockReader
     private var storedBlocks: DatasetReader?
     private let base: UploadBase?
-    private let index: IndexRecorder?
-    /// Lists only the new blocks, in case the version becomes a stack.
-    private let layerIndex: IndexRecorder?
-    private var isIndexPublished = false
     /// Set once the version is known to be a stack: the bytes of the subtrees that it omits whole.
     private var provenByteCount: Int?
     private let totals: AddParameters.Totals
     private let log: Logger
-    private let seen: SpillTable
-    private let keys: CIDKeys
     private var fileCount = 0
-    /// The shards of the base that a sealed flat layout lists.
-    private var borrowedShards: [CID] = []
     /// Whether the client may use any block in the cluster, not only those of its base.
     var mayReadStoredBlocks = false
     /// The additional roots of a CAR become plain pins.
@@ -47,28 +36,29 @@ final class UploadSession: BlockSink {
     /// Receives each finished entry, with the peers of the newest shard.
     var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
 
+    /// - Parameter buffers: For a short edit. The session is not opened, and its blocks share a shard
+    ///   with the new directory nodes, or with concurrent writes to the draft.
     init(
         _ plan: CommitMachine.Plan, in environment: CommitEnvironment, reader: BlockReader,
         base: UploadBase?,
-        isIndexed: Bool, totals: AddParameters.Totals, log: Logger
+        isIndexed: Bool, buffers: Bool = false, totals: AddParameters.Totals, log: Logger
     ) {
         self.reader = reader
         self.base = base
         self.totals = totals
         self.log = log
         peer = environment
-        writer = ShardedWriter(plan, in: environment, log: log)
-        index = isIndexed ? IndexRecorder(storage: environment.storage) : nil
-        layerIndex = isIndexed && base != nil ? IndexRecorder(storage: environment.storage) : nil
-        // A client must not be able to predict the layout of the table.
-        let seed = UInt64.random(in: 0...UInt64.max)
-        keys = CIDKeys(seed: seed)
-        seen = SpillTable(scratch: environment.storage.scratch, seed: seed)
+        layer = LayerBuilder(
+            plan, peer: environment, reader: reader, buffers: buffers,
+            indexing: !isIndexed ? .none : base == nil ? .allBlocks : .allAndNewBlocks, log: log)
     }
 
-    var id: UploadID { writer.plan.upload }
+    private var writer: ShardedWriter { layer.writer }
+    var id: UploadID { layer.id }
     var isLive: Bool { peer.claims.isLive(id) }
-    var isIndexed: Bool { index != nil }
+    /// Set once another request has aborted the upload.
+    var abortError: CommitError? { layer.isBuffering || isLive ? nil : .aborted(id) }
+    var isIndexed: Bool { layer.index != nil }
     var hasBase: Bool { base != nil }
     var baseSelection: BaseSelection? { base?.selection }
     var reuseChecksum: UInt64? { base?.checksum }
@@ -77,7 +67,7 @@ final class UploadSession: BlockSink {
     }
 
     func open() async throws {
-        try await writer.open()
+        try await layer.open()
         do {
             try await base?.follow(id)
         } catch {
@@ -93,22 +83,20 @@ final class UploadSession: BlockSink {
     // MARK: Blocks
 
     func put(_ cid: CID, _ block: BlockBytes) async throws {
-        guard try isNew(cid) else { return }
-        // A block with a separate frame is a file's leaf.
-        let bytes = block.prefix.isEmpty ? block.payload : nil
-        if let reused = try await takeFromBase(cid) { return record(cid, at: reused, bytes: bytes) }
-        let extent = try await writer.append(cid, block.prefix, block.payload, block.suffix)
-        record(cid, at: (.new(extent.shard), extent), bytes: bytes)
+        guard let base else { return try await layer.put(cid, block) }
+        guard try layer.isNew(cid) else { return }
+        guard let reused = try await base.take(cid) else {
+            return try await layer.store(cid, block)
+        }
+        layer.list(cid, at: reused, bytes: block.unframed)
     }
 
     func putAgain(_ cid: CID, blockByteCount: Int) async throws {
-        guard let location = try await replay(cid, byteCount: blockByteCount) else { return }
-        record(cid, at: location, bytes: nil)
+        try await replay(cid, byteCount: blockByteCount, bytes: nil)
     }
 
     func putAgain(_ cid: CID, bytes: [UInt8]) async throws {
-        guard let location = try await replay(cid, byteCount: bytes.count) else { return }
-        bytes.withUnsafeBytes { record(cid, at: location, bytes: $0) }
+        try await replay(cid, byteCount: bytes.count, bytes: bytes)
     }
 
     /// Takes a block that the client omitted from the base. Call it once per block.
@@ -118,13 +106,12 @@ final class UploadSession: BlockSink {
         guard let base, let block = try await base.take(cid) else {
             throw BaseError.blockMissing(cid)
         }
-        let location: Location = (.existing(block.location.shard), block.entry.extent)
         guard needsBytes || !block.isLeaf else {
-            record(cid, at: location, bytes: nil)
+            layer.list(cid, at: block, bytes: nil)
             return nil
         }
         let bytes = try await base.bytes(of: block)
-        bytes.withUnsafeBytes { record(cid, at: location, bytes: $0) }
+        bytes.withUnsafeBytes { layer.list(cid, at: block, bytes: $0) }
         return bytes
     }
 
@@ -136,8 +123,7 @@ final class UploadSession: BlockSink {
         do {
             guard let buffer = try await storedBlocks?.block(cid) else { return nil }
             let bytes = Array(buffer.readableBytesView)
-            let extent = try await writer.append(cid, bytes)
-            bytes.withUnsafeBytes { record(cid, at: (.new(extent.shard), extent), bytes: $0) }
+            try await layer.store(cid, bytes)
             return bytes
         } catch BlockReadError.notFound {
             return nil
@@ -170,32 +156,14 @@ final class UploadSession: BlockSink {
         try report(entry, writer.allocations)
     }
 
-    private func isNew(_ cid: CID) throws -> Bool {
-        try seen.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
-    }
-
-    private func takeFromBase(_ cid: CID) async throws -> Location? {
-        guard let block = try await base?.take(cid) else { return nil }
-        return (.existing(block.location.shard), block.entry.extent)
-    }
-
-    /// - Returns: `nil` for a duplicate.
-    private func replay(_ cid: CID, byteCount: Int) async throws -> Location? {
-        guard try isNew(cid) else { return nil }
-        if let reused = try await takeFromBase(cid) { return reused }
-        let extent = try await writer.replay(cid, byteCount: byteCount)
-        return (.new(extent.shard), extent)
-    }
-
-    private func record(_ cid: CID, at location: Location, bytes: UnsafeRawBufferPointer?) {
-        let isNode = bytes.map { Skeleton.includes(cid, head: $0, byteCount: $0.count) } ?? false
-        index?.add(
-            key: cid.multihashKey32, codec: cid.codec, in: location.shard, at: location.extent,
-            node: isNode ? bytes : nil)
-        guard case .new = location.shard else { return }
-        layerIndex?.add(
-            key: cid.multihashKey32, codec: cid.codec, in: location.shard, at: location.extent,
-            node: isNode ? bytes : nil)
+    private func replay(_ cid: CID, byteCount: Int, bytes: [UInt8]?) async throws {
+        guard try layer.isNew(cid) else { return }
+        guard let reused = try await base?.take(cid) else {
+            return try await layer.replay(cid, byteCount: byteCount, bytes: bytes)
+        }
+        (bytes ?? []).withUnsafeBytes {
+            layer.list(cid, at: reused, bytes: bytes == nil ? nil : $0)
+        }
     }
 
     // MARK: Lifecycle
@@ -211,9 +179,11 @@ final class UploadSession: BlockSink {
 
     /// Completes the import and pins its root, or puts it at its target.
     func commit(_ content: any UploadContent, expecting root: CID?) async throws -> UploadResult {
-        if let edit { return try await put(content, with: edit, expecting: root) }
         let start = ContinuousClock.now
-        let (entry, newShards) = try await seal(content, expecting: root)
+        let entry = try await content.finish()
+        try entry.cid.checkIsExpected(root)
+        if let edit { return try await put(entry, of: content, with: edit) }
+        let newShards = try await seal(entry.cid, of: content)
         let summary = summary(of: content, root: entry)
         var siblings: [ImportedEntry] = []
         do {
@@ -251,31 +221,36 @@ final class UploadSession: BlockSink {
     func prepareCommit(_ content: any UploadContent, in joint: JointCommit) async throws
         -> (ImportedEntry, ShardedWriter)
     {
-        let (entry, newShards) = try await seal(content, expecting: nil)
+        let entry = try await content.finish()
+        let newShards = try await seal(entry.cid, of: content)
         await publishIndex(of: entry.cid, newShards: newShards)
         try await joint.add(summary(of: content, root: entry), of: writer)
         return (entry, writer)
     }
 
     func abort(reason: String) async {
+        guard !layer.isBuffering else { return }
         log.notice("upload aborted", metadata: ["upload": "\(id)", "reason": "\(reason)"])
         await writer.abort(reason: reason)
     }
 
     func suspend() async { await writer.suspend() }
 
-    private func put(_ content: any UploadContent, with edit: UploadEdit, expecting root: CID?)
+    private func put(_ entry: ImportedEntry, of content: any UploadContent, with edit: UploadEdit)
         async throws -> UploadResult
     {
-        let (entry, newShards) = try await seal(content, expecting: root)
+        guard !layer.isBuffering else {
+            return try await edit.put(
+                entry, of: content, fileCount: fileCount, from: layer.payload(root: entry.cid))
+        }
+        let newShards = try await seal(entry.cid, of: content)
         try await writer.checkQuota()
         await publishIndex(of: entry.cid, newShards: newShards)
-        let sealed = SealedUpload(
-            upload: id, root: entry.cid, shardCount: newShards.count + borrowedShards.count)
+        let sealed = SealedUpload(upload: id, root: entry.cid, shardCount: writer.shardCount)
         let result = try await edit.put(
             entry, of: content, fileCount: fileCount, from: .upload(sealed),
             reuse: base.map { (writer.storedByteCount, $0.reusedByteCount) })
-        await writer.completeAbsorbed(in: peer)
+        await layer.completeAbsorbed()
         log.notice(
             "upload complete",
             metadata: [
@@ -284,12 +259,9 @@ final class UploadSession: BlockSink {
         return result
     }
 
-    private func seal(_ content: any UploadContent, expecting root: CID?) async throws
-        -> (entry: ImportedEntry, newShards: [CID])
-    {
-        let entry = try await content.finish()
-        try entry.cid.checkIsExpected(root)
-        try await publishIndexDuringDelivery(of: entry.cid)
+    /// - Returns: The new shards.
+    private func seal(_ root: CID, of content: any UploadContent) async throws -> [CID] {
+        try await publishIndexDuringDelivery(of: root)
         let newShards = try await writer.seal()
         if provenByteCount == nil, content.archiveSummary?.hasUnreachableBlocks != true,
             try await sharesLayers(keeping: base?.reusedByteCount ?? 0)
@@ -297,10 +269,9 @@ final class UploadSession: BlockSink {
             provenByteCount = 0
         }
         if provenByteCount == nil, let base {
-            borrowedShards = try await base.usedShards(by: id)
-            try await writer.reuse(borrowedShards)
+            try await layer.reuse(base.usedShards(by: id))
         }
-        return (entry, newShards)
+        return newShards
     }
 
     private func summary(of content: any UploadContent, root: ImportedEntry)
@@ -326,7 +297,7 @@ final class UploadSession: BlockSink {
         async throws -> [ImportedEntry]
     {
         try await peer.versions.require(version: 2, for: "importing a CAR with several roots")
-        guard let index else {
+        guard let index = layer.index else {
             throw UploadServiceError.resumeDataLost(
                 reason:
                     "an upload that was opened before the cluster upgrade can have only one root")
@@ -366,21 +337,9 @@ final class UploadSession: BlockSink {
 
     /// The index is derived data, so a failure here does not fail the upload.
     private func publishIndex(of root: CID, newShards: [CID]) async {
-        guard !isIndexPublished, let index = provenByteCount == nil ? index : layerIndex else {
-            return
-        }
         do {
-            let needsIndex = try await peer.driver.read {
-                [blockCount = writer.blockCount, plan = writer.plan] state in
-                // An earlier session may have attached the index of the other kind of layout.
-                state.index(ofLayout: plan.upload) != nil
-                    || state.needsIndex(
-                        shardCount: newShards.count, blockCount: blockCount, options: plan.options)
-            }
-            guard needsIndex || !borrowedShards.isEmpty else { return }
-            let built = try await index.finish(root: root, newShards: newShards)
-            try await IndexPublisher(peer).publish(built, for: id)
-            isIndexPublished = true
+            try await layer.storeIndex(
+                root: root, newShards: newShards, ofNewBlocks: provenByteCount != nil)
         } catch {
             log.warning(
                 "cannot store the dataset index; it will be rebuilt in the background",

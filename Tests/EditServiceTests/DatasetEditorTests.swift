@@ -28,11 +28,12 @@ import Testing
             peer: peer.peer.commits, reader: peer.reader, drafts: peer.drafts)
         let bytes = Array(name.utf8)
         let cid = try BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, bytes)
-        let writer = PayloadWriter(destination.plan(), peer: peer.peer.commits, reader: peer.reader)
+        let writer = LayerBuilder(destination.plan(), peer: peer.peer.commits, reader: peer.reader)
+        try await writer.open()
         return try await writer.ending {
-            try await writer.layer().append(cid, bytes)
+            try await writer.append(cid, bytes)
             return try await editor.put(
-                cid, totals: nil, from: writer.finish(root: cid), at: EditPath(parsing: name),
+                cid, totals: nil, from: writer.payload(root: cid), at: EditPath(parsing: name),
                 in: destination
             ).document
         }

@@ -43,10 +43,10 @@ import Testing
         try await StandalonePeer.run { peer in
             func write(_ text: String, at path: String) async throws -> UploadID {
                 let (file, destination) = (try StandalonePeer.file(text), try peer.destination())
-                let payload = PayloadWriter(
+                let layer = LayerBuilder(
                     destination.plan(), peer: peer.peer.commits, reader: peer.reader)
-                return try await payload.ending {
-                    let layer = try await payload.layer()
+                try await layer.open()
+                return try await layer.ending {
                     for block in file.blocks { try await layer.append(block.cid, block.bytes) }
                     try await peer.drafts.writer.write(
                         put(text, path).changes, completing: layer, to: destination)

@@ -36,6 +36,9 @@ package final class ShardedWriter {
         packer = ShardPacker(limit: plan.options.shardLimitByteCount)
     }
 
+    /// The closed and the reused shards.
+    package var shardCount: Int { driver.machine.read(\.shards.count) }
+
     private var charge: Charge {
         Charge(blockByteCount: storedByteCount, overheadByteCount: overheadByteCount)
     }

@@ -84,23 +84,23 @@ extension DatasetEditor {
                 // Only the source's version has the blocks.
             }
         }
-        let writer = payloadWriter(
+        let layer = payloadLayer(
             .random(), holding: try await layout(toBorrow: source), in: destination)
-        return try await writer.ending {
-            try await fill(writer, from: source)
-            edit.payload = try await writer.finish(root: entry.cid)
+        return try await layer.ending {
+            try await fill(layer, from: source)
+            edit.payload = try await layer.payload(root: entry.cid)
             return try await apply(edit, to: destination, mode)
         }
     }
 
-    func payloadWriter(_ id: UploadID, holding sources: [UploadID], in destination: EditDestination)
-        -> PayloadWriter
+    func payloadLayer(_ id: UploadID, holding sources: [UploadID], in destination: EditDestination)
+        -> LayerBuilder
     {
         var holding = destination
         holding.options.sources = sources
         // The reservation grows with what is written.
         holding.options.expectedByteCount = 1
-        return PayloadWriter(holding.plan(id), peer: peer, reader: reader)
+        return LayerBuilder(holding.plan(id), peer: peer, reader: reader, buffers: true)
     }
 
     /// A large entry borrows the shards of its version. A small one is copied, so that it does not
@@ -111,11 +111,10 @@ extension DatasetEditor {
         return try await peer.driver.read { $0.record(of: claim).map { [$0.upload] } ?? [] }
     }
 
-    private func fill(_ writer: PayloadWriter, from source: CopySource) async throws {
-        guard !writer.plan.options.sources.isEmpty else {
-            return try await writer.copy(source.entry.cid, from: source.content)
+    private func fill(_ layer: LayerBuilder, from source: CopySource) async throws {
+        guard !layer.writer.plan.options.sources.isEmpty else {
+            return try await layer.copy(source.entry.cid, from: source.content)
         }
-        let layer = try await writer.layer()
         let held = try await layer.heldReader(root: source.root)
         try await layer.take(source.entry.cid, from: held, copyingShardsUpTo: 0)
     }

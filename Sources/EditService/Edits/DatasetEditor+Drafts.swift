@@ -68,17 +68,17 @@ extension DatasetEditor {
     func withDraftPayload(
         of root: CID, in destination: EditDestination, _ mode: Mode,
         holding sources: () async throws -> [UploadID],
-        fill: (PayloadWriter) async throws -> Void,
+        fill: (LayerBuilder) async throws -> Void,
         write: (Payload) async throws -> EditOutcome
     ) async throws -> EditOutcome {
         guard !mode.isDryRun else { return try await write(.none) }
         let id = try await nextUpload(for: mode)
         if let earlier = try await earlierOutcome(of: id) { return earlier }
-        let writer = payloadWriter(id, holding: try await sources(), in: destination)
-        return try await writer.ending {
-            if mode.key != nil { _ = try await writer.layer() }
-            try await fill(writer)
-            return try await write(writer.finish(root: root))
+        let layer = payloadLayer(id, holding: try await sources(), in: destination)
+        return try await layer.ending {
+            if mode.key != nil { try await layer.open() }
+            try await fill(layer)
+            return try await write(layer.payload(root: root))
         }
     }
 
@@ -101,8 +101,7 @@ extension DatasetEditor {
             try await reader.open(.emptyInline) { holders.flatMap($0.indexedLayers(of:)) })
         return try await withDraftPayload(of: .emptyInline, in: destination, mode) {
             holders
-        } fill: { writer in
-            let layer = try await writer.layer()
+        } fill: { layer in
             let held = try await layer.heldReader(root: .emptyInline)
             view = makeView(held)
             try await Self.take(

@@ -2,6 +2,7 @@ import ClusterCore
 import DatasetIndex
 import ImportPipeline
 import Importer
+import Logging
 import Multiformats
 import NIOCore
 import Pinset
@@ -9,34 +10,48 @@ import ShardPlanner
 import ShardReading
 import Spill
 
-/// Writes one layer from new blocks and from subtrees of the layers that its upload holds.
+/// Writes one layer: it skips duplicate blocks, stores new ones, borrows stored ones and indexes all.
 ///
-/// One task uses it. After any error except that of `open`, the owner calls `abort`.
-package final class LayerBuilder {
-    private static let batchCount = 256
-    private static let copyBatchByteCount = 2 << 20
+/// Uploads, edits, batches, parts and draft merges all write through it. One task uses it. After any
+/// error except that of `open`, the owner calls `abort`.
+package final class LayerBuilder: BlockSink {
+    package enum Indexing {
+        /// Cluster version 1 has no indexes.
+        case none
+        case allBlocks
+        /// Keeps a second index of only the new blocks, in case the version becomes a stack.
+        case allAndNewBlocks
+    }
+
+    /// What a block in memory takes besides its bytes.
+    private static let bufferOverheadByteCount = 128
 
     package let writer: ShardedWriter
-    private let peer: CommitEnvironment
-    private let reader: BlockReader
-    private let index: IndexRecorder
+    let peer: CommitEnvironment
+    let reader: BlockReader
+    /// `nil` with `Indexing.none`.
+    package let index: IndexRecorder?
+    private let newBlockIndex: IndexRecorder?
     private let seen: SpillTable
     private let keys: CIDKeys
-    /// In order of first use.
-    private var borrowed: [CID] = []
-    private var isBorrowed: Set<CID> = []
-    private var shardByteCounts: [CID: Int] = [:]
-    /// Blocks to copy, which are read together.
-    private var copies: [LocatedBlock] = []
-    private var copyByteCount = 0
-    /// The bytes of the layer's blocks in borrowed shards.
-    package private(set) var borrowedByteCount = 0
+    /// `nil` unless the blocks are still in memory.
+    private var buffer: (blocks: [Block], byteCount: Int)?
+    private var isOpened = false
+    private var isIndexStored = false
+    var borrowing = Borrowing()
 
-    package init(_ plan: CommitMachine.Plan, peer: CommitEnvironment, reader: BlockReader) {
+    /// - Parameter buffers: Keeps the blocks in memory, and opens the upload only when they exceed
+    ///   `Payload.memoryByteLimit` or the owner calls `open`.
+    package init(
+        _ plan: CommitMachine.Plan, peer: CommitEnvironment, reader: BlockReader,
+        buffers: Bool = false, indexing: Indexing = .allBlocks, log: Logger? = nil
+    ) {
         self.peer = peer
         self.reader = reader
-        writer = ShardedWriter(plan, in: peer, log: peer.log)
-        index = IndexRecorder(storage: peer.storage)
+        writer = ShardedWriter(plan, in: peer, log: log ?? peer.log)
+        index = indexing == .none ? nil : IndexRecorder(storage: peer.storage)
+        newBlockIndex = indexing == .allAndNewBlocks ? IndexRecorder(storage: peer.storage) : nil
+        buffer = buffers ? (blocks: [], byteCount: 0) : nil
         // A client must not be able to predict the layout of the table.
         let seed = UInt64.random(in: 0...UInt64.max)
         keys = CIDKeys(seed: seed)
@@ -45,22 +60,16 @@ package final class LayerBuilder {
 
     package var id: UploadID { writer.plan.upload }
     package var storedByteCount: Int { writer.storedByteCount }
+    package var isBuffering: Bool { buffer != nil }
 
-    package func open() async throws { try await writer.open() }
-
-    /// A reader of the layers that the upload holds through its base and its sources.
-    ///
-    /// - Parameter sealed: The sources that are open uploads, whose roots the state does not know.
-    package func heldReader(root: CID, including sealed: [SealedUpload] = []) async throws
-        -> DatasetReader
-    {
-        let held = try await peer.driver.read { [id] state in
-            state.indexedLayers(state.upload(id)?.heldLayers ?? [])
+    /// Opens the upload, unless an earlier call has.
+    package func open() async throws {
+        guard !isOpened else { return }
+        try await writer.open()
+        isOpened = true
+        for block in exchange(&buffer, with: nil)?.blocks ?? [] {
+            try await append(block.cid, block.bytes)
         }
-        let open = sealed.filter { $0.shardCount > 0 }.map {
-            IndexedLayer(id: $0.upload, root: $0.root)
-        }
-        return try await reader.open(root, layers: held + open)
     }
 
     // MARK: Blocks
@@ -69,43 +78,75 @@ package final class LayerBuilder {
         try seen.lookup(SpillKey(keys.key(of: cid))) != nil
     }
 
+    /// Whether this is the first mention of a block. If so, the caller stores, replays or lists it.
+    package func isNew(_ cid: CID) throws -> Bool {
+        try seen.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
+    }
+
     /// Stores a block unless the layer has it. The caller also adds the blocks that it links to.
     package func append(_ cid: CID, _ bytes: [UInt8]) async throws {
+        guard !isBuffering else { return try await appendToBuffer(Block(cid: cid, bytes: bytes)) }
         if try isNew(cid) { try await store(cid, bytes) }
     }
 
-    package func append(_ cid: CID, _ block: BlockBytes) async throws {
-        guard try isNew(cid) else { return }
+    package func put(_ cid: CID, _ block: BlockBytes) async throws {
+        guard !isBuffering else {
+            return try await append(cid, Array(block.prefix) + block.payload + block.suffix)
+        }
+        if try isNew(cid) { try await store(cid, block) }
+    }
+
+    /// An import replays the leaves that the layer has borrowed.
+    package func putAgain(_ cid: CID, blockByteCount: Int) {}
+
+    /// A new node above borrowed leaves.
+    package func putAgain(_ cid: CID, bytes: [UInt8]) async throws { try await append(cid, bytes) }
+
+    package func entryDone(_ entry: ImportedEntry) {}
+
+    package func store(_ cid: CID, _ block: BlockBytes) async throws {
         let extent = try await writer.append(cid, block.prefix, block.payload, block.suffix)
-        // A block with a separate frame is a file's leaf.
-        record(cid, in: .new(extent.shard), at: extent, block.prefix.isEmpty ? block.payload : nil)
+        record(cid, in: .new(extent.shard), at: extent, block.unframed)
     }
 
-    /// Adds all blocks of a DAG that the layer lacks.
+    package func store(_ cid: CID, _ bytes: [UInt8]) async throws {
+        guard !cid.isIdentity else { return }
+        let extent = try await writer.append(cid, bytes)
+        bytes.withUnsafeBytes { record(cid, in: .new(extent.shard), at: extent, $0) }
+    }
+
+    /// Accounts for a block that an earlier session has stored.
     ///
-    /// - Parameter limit: Blocks are copied out of shards up to this size. Larger ones are borrowed.
-    package func take(_ root: CID, from source: DatasetReader, copyingShardsUpTo limit: Int)
-        async throws
-    {
-        try await source.walk(root, entering: isNew) { block, bytes in
-            try await add(block, bytes, copyingShardsUpTo: limit)
+    /// - Parameter bytes: `nil` for a leaf.
+    package func replay(_ cid: CID, byteCount: Int, bytes: [UInt8]?) async throws {
+        let extent = try await writer.replay(cid, byteCount: byteCount)
+        (bytes ?? []).withUnsafeBytes {
+            record(cid, in: .new(extent.shard), at: extent, bytes == nil ? nil : $0)
         }
     }
 
-    /// Like `take` for each root, with fewer lookups.
-    package func take(_ roots: [CID], from source: DatasetReader, copyingShardsUpTo limit: Int)
-        async throws
-    {
-        for start in stride(from: 0, to: roots.count, by: Self.batchCount) {
-            let batch = Array(roots[start...].prefix(Self.batchCount))
-            for (root, block) in zip(batch, try await source.locate(batch)) {
-                guard let block, block.isLeaf else {
-                    try await take(root, from: source, copyingShardsUpTo: limit)
-                    continue
-                }
-                if try isNew(root) { try await add(block, nil, copyingShardsUpTo: limit) }
-            }
-        }
+    /// Indexes a block that stays in an existing shard. The caller passes that shard to `reuse`.
+    ///
+    /// - Parameter bytes: `nil` for a leaf.
+    package func list(_ cid: CID, at block: IndexedBlock, bytes: UnsafeRawBufferPointer?) {
+        record(cid, in: .existing(block.location.shard), at: block.entry.extent, bytes)
+    }
+
+    private func appendToBuffer(_ block: Block) async throws {
+        buffer?.blocks.append(block)
+        buffer?.byteCount += block.bytes.count + Self.bufferOverheadByteCount
+        if buffer?.byteCount ?? 0 > Payload.memoryByteLimit { try await open() }
+    }
+
+    private func record(
+        _ cid: CID, in shard: IndexRecorder.Shard, at extent: BlockExtent,
+        _ bytes: UnsafeRawBufferPointer?
+    ) {
+        let isNode = bytes.map { Skeleton.includes(cid, head: $0, byteCount: $0.count) } ?? false
+        let (key, node) = (cid.multihashKey32, isNode ? bytes : nil)
+        index?.add(key: key, codec: cid.codec, in: shard, at: extent, node: node)
+        guard case .new = shard else { return }
+        newBlockIndex?.add(key: key, codec: cid.codec, in: shard, at: extent, node: node)
     }
 
     // MARK: Completion
@@ -114,17 +155,31 @@ package final class LayerBuilder {
     package func seal(root: CID) async throws -> SealedUpload {
         try await flushCopies()
         let shards = try await writer.seal()
-        try await writer.reuse(borrowed)
-        let needsIndex = try await peer.driver.read(.applied) {
-            [blockCount = writer.blockCount, options = writer.plan.options] in
-            $0.needsIndex(shardCount: shards.count, blockCount: blockCount, options: options)
-        }
-        // Only the index tells the layer's blocks from the others in a borrowed shard.
-        if needsIndex || !borrowed.isEmpty {
-            let built = try await index.finish(root: root, newShards: shards)
-            try await IndexPublisher(peer).publish(built, for: id)
-        }
-        return SealedUpload(upload: id, root: root, shardCount: shards.count + borrowed.count)
+        try await reuse(borrowing.shards)
+        try await storeIndex(root: root, newShards: shards)
+        return SealedUpload(upload: id, root: root, shardCount: writer.shardCount)
+    }
+
+    /// The blocks in memory, or else the sealed upload.
+    package func payload(root: CID) async throws -> Payload {
+        if let buffer { return .blocks(buffer.blocks) }
+        return .upload(try await seal(root: root))
+    }
+
+    /// Lists existing shards after the sealed ones.
+    package func reuse(_ shards: [CID]) async throws {
+        borrowing.shards = shards
+        try await writer.reuse(shards)
+    }
+
+    /// Stores the index in an upload of its own, unless the layer needs none or has it.
+    package func storeIndex(root: CID, newShards: [CID], ofNewBlocks: Bool = false) async throws {
+        guard !isIndexStored, let index = ofNewBlocks ? newBlockIndex : index,
+            try await needsIndex(newShardCount: newShards.count)
+        else { return }
+        let built = try await index.finish(root: root, newShards: newShards)
+        try await IndexPublisher(peer).publish(built, for: id)
+        isIndexStored = true
     }
 
     /// After a refusal the upload is still open, and another command may follow.
@@ -132,67 +187,41 @@ package final class LayerBuilder {
         try await writer.finish(with: command)
     }
 
-    package func completeAbsorbed() async { await writer.completeAbsorbed(in: peer) }
-
-    package func abort(reason: String) async { await writer.abort(reason: reason) }
-
-    // MARK: Recording
-
-    /// An identity CID is always new: it is not stored, but the blocks that it links to may be.
-    private func isNew(_ cid: CID) throws -> Bool {
-        try cid.isIdentity || seen.insertIfAbsent(SpillKey(keys.key(of: cid)), 0) == nil
+    /// Call it once an edit or a draft write has taken the payload.
+    package func completeAbsorbed() async {
+        if !isBuffering { await writer.completeAbsorbed(in: peer) }
     }
 
-    private func add(_ block: IndexedBlock, _ bytes: ByteBuffer?, copyingShardsUpTo limit: Int)
-        async throws
-    {
-        let location = block.location
-        if limit > 0, try await byteCount(ofShard: location.shard) <= limit {
-            copies.append(location)
-            copyByteCount += location.byteCount
-            guard copies.count >= Self.batchCount || copyByteCount >= Self.copyBatchByteCount
-            else { return }
-            return try await flushCopies()
-        }
-        if isBorrowed.insert(location.shard).inserted { borrowed.append(location.shard) }
-        borrowedByteCount += location.byteCount
-        (bytes ?? ByteBuffer()).withUnsafeReadableBytes {
-            record(
-                location.cid, in: .existing(location.shard), at: block.entry.extent,
-                bytes == nil ? nil : $0)
+    package func abort(reason: String) async {
+        if !isBuffering { await writer.abort(reason: reason) }
+    }
+
+    /// Calls `completeAbsorbed` or `abort` according to the outcome of the code that uses the payload.
+    package func ending<Result>(_ body: () async throws -> Result) async throws -> Result {
+        do {
+            let result = try await body()
+            await completeAbsorbed()
+            return result
+        } catch {
+            await abort(reason: "\(error)")
+            throw error
         }
     }
 
-    private func byteCount(ofShard shard: CID) async throws -> Int {
-        if let known = shardByteCounts[shard] { return known }
-        let byteCount = try await peer.driver.read(.applied) {
-            $0.shard(shard)?.description.payloadByteCount ?? .max
+    private func needsIndex(newShardCount: Int) async throws -> Bool {
+        // Only the index tells the layer's blocks from the others in a borrowed shard.
+        guard borrowing.shards.isEmpty else { return true }
+        return try await peer.driver.read(.applied) {
+            [blockCount = writer.blockCount, plan = writer.plan] state in
+            // An earlier session may have attached the index of the other kind of layout.
+            state.index(ofLayout: plan.upload) != nil
+                || state.needsIndex(
+                    shardCount: newShardCount, blockCount: blockCount, options: plan.options)
         }
-        shardByteCounts[shard] = byteCount
-        return byteCount
     }
+}
 
-    private func flushCopies() async throws {
-        guard !copies.isEmpty else { return }
-        for (location, bytes) in zip(copies, try await reader.shards.blocks(copies)) {
-            try await store(location.cid, Array(bytes.readableBytesView))
-        }
-        (copies, copyByteCount) = ([], 0)
-    }
-
-    private func store(_ cid: CID, _ bytes: [UInt8]) async throws {
-        guard !cid.isIdentity else { return }
-        let extent = try await writer.append(cid, bytes)
-        bytes.withUnsafeBytes { record(cid, in: .new(extent.shard), at: extent, $0) }
-    }
-
-    private func record(
-        _ cid: CID, in shard: IndexRecorder.Shard, at extent: BlockExtent,
-        _ bytes: UnsafeRawBufferPointer?
-    ) {
-        let isNode = bytes.map { Skeleton.includes(cid, head: $0, byteCount: $0.count) } ?? false
-        index.add(
-            key: cid.multihashKey32, codec: cid.codec, in: shard, at: extent,
-            node: isNode ? bytes : nil)
-    }
+extension BlockBytes {
+    /// `nil` for a block with a separate frame, which is a file's leaf.
+    package var unframed: UnsafeRawBufferPointer? { prefix.isEmpty ? payload : nil }
 }

@@ -68,17 +68,17 @@ struct FileImporter: Sendable {
                 return (file, summary)
             }
         }
-        let writer = makeWriter(expecting: byteCount, holding: nil)
-        return try await finishing(writer) {
+        let layer = makeLayer(expecting: byteCount, holding: nil)
+        return try await finishing(layer) {
             // Space and quota are checked before the client sends the body.
-            if byteCount != nil { _ = try await writer.layer() }
-            let (file, summary) = try await runPipeline(into: writer, startingWith: [], content)
+            if byteCount != nil { try await layer.open() }
+            let (file, summary) = try await runPipeline(into: layer, startingWith: [], content)
             // An object's conditions can depend on the view, so only a part skips the batch.
             if byteCount != nil, destination.draft != AttributeTable.objectDraft {
                 try await store.drafts.writer.write(
-                    changes(file, summary), completing: writer.layer(), to: destination)
+                    changes(file, summary), completing: layer, to: destination)
             } else {
-                try await write(changes(file, summary), of: file, from: writer)
+                try await write(changes(file, summary), of: file, from: layer)
             }
             return (file, summary)
         }
@@ -96,9 +96,8 @@ struct FileImporter: Sendable {
     ) async throws -> TreeEntry {
         let aligned = try alignedCount(of: files, reusableCount: reusableCount)
         let rechunked = files.dropFirst(aligned).reduce(0) { $0 + Int(clamping: $1.fileByteCount) }
-        let writer = makeWriter(expecting: rechunked + 1, holding: holders)
-        return try await finishing(writer) {
-            let layer = try await writer.layer()
+        let layer = makeLayer(expecting: rechunked + 1, holding: holders)
+        return try await finishing(layer) {
             let held = try await layer.heldReader(root: files[0].cid)
             var file = files[0]
             if files.count == 1, aligned == 1 {
@@ -106,14 +105,14 @@ struct FileImporter: Sendable {
                     file.cid, from: held, copyingShardsUpTo: Payload.memoryByteLimit)
             } else {
                 let sources = files.map { FileSource(file: $0, content: held) }
-                file = try await runPipeline(into: writer, startingWith: sources.prefix(aligned)) {
+                file = try await runPipeline(into: layer, startingWith: sources.prefix(aligned)) {
                     sink in
                     for source in sources.dropFirst(aligned) {
                         try await source.read(0..<source.byteCount, into: sink)
                     }
                 }.file
             }
-            try await write(changes(file), of: file, from: writer)
+            try await write(changes(file), of: file, from: layer)
             return file
         }
     }
@@ -138,33 +137,33 @@ struct FileImporter: Sendable {
     }
 
     /// - Parameter holders: `nil` if all blocks are new.
-    private func makeWriter(expecting byteCount: Int?, holding holders: [UploadID]?)
-        -> PayloadWriter
+    private func makeLayer(expecting byteCount: Int?, holding holders: [UploadID]?)
+        -> LayerBuilder
     {
         var own = destination
         (own.options.expectedByteCount, own.options.sources) = (byteCount, holders ?? [])
         var plan = own.plan()
         plan.reservesOnOpening = holders == nil
-        return PayloadWriter(plan, peer: store.maker.peer, reader: store.services.reader)
+        return LayerBuilder(plan, peer: store.maker.peer, reader: store.services.reader, buffers: true)
     }
 
     private func write(
-        _ changes: DraftRequest.Changes, of file: TreeEntry, from writer: PayloadWriter
+        _ changes: DraftRequest.Changes, of file: TreeEntry, from layer: LayerBuilder
     )
         async throws
     {
-        let payload = try await writer.finish(root: file.cid)
+        let payload = try await layer.payload(root: file.cid)
         try await store.drafts.writer.write(
             DraftRequest(changes, payload: payload), to: destination)
     }
 
     /// Holds an upload slot, and ends a payload's upload according to the outcome of `body`.
-    private func finishing<Value>(_ writer: PayloadWriter, _ body: () async throws -> Value)
+    private func finishing<Value>(_ layer: LayerBuilder, _ body: () async throws -> Value)
         async throws -> Value
     {
         let slot = try await takeSlot()
         defer { withExtendedLifetime(slot) {} }
-        return try await writer.ending(body)
+        return try await layer.ending(body)
     }
 
     private func takeSlot() async throws -> UploadSlot {
@@ -178,21 +177,21 @@ struct FileImporter: Sendable {
     }
 
     private func runPipeline<Summary>(
-        into writer: PayloadWriter, startingWith aligned: ArraySlice<FileSource>,
+        into layer: LayerBuilder, startingWith aligned: ArraySlice<FileSource>,
         _ content: (Sink) async throws -> Summary
     ) async throws -> (file: TreeEntry, summary: Summary) {
         var options = try destination.importOptions()
         options.wrap = false
         let storage = store.maker.peer.storage
         let pipeline = try ImportPipeline(
-            options: options, sink: ReusingSink(writer), scratch: storage.scratch,
+            options: options, sink: layer, scratch: storage.scratch,
             workers: storage.hashers, slabs: store.services.slabs)
         do {
             try await pipeline.replay(
                 .beginFile(ImportPath(components: [Array("file".utf8)]), .none))
             for source in aligned {
                 let leaves = try await source.leaves(chunkByteCount: fixedChunkByteCount() ?? 0)
-                try await writer.layer().take(
+                try await layer.take(
                     leaves.map(\.cid), from: source.content, copyingShardsUpTo: 0)
                 for leaf in leaves {
                     try await pipeline.replay(.leaf(leaf.cid, chunkByteCount: leaf.byteCount))

@@ -1,0 +1,131 @@
+import ClusterCore
+import Importer
+import Multiformats
+import NIOCore
+import PeerRuntime
+import Pinset
+import ShardPlanner
+import ShardReading
+import ShardStorage
+import Spill
+
+/// Adds blocks that are already stored, by borrowing their shards or by copying them.
+extension LayerBuilder {
+    struct Borrowing {
+        /// In order of first use.
+        var shards: [CID] = []
+        fileprivate var isListed: Set<CID> = []
+        fileprivate var byteCount = 0
+        fileprivate var shardByteCounts: [CID: Int] = [:]
+        /// Blocks to copy, which are read together.
+        fileprivate var copies: [LocatedBlock] = []
+        fileprivate var copyByteCount = 0
+    }
+
+    private static let batchCount = 256
+    private static let copyBatchByteCount = 2 << 20
+
+    /// The bytes of the layer's blocks in borrowed shards.
+    package var borrowedByteCount: Int { borrowing.byteCount }
+
+    /// A reader of the layers that the upload holds through its base and its sources.
+    ///
+    /// - Parameter sealed: The sources that are open uploads, whose roots the state does not know.
+    package func heldReader(root: CID, including sealed: [SealedUpload] = []) async throws
+        -> DatasetReader
+    {
+        try await open()
+        let held = try await peer.driver.read { [id] state in
+            state.indexedLayers(state.upload(id)?.heldLayers ?? [])
+        }
+        let unpinned = sealed.filter { $0.shardCount > 0 }.map {
+            IndexedLayer(id: $0.upload, root: $0.root)
+        }
+        return try await reader.open(root, layers: held + unpinned)
+    }
+
+    /// Adds all blocks of a DAG that the layer lacks.
+    ///
+    /// - Parameters:
+    ///   - source: From `heldReader`.
+    ///   - limit: Blocks are copied out of shards up to this size. Larger ones are borrowed.
+    package func take(_ root: CID, from source: DatasetReader, copyingShardsUpTo limit: Int)
+        async throws
+    {
+        try await source.walk(root, entering: mustEnter) { block, bytes in
+            try await add(block, bytes, copyingShardsUpTo: limit)
+        }
+    }
+
+    /// Like `take` for each root, with fewer lookups.
+    package func take(_ roots: [CID], from source: DatasetReader, copyingShardsUpTo limit: Int)
+        async throws
+    {
+        for start in stride(from: 0, to: roots.count, by: Self.batchCount) {
+            let batch = Array(roots[start...].prefix(Self.batchCount))
+            for (root, block) in zip(batch, try await source.locate(batch)) {
+                guard let block, block.isLeaf else {
+                    try await take(root, from: source, copyingShardsUpTo: limit)
+                    continue
+                }
+                if try mustEnter(root) { try await add(block, nil, copyingShardsUpTo: limit) }
+            }
+        }
+    }
+
+    /// Reads a DAG that the upload does not hold, and appends its blocks.
+    package func copy(_ root: CID, from source: DatasetReader) async throws {
+        var walk = DAGWalk(
+            terminal: root, scope: .all, listsDuplicates: false, scratch: peer.storage.scratch,
+            seed: UInt64.random(in: 0...UInt64.max))
+        while let (cid, isSection, mustSupply) = try walk.next().block {
+            let bytes = Array(try await source.block(cid).readableBytesView)
+            if mustSupply { try bytes.withUnsafeBytes { try walk.supply($0, for: cid) } }
+            if isSection { try await append(cid, bytes) }
+        }
+    }
+
+    func flushCopies() async throws {
+        let copies = borrowing.copies
+        guard !copies.isEmpty else { return }
+        for (location, bytes) in zip(copies, try await reader.shards.blocks(copies)) {
+            try await store(location.cid, Array(bytes.readableBytesView))
+        }
+        borrowing.copies = []
+        borrowing.copyByteCount = 0
+    }
+
+    /// An identity CID is not stored, but the blocks that it links to may be.
+    private func mustEnter(_ cid: CID) throws -> Bool { try cid.isIdentity || isNew(cid) }
+
+    private func add(_ block: IndexedBlock, _ bytes: ByteBuffer?, copyingShardsUpTo limit: Int)
+        async throws
+    {
+        let location = block.location
+        if limit > 0, try await byteCount(ofShard: location.shard) <= limit {
+            borrowing.copies.append(location)
+            borrowing.copyByteCount += location.byteCount
+            guard
+                borrowing.copies.count >= Self.batchCount
+                    || borrowing.copyByteCount >= Self.copyBatchByteCount
+            else { return }
+            return try await flushCopies()
+        }
+        if borrowing.isListed.insert(location.shard).inserted {
+            borrowing.shards.append(location.shard)
+        }
+        borrowing.byteCount += location.byteCount
+        (bytes ?? ByteBuffer()).withUnsafeReadableBytes {
+            list(location.cid, at: block, bytes: bytes == nil ? nil : $0)
+        }
+    }
+
+    private func byteCount(ofShard shard: CID) async throws -> Int {
+        if let known = borrowing.shardByteCounts[shard] { return known }
+        let byteCount = try await peer.driver.read(.applied) {
+            $0.shard(shard)?.description.payloadByteCount ?? .max
+        }
+        borrowing.shardByteCounts[shard] = byteCount
+        return byteCount
+    }
+}
