@@ -24,9 +24,17 @@ extension PinsetState {
     /// peer would hide every file of the version.
     package func needsIndex(shardCount: Int, blockCount: Int, options: UploadOptions) -> Bool {
         let policy = options.policy
-        return Self.needsIndex(shardCount: shardCount, blockCount: blockCount, policy: policy)
-            || shardCount > 0 && options.base != nil && policy.replicationMax == 1
-                && holders.count > 1
+        if shardCount > 0, options.base != nil, policy.replicationMax == 1, holders.count > 1 {
+            return true
+        }
+        return writesToDraft(options)
+            ? Self.isTooLargeToScan(shardCount: shardCount, blockCount: blockCount)
+            : Self.needsIndex(shardCount: shardCount, blockCount: blockCount, policy: policy)
+    }
+
+    private func writesToDraft(_ options: UploadOptions) -> Bool {
+        if let request = options.request { return request.draft != nil && !request.commitsDraft }
+        return options.purpose == .compaction && options.sources.first.flatMap(holder)?.draft != nil
     }
 
     /// The bytes that the root of a pinned or restorable layout needs; an estimate for a stack.

@@ -17,7 +17,14 @@ extension PinsetState {
     package static func needsIndex(shardCount: Int, blockCount: Int, policy: AllocationPolicy)
         -> Bool
     {
-        shardCount > 1 || shardCount == 1 && (blockCount > 256 || policy.erasure != nil)
+        isTooLargeToScan(shardCount: shardCount, blockCount: blockCount)
+            || shardCount == 1 && policy.erasure != nil
+    }
+
+    /// Whether a layer of a draft needs an index. Its readers know the layer, so unlike a root it
+    /// needs none to be found when it is coded.
+    package static func isTooLargeToScan(shardCount: Int, blockCount: Int) -> Bool {
+        shardCount > 1 || shardCount == 1 && blockCount > 256
     }
 
     package func index(ofLayout layout: UploadID) -> IndexRecord? { indexes[layout] }
@@ -78,7 +85,8 @@ extension PinsetState {
         // Another root's policy may have encoded the only shard of a small replicated root.
         let isCoded = shard(ofUpload: id, number: 0)?.codings.isEmpty == false
         // The small writes of a draft are merged soon, and are scanned until then.
-        let isLarge = isCoded || manifest.sealedCount > 1 || manifest.blockCount > 256
+        let isLarge = Self.isTooLargeToScan(
+            shardCount: manifest.sealedCount, blockCount: Int(clamping: manifest.blockCount))
         if manifest.stacks.contains(.pinned) || manifest.stacks.contains(.draft) && isLarge {
             return unindexedLayouts.insert(id)
         }

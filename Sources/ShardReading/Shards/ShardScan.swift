@@ -138,7 +138,10 @@ private final class ShardScan {
     /// A large block is usually followed by more of the same size, whose heads can be predicted.
     private func loadWindows() async throws {
         let isLarge = lastSectionByteCount >= Self.largeSectionByteCount
-        let length = isLarge ? Self.headByteCount : Self.windowByteCount
+        let beginsLarge =
+            blockCount == 0
+            && shard.payloadByteCount >= shard.blockCount * Self.largeSectionByteCount
+        let length = isLarge || beginsLarge ? Self.headByteCount : Self.windowByteCount
         let starts = (0..<(isLarge ? Self.predictedHeadCount : 1))
             .map { offset + $0 * lastSectionByteCount }.filter { $0 < shard.fileByteCount }
         let ranges = starts.map {
