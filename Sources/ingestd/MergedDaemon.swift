@@ -38,7 +38,7 @@ struct MergedDaemon {
                     + disks.sorted().joined(separator: " "))
         }
         let count = state.allOpenUploads.count {
-            $0.options.coordinator == peer && $0.options.purpose == .content
+            $0.options.coordinator == peer && $0.options.purpose == .content && !$0.options.isSpare
         }
         if count > 0 { notes.append("\(count) uploads that were open on that daemon are aborted") }
     }

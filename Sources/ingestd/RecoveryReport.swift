@@ -168,7 +168,7 @@ struct RecoveryReport {
 
     private var uploadLines: [String] {
         (previous?.allOpenUploads ?? []).filter {
-            $0.options.purpose == .content && !state.knows($0.id)
+            $0.options.purpose == .content && !$0.options.isSpare && !state.knows($0.id)
         }.map {
             "lost upload \($0.id)\(Self.quoted($0.options.name)): it cannot be resumed"
         }

@@ -14,6 +14,7 @@ struct Counts: CustomStringConvertible {
         case attachedIndex, backfilledIndex, reusedShards, compaction
         case stack, mergedLayers, compactedStacks, removedLostShard
         case draftWrite, sharedBatch, draftConflict, rewrittenBatch, draftMerge, mergeByWriter
+        case writeWithSeal, usedSpare, expiredSpare
         case draftCommit, edit, repeatedEdit, strengthenedEdit, deferredPolicy, internalWrite
         case unpin, expiry, restoredRoot, updatedPin
         case claimedRoot, updatedClaim, removedClaim, restoredClaim, addedTag, changedDataset

@@ -100,6 +100,13 @@ extension Mistake {
         }
     }
 
+    func alter(_ completion: FinalSeal.Completion) -> FinalSeal.Completion {
+        guard self == .writesWithoutPosition, case .write(let commit, _) = completion else {
+            return completion
+        }
+        return .write(commit, after: nil)
+    }
+
     func alter(_ action: CompactionMachine.Action) -> CompactionMachine.Action {
         guard self == .compactionOmitsShard,
             case .stage(let layout, let options, let shards) = action

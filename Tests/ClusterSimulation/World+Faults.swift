@@ -133,7 +133,7 @@ extension Command {
     /// Whether the command makes the state list new files.
     var listsFiles: Bool {
         switch self {
-        case .sealShard, .sealFragments, .finishRepair: true
+        case .sealShard, .sealFragments, .finishRepair, .catalog(.sealLastShard): true
         default: false
         }
     }

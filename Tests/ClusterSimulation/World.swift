@@ -225,18 +225,20 @@ final class World {
     }
 
     /// - Parameter place: How much etcd has committed with it.
-    func append(_ command: Command, _ id: RequestID, _ time: LogTime, place: Int) {
+    func append(_ proposed: Command, _ id: RequestID, _ time: LogTime, place: Int) {
         // As a key that is created only if it is absent.
         guard knownRequests.insert(id).inserted else { return }
         let index = LogIndex(rawValue: newestIndex.rawValue + UInt64(2 + random(0...2)))
         log.append(
-            LogEntry(index: index, place: place, requestID: id, time: time, command: command))
-        let (before, earlierClaims, seal) = (truth.holders, claims, pendingSeal(by: command))
+            LogEntry(index: index, place: place, requestID: id, time: time, command: proposed))
+        let (before, earlierClaims, seal) = (truth.holders, claims, pendingSeal(by: proposed))
         let memberCount = truth.members.count
-        let applied = mistake?.alter(command, in: truth) ?? command
+        let applied = mistake?.alter(proposed, in: truth) ?? proposed
         let (outcome, effects) = truth.apply(applied, requestID: id, logTime: time, logIndex: index)
         trace.add(id, at: index, isRefused: outcome.refusal != nil)
-        if isTraced { print("\(now) log \(index) \(command) -> \(outcome)") }
+        if isTraced { print("\(now) log \(index) \(proposed) -> \(outcome)") }
+        // The oracles check a combined command as the last of its steps that was accepted.
+        let command = lastStep(of: proposed)
         checkClaims(after: command, isRefused: outcome.refusal != nil, since: earlierClaims)
         if scenario.usesDrafts { edits.check(after: outcome.refusal == nil ? command : nil) }
         if outcome.refusal == nil {
@@ -260,6 +262,12 @@ final class World {
                 if peer.isRunning { peer.follow() }
             }
         }
+    }
+
+    private func lastStep(of command: Command) -> Command {
+        guard case .catalog(.sealLastShard(let seal)) = command else { return command }
+        let isCompleted = truth.upload(seal.upload)?.endedIndex == truth.appliedIndex
+        return (isCompleted ? seal.sequel.completion?.command : nil) ?? seal.plainCommand
     }
 
     /// Entries after an index; how many of them at once is up to chance.

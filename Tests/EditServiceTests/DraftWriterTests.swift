@@ -58,7 +58,7 @@ import Testing
             await #expect(throws: EditError.self) { try await write("2", at: "a/b") }
             let state = try await peer.state()
             #expect(try await peer.writes().dropFirst().map(\.layers) == [[id]])
-            #expect(state.shardCount == 2 && state.allOpenUploads.isEmpty)
+            #expect(state.shardCount == 2 && state.busyUploads.isEmpty)
             #expect(peer.peer.storage.roots.contains(id))
             #expect(try await peer.text(at: "a") == "1")
         }
@@ -96,7 +96,7 @@ import Testing
             let errors = try await peer.writeTogether([StandalonePeer.request(removing: "a")])
             #expect(errors[0] is EditError)
             let state = try await peer.state()
-            #expect(state.allDrafts.isEmpty && state.allOpenUploads.isEmpty)
+            #expect(state.allDrafts.isEmpty && state.busyUploads.isEmpty)
         }
     }
 
@@ -121,7 +121,7 @@ import Testing
             #expect(errors.map { $0 != nil } == [false, true, false])
             #expect(try await peer.writes().flatMap(\.layers).contains(layer.id))
             #expect(try await peer.text(at: "a") == "1")
-            #expect(try await peer.state().allOpenUploads.isEmpty)
+            #expect(try await peer.state().busyUploads.isEmpty)
         }
     }
 
@@ -194,7 +194,7 @@ import Testing
             }
             let state = try await peer.state()
             #expect(try await peer.text(at: "a") == "2")
-            #expect(state.allOpenUploads.isEmpty)
+            #expect(state.busyUploads.isEmpty)
         }
     }
 
@@ -259,6 +259,10 @@ import Testing
         }
         return DraftRequest(changes, payload: file.payload)
     }
+}
+
+extension PinsetState {
+    fileprivate var busyUploads: [UploadRecord] { allOpenUploads.filter { !$0.options.isSpare } }
 }
 
 extension StandalonePeer {

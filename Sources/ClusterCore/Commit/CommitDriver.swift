@@ -50,7 +50,7 @@ final class CommitDriver {
         case .startWriter(let number, let mode): try await files.start(number: number, mode: mode)
         case .reserveSpool(_, let byteCount): try await files.reserveSpool(byteCount: byteCount)
         case .closeFile(_, let shard): try await files.close(as: shard)
-        case .deliver(let number): files.deliver(number: number)
+        case .deliver(let number, let sequel): files.deliver(number: number, then: sequel)
         case .awaitDelivery(let number): try await files.awaitDelivery(number: number)
         case .writeRootRecord(let record): try await peer.storage.roots.write(record)
         case .requireRecord(let root): try await peer.recorder.record(root)

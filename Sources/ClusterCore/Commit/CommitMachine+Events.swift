@@ -6,7 +6,7 @@ import ShardStorage
 extension CommitMachine {
     /// The inputs that are fixed for the life of an upload.
     package struct Plan: Sendable {
-        package let upload: UploadID
+        package internal(set) var upload: UploadID
         package let options: UploadOptions
         /// How the upload merges with an existing pin of its root.
         package var intent: AddIntent?
@@ -14,8 +14,12 @@ extension CommitMachine {
         package var quotaByteCount: Int?
         /// Whether another process may have to continue the upload.
         package var isResumable = false
-        /// Saves a command for an upload that is certain to write a shard. Needs cluster version 3.
+        /// Saves a command for an upload that is certain to write a shard.
         package var reservesOnOpening = false
+        /// The upload is already open and registered, and gets `options` with its last shard.
+        package internal(set) var isSpare = false
+        /// The spare upload that the seal of its last shard opens.
+        package internal(set) var successor: SpareUpload?
 
         package init(upload: UploadID, options: UploadOptions) {
             self.upload = upload
@@ -62,6 +66,9 @@ extension CommitMachine {
         /// The open shard's file is about to exceed `OpenShard.writableByteCount`.
         case grow(fileByteCount: Int)
         case closeShard(CID)
+        /// - Parameter completion: Is attempted in the command that seals the shard, if possible.
+        ///   `isCompleted` has the result after `seal`.
+        case closeLastShard(CID, completion: FinalSeal.Completion?)
         /// Waits until all closed shards are sealed. Precedes `reuse`, `commit` and `finish`.
         case seal
         /// Appends existing shards, and waits until they have the upload's redundancy.
@@ -71,7 +78,8 @@ extension CommitMachine {
         case commit(Content)
         /// Like `commit`, but sets `prepared` instead of proposing the command.
         case prepareCommit(Content)
-        /// Completes an upload that creates no pin, with the command that ends it.
+        /// Completes an upload that creates no pin, with the command that ends it, unless it
+        /// `isCompleted`.
         case finish(Command)
         /// All actions of the previous step succeeded.
         case done
@@ -103,7 +111,7 @@ extension CommitMachine {
         /// Starts to complete and sync the open shard's file, unless it is already installed here.
         case closeFile(number: Int, shard: CID)
         /// Starts the delivery of a closed file in the background.
-        case deliver(number: Int)
+        case deliver(number: Int, then: FinalSeal.Sequel = FinalSeal.Sequel())
         /// Waits until a delivery has sealed its shard, and takes over its claim.
         case awaitDelivery(number: Int)
         case writeRootRecord(RootRecordFile)

@@ -9,9 +9,13 @@ extension CommitMachine {
     private static let extensionByteCount = 8 << 20
     /// Covers the framing of a full shard of large blocks.
     private static let framingByteCount = 1 << 20
+    /// What a reservation adds to the expected size of its shard.
+    static let marginByteCount = 65_536
 
     mutating func opening(in state: PinsetState) -> Command {
-        guard plan.reservesOnOpening else { return .openUpload(plan.upload, plan.options) }
+        guard plan.reservesOnOpening, state.clusterVersion >= 3 else {
+            return .openUpload(plan.upload, plan.options)
+        }
         let fileByteCount = firstReservation(after: 0, in: state)
         openingReservation = fileByteCount
         let byteCount = byteCountPerPeer(forFile: fileByteCount)
@@ -77,7 +81,9 @@ extension CommitMachine {
         return actions
     }
 
-    mutating func closeShard(_ cid: CID, in state: PinsetState) throws(CommitError) -> [Action] {
+    mutating func closeShard(
+        _ cid: CID, then sequel: FinalSeal.Sequel = FinalSeal.Sequel(), in state: PinsetState
+    ) throws(CommitError) -> [Action] {
         guard let shard = openShard else { preconditionFailure("no shard is open") }
         openShard = nil
         shards.append(cid)
@@ -91,7 +97,26 @@ extension CommitMachine {
             actions.append(.awaitDelivery(number: deliveries.removeFirst()))
         }
         deliveries.append(shard.number)
-        return actions + [.deliver(number: shard.number)]
+        return actions + [.deliver(number: shard.number, then: sequel)]
+    }
+
+    /// What the command that seals the open, last shard does besides.
+    mutating func sequel(with completion: FinalSeal.Completion?, in state: PinsetState)
+        -> FinalSeal.Sequel
+    {
+        guard state.clusterVersion >= 4 else { return FinalSeal.Sequel() }
+        return FinalSeal.Sequel(
+            options: plan.isSpare ? plan.options : nil,
+            completion: completion != nil && isCertainlyWithinQuota(in: state) ? completion : nil,
+            successor: plan.successor)
+    }
+
+    /// Otherwise the exact charge is checked between the seal and the completion.
+    private mutating func isCertainlyWithinQuota(in state: PinsetState) -> Bool {
+        guard plan.quotaByteCount != nil else { return true }
+        guard shards.isEmpty, let reserved = openShard?.reservedByteCount else { return false }
+        let most = Charge(overheadByteCount: reserved + Charge.itemByteCount)
+        return (try? checkQuota(adding: most, in: state)) != nil
     }
 
     private mutating func open(on holders: [PeerID], fileByteCount: Int, in state: PinsetState) {
@@ -121,7 +146,7 @@ extension CommitMachine {
         if storedByteCount / 2 > expected { expected = 2 * storedByteCount }
         var bounds = fullShardByteCount.map { [$0] } ?? []
         if expected < .max {
-            bounds.append(max(0, min(expected, 1 << 60) - storedByteCount) + 65_536)
+            bounds.append(max(0, min(expected, 1 << 60) - storedByteCount) + Self.marginByteCount)
         }
         if reservesGradually, shards.isEmpty { bounds.append(Self.framingByteCount) }
         if shards.isEmpty, fitsOnlyAsReplicas(in: state) {
@@ -157,7 +182,7 @@ extension CommitMachine {
     }
 
     /// The inverse of `byteCountPerPeer`.
-    private func fileByteCount(coveredBy reservation: Reservation) -> Int {
+    func fileByteCount(coveredBy reservation: Reservation) -> Int {
         var low = reservation.byteCount
         var high = low * (plan.options.policy.erasure?.dataCount ?? 1)
         while low < high {

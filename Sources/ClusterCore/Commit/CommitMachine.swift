@@ -27,6 +27,7 @@ package struct CommitMachine: Sendable {
         case idle
         case opening
         case reserving(fileByteCount: Int)
+        case confirmingCompletion
         case awaitingRedundancy(shardCount: Int, stalledFor: Duration)
         case checkingVersion(UploadCommit)
         case checkingExpiry(UploadCommit)
@@ -48,6 +49,10 @@ package struct CommitMachine: Sendable {
     var prepared: PreparedCommit?
     /// The file length that the opening command has tried to reserve.
     var openingReservation: Int?
+    /// Whether the command that seals the last shard also tries to complete the upload.
+    var attemptsCompletion = false
+    /// Whether that attempt has succeeded.
+    package private(set) var isCompleted = false
 
     package init(_ plan: Plan, gracePeriod: Duration) {
         self.plan = plan
@@ -61,6 +66,10 @@ package struct CommitMachine: Sendable {
         _ event: Event, in state: PinsetState, at now: LogTime
     ) throws(CommitError) -> [Action] {
         switch event {
+        case .open where plan.isSpare:
+            openingReservation = state.reservation(plan.upload, number: 0).map(
+                fileByteCount(coveredBy:))
+            return []
         case .open:
             phase = .opening
             updateAllowance(in: state)
@@ -75,7 +84,12 @@ package struct CommitMachine: Sendable {
             try checkQuota(adding: Charge(overheadByteCount: fileByteCount), in: state)
             return grow(to: fileByteCount)
         case .closeShard(let cid): return try closeShard(cid, in: state)
+        case .closeLastShard(let cid, let completion):
+            let sequel = sequel(with: completion, in: state)
+            attemptsCompletion = sequel.completion != nil
+            return try closeShard(cid, then: sequel, in: state)
         case .seal:
+            if attemptsCompletion { phase = .confirmingCompletion }
             defer { deliveries = [] }
             return deliveries.map { .awaitDelivery(number: $0) }
         case .reuse(let reused): return try reuse(reused, in: state)
@@ -86,6 +100,7 @@ package struct CommitMachine: Sendable {
         case .prepareCommit(let content):
             defersCommit = true
             return try beginCommit(content, in: state, at: now)
+        case .finish where isCompleted: return []
         case .finish(let command): return [.settle(command)] + Self.completion.map(Action.cleanUp)
         case .done: return try proceed(in: state, at: now)
         }
@@ -122,6 +137,17 @@ package struct CommitMachine: Sendable {
         try allowance.check(state.charge(ofUpload: plan.upload) + added)
     }
 
+    private mutating func confirmCompletion(in state: PinsetState) throws(CommitError) -> [Action] {
+        attemptsCompletion = false
+        switch state.upload(plan.upload)?.phase {
+        case .open: return []
+        case .committed, .completed:
+            isCompleted = true
+            return Self.completion.map(Action.cleanUp)
+        case .aborted, nil: throw .aborted(plan.upload)
+        }
+    }
+
     private mutating func proceed(
         in state: PinsetState, at now: LogTime
     ) throws(CommitError) -> [Action] {
@@ -130,6 +156,7 @@ package struct CommitMachine: Sendable {
         switch completed {
         case .idle, .opening: return []
         case .reserving(let byteCount): return try startReservedShard(byteCount, in: state)
+        case .confirmingCompletion: return try confirmCompletion(in: state)
         case .awaitingRedundancy(let count, let stalled):
             return try awaitRedundancy(previousCount: count, stalledFor: stalled, in: state)
         case .checkingVersion(let commit): return adaptToVersion(commit, in: state)

@@ -36,8 +36,10 @@ package final class ShardedWriter {
         packer = ShardPacker(limit: plan.options.shardLimitByteCount)
     }
 
-    /// The closed and the reused shards.
-    package var shardCount: Int { driver.machine.read(\.shards.count) }
+    /// Includes the open shard and the reused ones.
+    package var shardCount: Int { driver.machine.read(\.shards.count) + (shard == nil ? 0 : 1) }
+    /// Whether `seal` has also completed the upload.
+    package var isCompleted: Bool { driver.machine.read(\.isCompleted) }
 
     private var charge: Charge {
         Charge(blockByteCount: storedByteCount, overheadByteCount: overheadByteCount)
@@ -106,13 +108,15 @@ package final class ShardedWriter {
 
     /// Starts delivering the last shard, and returns all shards by number. `seal` must follow.
     package func close() async throws -> [CID] {
-        try await closeShard()
+        try await closeShard { .closeLastShard($0, completion: nil) }
         return driver.machine.read(\.shards)
     }
 
     /// Waits until all blocks are in sealed shards, and returns those by number.
-    package func seal() async throws -> [CID] {
-        try await closeShard()
+    ///
+    /// - Parameter completion: Saves the command of `finish`, if it succeeds with the last seal.
+    package func seal(attempting completion: FinalSeal.Completion? = nil) async throws -> [CID] {
+        try await closeShard { .closeLastShard($0, completion: completion) }
         try await request(.seal)
         return driver.machine.read(\.shards)
     }
@@ -152,7 +156,7 @@ package final class ShardedWriter {
         _ cid: CID, byteCount: Int, isReplay: Bool
     ) async throws -> CommitMachine.OpenShard {
         if try packer.add(blockByteCount: byteCount) {
-            try await closeShard()
+            try await closeShard { .closeShard($0) }
             try await request(.beginShard(storedByteCount: storedByteCount, isReplay: isReplay))
             overheadByteCount += Charge.itemByteCount
         }
@@ -175,12 +179,12 @@ package final class ShardedWriter {
         return BlockExtent(shard: shard.number, offset: offset, byteCount: byteCount)
     }
 
-    private func closeShard() async throws {
+    private func closeShard(with event: (CID) -> CommitMachine.Event) async throws {
         guard shard != nil else { return }
         let list = links.finish()
         listByteCount = 0
         driver.files.closingNodes = list.blocks
-        try await request(.closeShard(list.root))
+        try await request(event(list.root))
     }
 
     private func request(_ event: CommitMachine.Event) async throws {

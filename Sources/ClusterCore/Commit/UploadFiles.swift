@@ -1,4 +1,5 @@
 import Multiformats
+import Pinset
 import PosixIO
 import ShardPlanner
 import ShardStorage
@@ -95,7 +96,7 @@ final class UploadFiles {
             staging: staging, delivery: file.delivery, installed: installed)
     }
 
-    func deliver(number: Int) {
+    func deliver(number: Int, then sequel: FinalSeal.Sequel) {
         guard let file = closed[number] else { preconditionFailure("the file is not closed") }
         closed[number]?.result = Task { [peer, upload] in
             let staged: StagedShard
@@ -107,7 +108,7 @@ final class UploadFiles {
             }
             peer.capacity.closeSpool(
                 Spool.Name(upload: upload, number: number), byteCount: staged.fileByteCount)
-            return try await file.delivery.run(staged, own: file.installed)
+            return try await file.delivery.run(staged, own: file.installed, then: sequel)
         }
     }
 

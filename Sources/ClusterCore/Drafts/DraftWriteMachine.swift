@@ -28,6 +28,8 @@ package struct DraftWriteMachine: Sendable {
         case start
         case checked(Check)
         case written(DraftCommit)
+        /// Instead of `written`, if the command that sealed the upload has also written it.
+        case completed(UploadID)
         case refused(Refusal)
         /// Any other action has ended.
         case done
@@ -37,7 +39,8 @@ package struct DraftWriteMachine: Sendable {
         /// A failure is ignored.
         case merge(DraftMerge)
         case check
-        /// Stores the accepted requests of the last check in a new, sealed upload.
+        /// Stores the accepted requests of the last check in a new upload, and seals it with the
+        /// `completion(of:)` its commit.
         case write
         /// Retries until the outcome is known. The upload stays open after a refusal.
         case propose(Command)
@@ -90,9 +93,16 @@ package struct DraftWriteMachine: Sendable {
             guard let check else { preconditionFailure("a write follows a check") }
             written = (check, commit)
             return proceed(with: check, in: state)
+        case .completed(let upload): return .acknowledge(upload)
         case .refused(let refusal): return try retry(after: refusal, in: state)
         case .done: return try resume(in: state)
         }
+    }
+
+    /// The write of the requests that have passed the last check.
+    package func completion(of commit: DraftCommit) -> FinalSeal.Completion {
+        guard let check else { preconditionFailure("a write follows a check") }
+        return .write(commit, after: commit.extendsDraft ? nil : check.position)
     }
 
     private mutating func proceed(with check: Check, in state: PinsetState) -> Action {
@@ -106,17 +116,15 @@ package struct DraftWriteMachine: Sendable {
             self.written = nil
             return .abort
         }
-        if written.commit.extendsDraft {
-            phase = .proposing
-            return .propose(.catalog(.writeDraft(written.commit, after: nil)))
-        }
         // The log would refuse the write, and a check costs less than finding that out.
-        if position(in: state) != check.position, attemptCount < Self.attemptLimit / 2 {
+        if !written.commit.extendsDraft, position(in: state) != check.position,
+            attemptCount < Self.attemptLimit / 2
+        {
             attemptCount += 1
             return .check
         }
         phase = .proposing
-        return .propose(.catalog(.writeDraft(written.commit, after: check.position)))
+        return .propose(completion(of: written.commit).command)
     }
 
     private mutating func resume(in state: PinsetState) throws(Refusal) -> Action {

@@ -17,6 +17,7 @@ package struct DeliveryMachine: Sendable {
     private let shard: ShardDescription
     private let fragments: [ShardDescription]
     private let coordinator: PeerID
+    private let sequel: FinalSeal.Sequel
     /// Each stream gets one attempt. Later attempts read the spool.
     private var streams: Set<Target>
     private var phase = Phase.storing
@@ -37,15 +38,17 @@ package struct DeliveryMachine: Sendable {
     /// - Parameters:
     ///   - fragments: All k+m fragments by number; empty if the shard is stored as replicas.
     ///   - streams: The targets that received the shard while it was written.
+    ///   - sequel: What the command that seals it does besides.
     package init(
         upload: UploadID, number: Int, shard: ShardDescription, fragments: [ShardDescription] = [],
-        coordinator: PeerID, streams: [Target] = []
+        coordinator: PeerID, streams: [Target] = [], sequel: FinalSeal.Sequel = FinalSeal.Sequel()
     ) {
         self.upload = upload
         self.number = number
         self.shard = shard
         self.fragments = fragments
         self.coordinator = coordinator
+        self.sequel = sequel
         self.streams = Set(streams)
     }
 
@@ -195,11 +198,11 @@ package struct DeliveryMachine: Sendable {
     private mutating func seal() -> [Action] {
         phase = .sealing
         let proofs = targets.compactMap { receipts[$0] }.sorted { $0.peer < $1.peer }
-        guard !fragments.isEmpty else {
-            return [.settle(.sealShard(upload, number: number, shard, receipts: proofs))]
-        }
-        let coded = CodedShard(shard: shard, fragments: fragments, receipts: proofs)
-        return [.settle(.sealFragments(upload, number: number, coded))]
+        let files: FinalSeal.Files =
+            fragments.isEmpty
+            ? .replicas(shard, receipts: proofs)
+            : .fragments(CodedShard(shard: shard, fragments: fragments, receipts: proofs))
+        return [.settle(FinalSeal(upload, number: number, files, then: sequel).command)]
     }
 
     // MARK: Targets

@@ -71,14 +71,19 @@ package final class ShardDelivery: Sendable {
 
     /// Delivers and seals the shard.
     ///
-    /// - Parameter own: A claimed replica that is already on this peer; `staged` is then its file.
+    /// - Parameters:
+    ///   - own: A claimed replica that is already on this peer; `staged` is then its file.
+    ///   - sequel: What the command that seals it does besides.
     /// - Returns: The claimed replica on this peer, if any. A local fragment is claimed by
     ///   `ReceivedShards` instead, like any received file.
-    package func run(_ staged: StagedShard, own: ShardCopyID? = nil) async throws -> ShardCopyID? {
+    package func run(
+        _ staged: StagedShard, own: ShardCopyID? = nil,
+        then sequel: FinalSeal.Sequel = FinalSeal.Sequel()
+    ) async throws -> ShardCopyID? {
         defer { cancel() }
         var own = own
         do {
-            try await deliver(open(staged), own: &own)
+            try await deliver(open(staged), then: sequel, own: &own)
             if own == nil { try await removeSpool() }
             return own
         } catch {
@@ -125,11 +130,13 @@ package final class ShardDelivery: Sendable {
 
     // MARK: Driving the machine
 
-    private func deliver(_ source: Source, own: inout ShardCopyID?) async throws {
+    private func deliver(_ source: Source, then sequel: FinalSeal.Sequel, own: inout ShardCopyID?)
+        async throws
+    {
         var machine = DeliveryMachine(
             upload: upload, number: number, shard: source.staged.shardDescription,
             fragments: source.fragments, coordinator: environment.id,
-            streams: streams.withLock { Array($0.keys) })
+            streams: streams.withLock { Array($0.keys) }, sequel: sequel)
         var events: [DeliveryMachine.Event] = [.start]
         while !events.isEmpty {
             let (next, actions) = try await environment.driver.read {

@@ -6,7 +6,22 @@ import PeerRuntime
 import Pinset
 import ShardPlanner
 
-/// Performs the actions of a `DraftWriteMachine` for one batch. One task uses it.
+/// Stores one batch of requests, or one part of a multipart upload, as a write of its draft.
+///
+/// These are the steps of a PUT, whose body is already hashed. All requests of a batch share them.
+///
+///     Step                      Where                   Cost
+///     1. Check for conflicts    DraftCheck.run          Reads of cached runs
+///     2. Open an upload         openLayer               None with a spare upload, else 1 command
+///     3. Store files and run    write                   1 durable file on each holder of the shard
+///     4. Seal, write the draft  write                   1 command, which also opens the next spare
+///     5. Record it and respond  DraftWriter.respond     1 durable root record on this peer
+///
+/// Step 4 takes a second command, in `propose`, before cluster version 4, after a concurrent write
+/// through another peer, and close to a quota. A layer with more than one shard or 256 blocks also
+/// stores an index. A part has done step 2, and stored its file, while its body arrived.
+///
+/// `DraftWriteMachine` decides what is repeated. One task uses the batch.
 final class DraftBatch {
     struct Outcome: Sendable {
         /// One for each request.
@@ -19,6 +34,7 @@ final class DraftBatch {
     private let requests: [DraftRequest]
     private let destination: EditDestination
     private let reader: DraftReader
+    private let spares: SparePool
     private let check: DraftCheck
     /// The caller's open upload, which takes the place of a new one. The caller aborts it.
     private let given: LayerBuilder?
@@ -27,12 +43,13 @@ final class DraftBatch {
 
     init(
         _ requests: [DraftRequest], to destination: EditDestination, reader: DraftReader,
-        into given: LayerBuilder? = nil
+        spares: SparePool, into given: LayerBuilder? = nil
     ) {
         self.given = given
         self.requests = requests
         self.destination = destination
         self.reader = reader
+        self.spares = spares
         check = DraftCheck(requests, in: DraftAddress(destination), reader: reader)
     }
 
@@ -61,7 +78,7 @@ final class DraftBatch {
             switch action {
             case .merge(let merge): try await help(with: merge)
             case .check: event = .checked(try await check.run(linearizable: false))
-            case .write: event = .written(try await write())
+            case .write: event = try await write(for: machine)
             case .propose(let command): event = try await propose(command)
             case .abort:
                 await builder?.abort(reason: "a concurrent write has changed the batch")
@@ -85,7 +102,7 @@ final class DraftBatch {
         }
     }
 
-    private func write() async throws -> DraftCommit {
+    private func write(for machine: DraftWriteMachine) async throws -> DraftWriteMachine.Event {
         let payloads = check.accepted.map { requests[$0].payload }
         let absorbed = payloads.compactMap(\.upload)
         let layer = try await openLayer(for: payloads)
@@ -93,15 +110,21 @@ final class DraftBatch {
             for block in blocks { try await layer.append(block.cid, block.bytes) }
         }
         let run = try await check.writeRun { try await layer.append($0, $1) }
-        let sealed = try await layer.seal(root: run.root)
-        try await layer.writer.checkQuota()
-        check.noteStored(sealed)
         var commit = DraftCommit(
-            upload: sealed.upload, run: run.root, shardCount: sealed.shardCount,
+            upload: layer.id, run: run.root, shardCount: layer.writer.shardCount,
             changeCount: run.changeCount, byteCount: run.fileByteCount,
             absorbed: absorbed, intent: destination.intent)
         commit.extendsDraft = given != nil
-        return commit
+        let sealed = try await layer.seal(
+            root: run.root, attempting: machine.completion(of: commit))
+        if layer.writer.isCompleted {
+            builder = nil
+            return .completed(layer.id)
+        }
+        try await layer.writer.checkQuota()
+        check.noteStored(sealed)
+        commit.shardCount = sealed.shardCount
+        return .written(commit)
     }
 
     private func openLayer(for payloads: [Payload]) async throws -> LayerBuilder {
@@ -118,10 +141,7 @@ final class DraftBatch {
             payloads.reduce(check.changeCount * DraftMerge.changeByteCount) {
                 $0 + $1.memoryByteCount
             }
-        var plan = batch.plan()
-        plan.reservesOnOpening = true
-        let layer = LayerBuilder(plan, peer: peer, reader: reader.blocks)
-        try await layer.open()
+        let layer = try await spares.openLayer(batch.plan())
         builder = layer
         return layer
     }

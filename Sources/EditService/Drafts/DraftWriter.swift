@@ -12,6 +12,7 @@ import Synchronization
 /// in this worker's tasks, so no caller's cancellation affects another request.
 package final class DraftWriter: BackgroundWorker {
     package let monitor = WorkerMonitor(name: "draft-writes")
+    package let spares: SparePool
     private let reader: DraftReader
     /// Callers append while the serving tasks take. The lock is never held across a suspension.
     private let queue = Mutex(DraftQueue())
@@ -19,7 +20,10 @@ package final class DraftWriter: BackgroundWorker {
     /// Each batch has the buffers of a shard file.
     private let batchSlots = AsyncSemaphore(limit: 16)
 
-    init(reader: DraftReader) { self.reader = reader }
+    init(reader: DraftReader) {
+        self.reader = reader
+        spares = SparePool(reader.peer, reader: reader.blocks)
+    }
 
     private var peer: CommitEnvironment { reader.peer }
 
@@ -56,7 +60,8 @@ package final class DraftWriter: BackgroundWorker {
         to destination: EditDestination
     ) async throws {
         let entry = DraftQueue.Entry(request: DraftRequest(changes), destination: destination)
-        let batch = DraftBatch([entry.request], to: destination, reader: reader, into: layer)
+        let batch = DraftBatch(
+            [entry.request], to: destination, reader: reader, spares: spares, into: layer)
         await respond(to: [entry], with: try await batch.run())
         _ = try await entry.result.value()
     }
@@ -76,6 +81,7 @@ package final class DraftWriter: BackgroundWorker {
 
     package func run() async throws {
         await withDiscardingTaskGroup { group in
+            group.addTask { await self.spares.run() }
             for await address in activeDrafts.stream { group.addTask { await self.serve(address) } }
             for entry in updateQueue({ $0.close() }) {
                 entry.result.resolve(.failure(Self.stopping))
@@ -116,7 +122,9 @@ package final class DraftWriter: BackgroundWorker {
         guard let destination = entries.first?.destination else { return }
         do {
             let outcome = try await batchSlots.withUnits(1, for: destination.owner) {
-                try await DraftBatch(entries.map(\.request), to: destination, reader: reader).run()
+                try await DraftBatch(
+                    entries.map(\.request), to: destination, reader: reader, spares: spares
+                ).run()
             }
             responses.addTask { await self.respond(to: entries, with: outcome) }
         } catch  where entries.count > 1 && Self.mayConcernOneRequest(error) {

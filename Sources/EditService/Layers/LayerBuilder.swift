@@ -152,11 +152,20 @@ package final class LayerBuilder: BlockSink {
     // MARK: Completion
 
     /// Seals the shards, lists the borrowed ones and stores the index if the layer needs one.
-    package func seal(root: CID) async throws -> SealedUpload {
+    ///
+    /// - Parameter completion: Is attempted with the last seal, unless the layer needs an index first.
+    ///   `writer.isCompleted` has the result.
+    package func seal(root: CID, attempting completion: FinalSeal.Completion? = nil) async throws
+        -> SealedUpload
+    {
         try await flushCopies()
-        let shards = try await writer.seal()
-        try await reuse(borrowing.shards)
-        try await storeIndex(root: root, newShards: shards)
+        if try await needsIndex(newShardCount: writer.shardCount) {
+            let shards = try await writer.seal()
+            try await reuse(borrowing.shards)
+            try await storeIndex(root: root, newShards: shards)
+        } else {
+            _ = try await writer.seal(attempting: completion)
+        }
         return SealedUpload(upload: id, root: root, shardCount: writer.shardCount)
     }
 

@@ -68,10 +68,14 @@ struct DiskRoutes: Sendable {
                     "\(subject) \(loss); run `ingest-cli disks drain --wait 48h` first, or discard "
                     + "its files with `ingest-cli disks rm --accept-loss` (accept-loss=true)"
             }
-            return holder.reservedByteCount == 0
-                ? nil : "uploads in progress have reserved space on \(subject); retry later"
+            return nil
         }
         if let obstacle { throw Problem(.conflict, obstacle) }
+        try await driver.releaseSpareUploads(on: [holder.peer])
+        guard try await self.holder(text).reservedByteCount == 0 else {
+            throw Problem(
+                .conflict, "uploads in progress have reserved space on \(subject); retry later")
+        }
         try await driver.perform(.disk(.remove(holder.peer, acceptingLoss: acceptsLoss)))
         return Response(status: .noContent)
     }

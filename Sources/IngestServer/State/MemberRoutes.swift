@@ -94,6 +94,7 @@ struct MemberRoutes: Sendable {
                 discard its replicas with `ingest-cli peers rm --accept-loss` (accept-loss=true)
                 """)
         }
+        try await driver.releaseSpareUploads(on: driver.read { $0.withDisks([member]) })
         // Nobody else can end them, and what they reserved would keep the peer.
         let (orphans, isPromised) = try await driver.read { state in
             (

@@ -43,6 +43,7 @@ struct SafeToStopRoute: Sendable {
         // Background jobs start again by themselves.
         let uploads = state.allOpenUploads.map(\.options).count {
             stopped.contains($0.coordinator) && $0.purpose != .index && $0.purpose != .compaction
+                && !$0.isSpare
         }
         let refused = state.uploads(
             refusedWithout: stopped, offline: offline, default: defaultPolicy)

@@ -40,11 +40,14 @@ package enum CatalogCommand: Equatable, Sendable {
     case openAndReserve(UploadID, UploadOptions, byteCount: Int)
     /// `confirmDropped` for several shards.
     case confirmDrops(PeerID, [DroppedShard])
+    /// Seals a shard, completes its upload and opens the next. Needs cluster version 4.
+    case sealLastShard(FinalSeal)
 
     var requiredVersion: Int {
         switch self {
         case .claimRoot(_, let options, _), .openAndReserve(_, let options, _):
             options.request?.requiredVersion ?? 3
+        case .sealLastShard: 4
         default: 3
         }
     }
@@ -87,6 +90,7 @@ extension PinsetState {
             for drop in drops {
                 _ = try confirmDropped(peer, shard: drop.shard, generation: drop.generation)
             }
+        case .sealLastShard(let seal): return try sealLastShard(seal)
         case .openAndReserve(let id, let options, let byteCount):
             _ = try openUpload(id, options)
             // Without a reservation the coordinator sends `reserveShard`, and gets this refusal.

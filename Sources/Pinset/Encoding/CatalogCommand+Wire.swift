@@ -31,6 +31,7 @@ extension CatalogCommand: WireValue {
             case .openAndReserve(let id, let options, let byteCount):
                 [18.wire, id.wire, options.wire, byteCount.wire]
             case .confirmDrops(let peer, let drops): [19.wire, peer.wire, drops.wire]
+            case .sealLastShard(let seal): [20.wire, seal.wire]
             }
         return .array(items)
     }
@@ -62,6 +63,7 @@ extension CatalogCommand: WireValue {
             self = try .switchLayers(values.take(), layouts: values.take(), retiring: values.take())
         case 18: self = try .openAndReserve(values.take(), values.take(), byteCount: values.take())
         case 19: self = try .confirmDrops(values.take(), values.take())
+        case 20: self = try .sealLastShard(values.take())
         case let number: throw .unknownTag(what: "catalog command", tag: UInt64(number.magnitude))
         }
         try values.finish()

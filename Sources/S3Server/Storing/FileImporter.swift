@@ -15,7 +15,8 @@ import UploadService
 
 /// Turns content into a file with a dataset's CID options, and writes it to a draft.
 ///
-/// Nothing is stored if the content or the plan of the write throws.
+/// Nothing is stored if the content or the plan of the write throws. `DraftBatch` lists the further
+/// steps and their costs.
 struct FileImporter: Sendable {
     typealias Sink = (ByteBuffer) async throws -> Void
 
@@ -68,10 +69,7 @@ struct FileImporter: Sendable {
                 return (file, summary)
             }
         }
-        let layer = makeLayer(expecting: byteCount, holding: nil)
-        return try await finishing(layer) {
-            // Space and quota are checked before the client sends the body.
-            if byteCount != nil { try await layer.open() }
+        return try await withLayer(expecting: byteCount, holding: []) { layer in
             let (file, summary) = try await runPipeline(into: layer, startingWith: [], content)
             // An object's conditions can depend on the view, so only a part skips the batch.
             if byteCount != nil, destination.draft != AttributeTable.objectDraft {
@@ -96,8 +94,7 @@ struct FileImporter: Sendable {
     ) async throws -> TreeEntry {
         let aligned = try alignedCount(of: files, reusableCount: reusableCount)
         let rechunked = files.dropFirst(aligned).reduce(0) { $0 + Int(clamping: $1.fileByteCount) }
-        let layer = makeLayer(expecting: rechunked + 1, holding: holders)
-        return try await finishing(layer) {
+        return try await withLayer(expecting: rechunked + 1, holding: holders) { layer in
             let held = try await layer.heldReader(root: files[0].cid)
             var file = files[0]
             if files.count == 1, aligned == 1 {
@@ -136,17 +133,6 @@ struct FileImporter: Sendable {
         }
     }
 
-    /// - Parameter holders: `nil` if all blocks are new.
-    private func makeLayer(expecting byteCount: Int?, holding holders: [UploadID]?)
-        -> LayerBuilder
-    {
-        var own = destination
-        (own.options.expectedByteCount, own.options.sources) = (byteCount, holders ?? [])
-        var plan = own.plan()
-        plan.reservesOnOpening = holders == nil
-        return LayerBuilder(plan, peer: store.maker.peer, reader: store.services.reader, buffers: true)
-    }
-
     private func write(
         _ changes: DraftRequest.Changes, of file: TreeEntry, from layer: LayerBuilder
     )
@@ -157,13 +143,28 @@ struct FileImporter: Sendable {
             DraftRequest(changes, payload: payload), to: destination)
     }
 
-    /// Holds an upload slot, and ends a payload's upload according to the outcome of `body`.
-    private func finishing<Value>(_ layer: LayerBuilder, _ body: () async throws -> Value)
-        async throws -> Value
-    {
+    /// Holds an upload slot, and ends the layer's upload according to the outcome of `body`.
+    ///
+    /// - Parameter holders: Empty if all blocks are new.
+    private func withLayer<Value>(
+        expecting byteCount: Int?, holding holders: [UploadID],
+        _ body: (LayerBuilder) async throws -> Value
+    ) async throws -> Value {
         let slot = try await takeSlot()
         defer { withExtendedLifetime(slot) {} }
-        return try await layer.ending(body)
+        var own = destination
+        (own.options.expectedByteCount, own.options.sources) = (byteCount, holders)
+        var plan = own.plan()
+        let layer: LayerBuilder
+        if byteCount != nil, holders.isEmpty {
+            // Space and quota are checked before the client sends the body.
+            layer = try await store.drafts.writer.spares.openLayer(plan)
+        } else {
+            plan.reservesOnOpening = holders.isEmpty
+            layer = LayerBuilder(
+                plan, peer: store.maker.peer, reader: store.services.reader, buffers: true)
+        }
+        return try await layer.ending { try await body(layer) }
     }
 
     private func takeSlot() async throws -> UploadSlot {

@@ -56,7 +56,7 @@ final class SimulatedDelivery: Adapter {
         for stream in streams { stream.body.resolve(.interrupted) }
     }
 
-    func run(_ shard: ShardDescription) async throws {
+    func run(_ shard: ShardDescription, then sequel: FinalSeal.Sequel) async throws {
         defer { cancel() }
         if let scheme = plan.options.policy.redundancy.forShard(fileByteCount: shard.fileByteCount)
             .scheme
@@ -65,7 +65,7 @@ final class SimulatedDelivery: Adapter {
         }
         var machine = DeliveryMachine(
             upload: place.upload, number: place.number, shard: shard, fragments: fragments,
-            coordinator: peer.id, streams: streams.map(\.target))
+            coordinator: peer.id, streams: streams.map(\.target), sequel: sequel)
         var events: [Event] = [.start]
         while !isCancelled {
             let actions = events.flatMap {

@@ -72,9 +72,9 @@ final class SimulatedSpool: Adapter {
         delivery.own = installed
     }
 
-    func deliver(number: Int) {
+    func deliver(number: Int, then sequel: FinalSeal.Sequel) {
         let (delivery, shard) = (deliveries[number], world.content.shard(openBlocks))
-        results[number] = tasks.spawn { try await delivery.run(shard) }
+        results[number] = tasks.spawn { try await delivery.run(shard, then: sequel) }
     }
 
     func awaitDelivery(number: Int) async throws {

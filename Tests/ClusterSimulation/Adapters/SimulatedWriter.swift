@@ -31,7 +31,7 @@ final class SimulatedWriter: Adapter {
 
     func append(_ block: Block, isReplay: Bool = false) async throws {
         if try packer.add(blockByteCount: block.byteCount) {
-            try await closeShard()
+            try await closeShard { .closeShard($0) }
             try await request(.beginShard(storedByteCount: storedByteCount, isReplay: isReplay))
         }
         storedByteCount += block.byteCount
@@ -47,8 +47,8 @@ final class SimulatedWriter: Adapter {
         if let shard = machine.openShard, !shard.isSealed { try files.reopen(number: shard.number) }
     }
 
-    func seal() async throws {
-        try await closeShard()
+    func seal(attempting completion: FinalSeal.Completion? = nil) async throws {
+        try await closeShard { .closeLastShard($0, completion: completion) }
         try await request(.seal)
     }
 
@@ -74,11 +74,11 @@ final class SimulatedWriter: Adapter {
         for step in steps { try await attempt { try await perform(cleanUp: step) } }
     }
 
-    private func closeShard() async throws {
+    private func closeShard(with event: (CID) -> CommitMachine.Event) async throws {
         guard machine.openShard != nil else { return }
         let cid = world.content.shard(files.openBlocks).cid
         for block in files.openBlocks { index[block] = cid }
-        try await request(.closeShard(cid))
+        try await request(event(cid))
     }
 
     private func perform(_ action: CommitMachine.Action) async throws {
@@ -99,7 +99,7 @@ final class SimulatedWriter: Adapter {
         case .startWriter(let number, let mode): files.start(number: number, mode: mode)
         case .reserveSpool: try await daemon.disk("reserve the spool", needsSpace: true)
         case .closeFile(let number, let shard): try await files.close(number: number, as: shard)
-        case .deliver(let number): files.deliver(number: number)
+        case .deliver(let number, let sequel): files.deliver(number: number, then: sequel)
         case .awaitDelivery(let number): try await files.awaitDelivery(number: number)
         case .writeRootRecord(let record):
             try await daemon.disk("write a root record", needsSpace: true)

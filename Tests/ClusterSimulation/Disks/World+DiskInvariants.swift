@@ -24,6 +24,7 @@ extension World {
         switch command {
         case .sealShard(let id, let number, let shard, _): seal = (id, number, shard.cid)
         case .sealFragments(let id, let number, let coded): seal = (id, number, coded.shard.cid)
+        case .catalog(.sealLastShard(let last)): return pendingSeal(by: last.plainCommand)
         default: return nil
         }
         guard let options = truth.upload(seal.upload)?.options, truth.shard(seal.shard) == nil

@@ -20,6 +20,7 @@ final class SimulatedDrafts: Adapter {
     /// `nil` while no task serves the draft.
     private var queue: [Entry]?
     private var writer: SimulatedWriter?
+    private var spares = SpareUploads()
 
     init(_ daemon: SimulatedDaemon) { self.daemon = daemon }
 
@@ -27,6 +28,13 @@ final class SimulatedDrafts: Adapter {
 
     func start() {
         guard world.scenario.usesDrafts else { return }
+        tasks.every(2000, "expire spare uploads") { [self] in
+            let live = daemon.liveUploads
+            for id in spares.expire(at: .milliseconds(world.now), isLive: live.contains) {
+                if peer.state.upload(id)?.isOpen == true { world.count(.expiredSpare) }
+                daemon.unregister(id)
+            }
+        }
         tasks.every(6000, "merge drafts") { [self] in
             guard CompactionMachine.isResponsible(peer.id, in: peer.state) else { return }
             let due = DraftMerge.due(in: peer.state.allDrafts, of: peer.state, at: peer.wallClock)
@@ -103,7 +111,7 @@ final class SimulatedDrafts: Adapter {
                 (event, accepted) = (.checked(result), result.accepted)
                 try await tasks.sleep(world.random(0...50), "read runs")
             case .write:
-                event = .written(try await store(accepted.map { batch[$0] }, with: options))
+                event = try await store(accepted.map { batch[$0] }, with: options, for: machine)
             case .propose(let command): event = try await propose(command)
             case .abort:
                 world.count(.rewrittenBatch)
@@ -132,7 +140,9 @@ final class SimulatedDrafts: Adapter {
         return DraftWriteMachine.Check(position: position, accepted: accepted, run: nil)
     }
 
-    private func store(_ entries: [Entry], with given: UploadOptions) async throws -> DraftCommit {
+    private func store(
+        _ entries: [Entry], with given: UploadOptions, for machine: DraftWriteMachine
+    ) async throws -> DraftWriteMachine.Event {
         let changes = entries.map(\.request.changes).combined
         let (run, absorbed) = (dataset.dag(ofRun: changes), entries.compactMap(\.payload))
         let blocks =
@@ -140,17 +150,25 @@ final class SimulatedDrafts: Adapter {
         var options = given
         options.request?.isBatch = true
         (options.sources, options.expectedByteCount) = (absorbed.map(\.upload), blocks.byteCount)
-        var plan = CommitMachine.Plan(upload: world.makeUploadID(), options: options)
-        plan.reservesOnOpening = true
+        let plan = spares.adapt(
+            CommitMachine.Plan(upload: world.makeUploadID(), options: options),
+            successor: world.makeUploadID(), in: peer.state, at: .milliseconds(world.now))
+        if let successor = plan.successor { daemon.liveUploads.insert(successor.id) }
+        if plan.isSpare { world.count(.usedSpare) }
         let layer = SimulatedWriter(plan, in: daemon)
         writer = layer
         world.edits.requests[layer.upload] = entries.map(\.request)
         try await layer.request(.open)
         for block in blocks { try await layer.append(block) }
-        try await layer.seal()
-        return DraftCommit(
+        let commit = DraftCommit(
             upload: layer.upload, run: run.root, shardCount: 1, changeCount: changes.count,
             byteCount: run.blocks.byteCount, absorbed: absorbed)
+        let completion = machine.completion(of: commit)
+        try await layer.seal(attempting: world.mistake?.alter(completion) ?? completion)
+        guard layer.machine.isCompleted else { return .written(commit) }
+        writer = nil
+        world.count(.writeWithSeal)
+        return .completed(layer.upload)
     }
 
     private func propose(_ command: Command) async throws -> DraftWriteMachine.Event {
