@@ -55,6 +55,22 @@ import Testing
         }
     }
 
+    @Test func anIndexIsReservedWhenItsUploadOpens() async throws {
+        try await StandalonePeer.run { peer in
+            let layer = LayerBuilder(
+                try peer.destination().plan(), peer: peer.peer.commits, reader: peer.reader)
+            try await layer.open()
+            let blocks = try (0..<300).flatMap { try StandalonePeer.file("\($0)").blocks }
+            for block in blocks { try await layer.append(block.cid, block.bytes) }
+            _ = try await layer.seal(root: blocks[0].cid)
+            let state = try await peer.state()
+            let id = try #require(state.index(ofLayout: layer.id)).upload
+            let index = try #require(state.upload(id))
+            #expect(state.shards(ofUpload: id).first?.decision.logIndex == index.openedIndex)
+            await layer.abort(reason: "the test is complete")
+        }
+    }
+
     private static func plan(on peer: StandalonePeer, byteCount: Int = 1000) throws
         -> CommitMachine.Plan
     {

@@ -25,8 +25,9 @@ package struct IndexPublisher: Sendable {
             name: "", policy: policy.forIndex, shardLimitByteCount: IndexPage.shardLimitByteCount,
             coordinator: peer.id, expectedByteCount: index.byteCount + index.byteCount / 32)
         options.purpose = .index
-        let upload = UploadID.random()
-        let writer = ShardedWriter(.init(upload: upload, options: options), in: peer, log: peer.log)
+        var plan = CommitMachine.Plan(upload: .random(), options: options)
+        plan.reservesOnOpening = true
+        let writer = ShardedWriter(plan, in: peer, log: peer.log)
         try await writer.open()
         do {
             for start in stride(from: 0, to: index.pageCount, by: Self.batchPageCount) {
@@ -34,9 +35,10 @@ package struct IndexPublisher: Sendable {
                 let pages = try await peer.storage.workers.run { try index.pages(numbers) }
                 for page in pages { try await writer.append(page.cid, page.bytes) }
             }
-            let count = try await writer.seal().count
-            try await writer.finish(
-                with: .attachIndex(upload, layout: layout, shardCount: count, descriptor: []))
+            let attachment = FinalSeal.Completion.index(
+                plan.upload, layout: layout, shardCount: writer.shardCount)
+            _ = try await writer.seal(attempting: attachment)
+            try await writer.finish(with: attachment.command)
         } catch {
             await writer.abort(reason: "\(error)")
             throw error

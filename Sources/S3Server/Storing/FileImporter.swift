@@ -94,7 +94,9 @@ struct FileImporter: Sendable {
     ) async throws -> TreeEntry {
         let aligned = try alignedCount(of: files, reusableCount: reusableCount)
         let rechunked = files.dropFirst(aligned).reduce(0) { $0 + Int(clamping: $1.fileByteCount) }
-        return try await withLayer(expecting: rechunked + 1, holding: holders) { layer in
+        return try await withLayer(
+            expecting: rechunked + 1, holding: holders, storesBlocks: files.count > 1
+        ) { layer in
             let held = try await layer.heldReader(root: files[0].cid)
             var file = files[0]
             if files.count == 1, aligned == 1 {
@@ -145,9 +147,11 @@ struct FileImporter: Sendable {
 
     /// Holds an upload slot, and ends the layer's upload according to the outcome of `body`.
     ///
-    /// - Parameter holders: Empty if all blocks are new.
+    /// - Parameters:
+    ///   - holders: Empty if all blocks are new.
+    ///   - storesBlocks: The layer is certain to have a new block.
     private func withLayer<Value>(
-        expecting byteCount: Int?, holding holders: [UploadID],
+        expecting byteCount: Int?, holding holders: [UploadID], storesBlocks: Bool = true,
         _ body: (LayerBuilder) async throws -> Value
     ) async throws -> Value {
         let slot = try await takeSlot()
@@ -160,7 +164,7 @@ struct FileImporter: Sendable {
             // Space and quota are checked before the client sends the body.
             layer = try await store.drafts.writer.spares.openLayer(plan)
         } else {
-            plan.reservesOnOpening = holders.isEmpty
+            plan.reservesOnOpening = storesBlocks
             layer = LayerBuilder(
                 plan, peer: store.maker.peer, reader: store.services.reader, buffers: true)
         }

@@ -142,13 +142,15 @@ extension SimulatedDaemon {
             name: "", policy: data.policy.forIndex, shardLimitByteCount: nil, coordinator: peer.id,
             expectedByteCount: page.byteCount)
         options.purpose = .index
-        let writer = SimulatedWriter(options: options, in: self)
+        var plan = CommitMachine.Plan(upload: peer.world.makeUploadID(), options: options)
+        plan.reservesOnOpening = true
+        let writer = SimulatedWriter(plan, in: self)
+        let attachment = FinalSeal.Completion.index(plan.upload, layout: layout, shardCount: 1)
         try await writer.abortingOnFailure {
             try await writer.request(.open)
             try await writer.append(page)
-            try await writer.seal()
-            try await writer.request(
-                .finish(.attachIndex(writer.upload, layout: layout, shardCount: 1, descriptor: [])))
+            try await writer.seal(attempting: attachment)
+            try await writer.request(.finish(attachment.command))
         }
     }
 }
