@@ -91,11 +91,7 @@ final class BlockRelocation: @unchecked Sendable {
                 shard = written[Int(value >> Self.offsetBitCount)]
                 extent.offset = Int(value % (1 << Self.offsetBitCount))
             }
-            try (index.node(of: entry) ?? []).withUnsafeBytes { node in
-                recorder.add(
-                    key: entry.key, codec: entry.codec, in: .existing(shard), at: extent,
-                    node: entry.hasNode ? node : nil)
-            }
+            try recorder.add(entry, of: index, in: shard, at: extent)
         }
         try Self.checkIndex(of: layout, lists: byteCount)
     }
@@ -110,5 +106,17 @@ final class BlockRelocation: @unchecked Sendable {
     /// Starts with bits of the hash, because the table expects evenly distributed keys.
     private static func key(_ hash: Key32, _ position: Int, _ offset: Int) -> SpillKey {
         SpillKey(Key32(hash.word0, hash.word1, UInt64(position), UInt64(offset)))
+    }
+}
+
+extension IndexRecorder {
+    func add(_ entry: IndexEntry, of index: IndexReader, in shard: CID, at extent: BlockExtent)
+        throws
+    {
+        try (index.node(of: entry) ?? []).withUnsafeBytes { node in
+            add(
+                key: entry.key, codec: entry.codec, in: .existing(shard), at: extent,
+                node: entry.hasNode ? node : nil)
+        }
     }
 }

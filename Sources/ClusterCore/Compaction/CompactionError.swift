@@ -1,7 +1,7 @@
 import Multiformats
 
 /// Why shards are not compacted.
-package enum CompactionError: Error, CustomStringConvertible {
+package enum CompactionError: Error, Equatable, CustomStringConvertible {
     case inconsistentIndex(CID)
     case outdated
     case alreadyRunning

@@ -12,7 +12,7 @@ import ShardStorage
 /// Performs the actions of one round of a `CompactionMachine`. One task uses it.
 final class CompactionRound {
     private struct Replacement {
-        let writer: ShardedWriter
+        let upload: UploadID
         let isLayer: Bool
         /// `ReachableBlocks.revivedCount` when its index was built.
         let revivedCount: Int
@@ -27,11 +27,10 @@ final class CompactionRound {
     private let reader: BlockReader
     private let budget: RepairBudget
     private let blocks: BlockRelocation
-    /// Holds the new shards until the replacements reference them.
-    private var carrier: ShardedWriter?
+    private let uploads: RewriteDriver
     /// By the layout that each replaces.
     private var replacements: [UploadID: Replacement] = [:]
-    private var pauses: [ShardedWriter] = []
+    private var pauses: [UploadID] = []
     /// The shards that the round examines or rewrites.
     private var shards: [CID]
     private var written: [CID] = []
@@ -47,6 +46,7 @@ final class CompactionRound {
         self.budget = budget
         self.shards = shards
         peer = environment
+        uploads = RewriteDriver(environment)
         blocks = BlockRelocation(shards: shards, scratch: environment.storage.scratch)
     }
 
@@ -62,7 +62,7 @@ final class CompactionRound {
     private func isOutdated(_ action: CompactionMachine.Action, by error: any Error) async throws
         -> Bool
     {
-        if (error as? CommandRefused)?.refusal == .compactionOutdated { return true }
+        if RewriteDriver.isLostRace(error) { return true }
         return try await peer.driver.read { [shards] state in
             switch action {
             case .relocate(let layout), .stage(let layout, _, _): !state.isLasting(layout.upload)
@@ -86,10 +86,12 @@ final class CompactionRound {
         case .recheck(let layouts, let obsolete):
             return .rechecked(discarded: try await recheck(layouts, obsolete: obsolete))
         case .settle(let command):
-            try await peer.driver.settle(command)
-            await resumeEdits()
+            try await uploads.complete(replacements.values.map(\.upload), with: command)
+            await uploads.abort(pauses, reason: "edits may resume")
         case .recordRoots(let roots): for root in roots { try await peer.recorder.record(root) }
-        case .endRound(let isSwitched): await end(isSwitched: isSwitched)
+        case .endRound(let isSwitched):
+            await uploads.abort(
+                reason: isSwitched ? "compaction is complete" : "compaction was interrupted")
         }
         return .done
     }
@@ -128,8 +130,8 @@ final class CompactionRound {
                     || $0.freeByteCount >= options.expectedByteCount ?? 0
             }
         }
-        let writer = try await open(options)
-        carrier = writer
+        // It holds the new shards until the replacements reference them.
+        let writer = try await uploads.open(options)
         for shard in shards where blocks.hasLiveBlocks(shard) {
             var batch: [LocatedBlock] = []
             var byteCount = 0
@@ -179,33 +181,28 @@ final class CompactionRound {
         _ layout: CompactionMachine.Layout, _ options: UploadOptions, shards: [CID]
     ) async throws -> LayoutSwitch {
         guard let index = relocated else { preconditionFailure("`relocate` precedes `stage`") }
-        let writer = try await open(options)
+        let writer = try await uploads.open(options)
+        let upload = writer.plan.upload
         do {
             try await writer.reuse(shards)
-            if !shards.isEmpty {
-                try await IndexPublisher(peer).publish(index, for: writer.plan.upload)
-            }
+            if !shards.isEmpty { try await IndexPublisher(peer).publish(index, for: upload) }
         } catch {
-            await writer.abort(reason: "\(error)")
+            await uploads.abort([upload], reason: "\(error)")
             throw error
         }
         replacements[layout.upload] = Replacement(
-            writer: writer, isLayer: !layout.stacks.isEmpty, revivedCount: reachable.revivedCount)
+            upload: upload, isLayer: !layout.stacks.isEmpty, revivedCount: reachable.revivedCount)
         return LayoutSwitch(
-            upload: writer.plan.upload, clusterDAG: try ListNode.root(of: shards),
+            upload: upload, clusterDAG: try ListNode.root(of: shards),
             shardCount: shards.count, liveByteCount: layout.liveByteCount)
     }
 
-    private func pauseEdits(with uploads: [UploadOptions], keeping shards: [CID]) async throws {
-        for options in uploads { pauses.append(try await open(options)) }
-        let own = Set(replacements.values.map(\.writer.plan.upload))
+    private func pauseEdits(with options: [UploadOptions], keeping shards: [CID]) async throws {
+        for pause in options { pauses.append(try await uploads.open(pause).plan.upload) }
+        let own = Set(replacements.values.map(\.upload))
         try await peer.driver.wait(atMost: Self.waitLimit) {
             $0.uploads(keeping: shards, besides: own).isEmpty
         }
-    }
-
-    private func resumeEdits() async {
-        for writer in exchange(&pauses, with: []) { await writer.abort(reason: "edits may resume") }
     }
 
     private func recheck(_ layouts: [CompactionMachine.Layout], obsolete: Set<UploadID>)
@@ -214,31 +211,9 @@ final class CompactionRound {
         try await reachable.add(layouts.flatMap(\.stacks), from: peer.driver, reader: reader)
         let discarded = obsolete.union(
             replacements.filter { $1.isLayer && $1.revivedCount < reachable.revivedCount }.keys)
-        for layout in discarded {
-            await replacements.removeValue(forKey: layout)?.writer
-                .abort(reason: "the versions have changed")
-        }
+        let outdated = discarded.compactMap { replacements.removeValue(forKey: $0)?.upload }
+        await uploads.abort(outdated, reason: "the versions have changed")
         return discarded
-    }
-
-    private func end(isSwitched: Bool) async {
-        let reason = isSwitched ? "compaction is complete" : "compaction was interrupted"
-        await resumeEdits()
-        for writer in replacements.values.map(\.writer) {
-            if isSwitched {
-                await writer.driver.cleanUp(CommitMachine.completion)
-            } else {
-                await writer.abort(reason: reason)
-            }
-        }
-        await carrier?.abort(reason: reason)
-    }
-
-    private func open(_ options: UploadOptions) async throws -> ShardedWriter {
-        let plan = CommitMachine.Plan(upload: .random(), options: options)
-        let writer = ShardedWriter(plan, in: peer, log: peer.log)
-        try await writer.open()
-        return writer
     }
 
     /// - Returns: `nil` for a flat layout.

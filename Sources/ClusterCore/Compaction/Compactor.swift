@@ -123,7 +123,6 @@ package final class Compactor: BackgroundWorker {
     private func consolidate() async throws -> (any Error)? {
         try await passLock.lock()
         defer { passLock.unlock() }
-        let rewriter = LayerRewriter(peer: peer, reader: reader)
         let merges = try await peer.driver.read { [id = peer.id] in
             MergeMachine.consolidation(by: id, in: $0)
         }
@@ -131,7 +130,8 @@ package final class Compactor: BackgroundWorker {
         for merge in merges {
             monitor.setProgress("merging \(merge.options.sources.count) layers")
             do {
-                let isSwitched = try await rewriter.replaceUnlessOutdated(with: [merge])
+                let isSwitched = try await RewriteDriver.replaceLayers(
+                    with: [merge], in: peer, reader: reader)
                 if !isSwitched { failure = CompactionError.outdated }
             } catch {
                 try Task.checkCancellation()

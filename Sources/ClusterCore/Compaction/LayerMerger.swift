@@ -10,15 +10,15 @@ import ShardReading
 package final class LayerMerger: BackgroundWorker {
     package let monitor = WorkerMonitor(name: "layer-merge")
     private let peer: CommitEnvironment
-    private let rewriter: LayerRewriter
+    private let reader: BlockReader
     private let machine: MachineCell<MergeMachine>
     private let interval: Duration
 
     /// - Parameter interval: The time between passes over large and failed merges.
     package init(_ environment: CommitEnvironment, reader: BlockReader, interval: Duration) {
+        self.reader = reader
         self.interval = interval
         peer = environment
-        rewriter = LayerRewriter(peer: environment, reader: reader)
         machine = MachineCell(MergeMachine(coordinator: environment.id))
     }
 
@@ -59,7 +59,8 @@ package final class LayerMerger: BackgroundWorker {
         var isSwitched = false
         try await monitor.attempt("cannot merge layers", log: peer.log) {
             monitor.setProgress("merging \(rewrite.options.sources.count) layers")
-            isSwitched = try await rewriter.replaceUnlessOutdated(with: [rewrite])
+            isSwitched = try await RewriteDriver.replaceLayers(
+                with: [rewrite], in: peer, reader: reader)
             if isSwitched { monitor.recordSuccess() }
         }
         return isSwitched

@@ -69,8 +69,9 @@ package final class LostShardRemover: BackgroundWorker {
         var isSwitched = false
         try await monitor.attempt("cannot remove unreadable shards", log: peer.log) {
             monitor.setProgress("replacing \(rewrites.count) layers")
-            let rewriter = LayerRewriter(peer: peer, reader: reader)
-            isSwitched = try await rewriter.replaceUnlessOutdated(with: rewrites) {
+            isSwitched = try await RewriteDriver.replaceLayers(
+                with: rewrites, in: peer, reader: reader
+            ) {
                 try await machine.step(on: peer.driver) { $0.maySwitch(stacks, in: $1) }
             }
         }

@@ -88,12 +88,6 @@ package struct DraftMerge: Equatable, Sendable {
         return .catalog(.discardDraft(draft, ifSequence: writes.last?.sequence))
     }
 
-    /// Whether a command of a merge was refused because the draft no longer has its writes.
-    package static func isLostRace(_ refusal: Refusal) -> Bool {
-        if case .baseUnavailable = refusal { return true }
-        return refusal == .catalog(.draftChanged)
-    }
-
     private var shardLimitByteCount: Int? { writes.last?.shardLimitByteCount }
     private var weight: Int { writes.reduce(0) { $0 + Self.weight(of: $1) } }
 

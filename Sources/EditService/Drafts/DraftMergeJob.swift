@@ -23,31 +23,20 @@ struct DraftMergeJob {
         let plan = CommitMachine.Plan(
             upload: .random(), options: merge.options(coordinator: reader.peer.id))
         let layer = LayerBuilder(plan, peer: reader.peer, reader: reader.blocks)
-        do {
+        return try await RewriteDriver.run(in: reader.peer) { driver in
             try await layer.open()
-            do {
-                try await replaceWrites(with: layer)
-            } catch {
-                await layer.abort(reason: "\(error)")
-                throw error
+            driver.adopt(layer.writer)
+            let run = try await writeRun(to: layer)
+            if let discard = merge.discard(ifEmpty: run.changeCount) {
+                return try await driver.complete([], with: discard)
             }
-        } catch let error as CommandRefused where DraftMerge.isLostRace(error.refusal) {
-            return false
+            let sealed = try await layer.seal(root: run.root)
+            let commit = DraftCommit(
+                upload: sealed.upload, run: run.root, shardCount: sealed.shardCount,
+                changeCount: run.changeCount, byteCount: run.fileByteCount)
+            try await driver.complete(
+                [sealed.upload], with: .catalog(.mergeDraft(merge.draft, commit)))
         }
-        return true
-    }
-
-    private func replaceWrites(with layer: LayerBuilder) async throws {
-        let run = try await writeRun(to: layer)
-        if let discard = merge.discard(ifEmpty: run.changeCount) {
-            try await reader.peer.driver.perform(discard)
-            return await layer.abort(reason: "the draft is empty")
-        }
-        let sealed = try await layer.seal(root: run.root)
-        let commit = DraftCommit(
-            upload: sealed.upload, run: run.root, shardCount: sealed.shardCount,
-            changeCount: run.changeCount, byteCount: run.fileByteCount)
-        try await layer.finish(with: .catalog(.mergeDraft(merge.draft, commit)))
     }
 
     private func writeRun(to layer: LayerBuilder) async throws -> RunSummary {
