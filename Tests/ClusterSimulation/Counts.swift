@@ -12,7 +12,7 @@ struct Counts: CustomStringConvertible {
         case changedLabel, spreadFile, reallocatedFile, confirmedLayout
         case codedShard, encodedShard, decodedShard, retiredForm, read, degradedRead
         case attachedIndex, backfilledIndex, reusedShards, compaction
-        case stack, mergedLayers, compactedStacks, removedLostShard
+        case stack, mergedLayers, compactedStacks, removedLostShard, joinedShards
         case draftWrite, sharedBatch, draftConflict, rewrittenBatch, draftMerge, mergeByWriter
         case writeWithSeal, usedSpare, expiredSpare
         case draftCommit, edit, repeatedEdit, strengthenedEdit, deferredPolicy, internalWrite

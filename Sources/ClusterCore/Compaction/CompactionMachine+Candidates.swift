@@ -14,6 +14,16 @@ extension CompactionMachine {
         case rest([CID])
         /// Shards of stacks that an earlier pass could not compact.
         case leftovers([CID])
+        /// The shards to join in a layer or a flat layout.
+        case small(UploadID)
+
+        /// The layout whose replacement is examined for the shards that did not fit a round.
+        var layout: UploadID? {
+            switch self {
+            case .flat(let id), .small(let id): id
+            case .family, .rest, .leftovers: nil
+            }
+        }
     }
 
     /// What a user of a shard means for compaction.
@@ -33,7 +43,7 @@ extension CompactionMachine {
             needsWalk = versionCount > 0
             // Any other user is a draft, an open upload, or a removed base that one still holds.
             guard isFlat || needsWalk && versionCount == holders.count else { return }
-            isBusy = state.isKeptForClient(id) || state.shardCountBelowRedundancy(of: id) > 0
+            isBusy = state.isBusy(id)
         }
     }
 
@@ -75,6 +85,7 @@ extension CompactionMachine {
             return layers.filter { seenLayers.insert($0).inserted }
                 .flatMap { state.shardCIDs(ofUpload: $0) }.filter { seenShards.insert($0).inserted }
         case .rest(let shards), .leftovers(let shards): return shards
+        case .small: preconditionFailure("a join selects its own shards")
         }
     }
 }
@@ -87,34 +98,51 @@ extension PinsetState {
     }
 
     /// The users of some shards that a compaction can replace.
-    func layouts(using shards: [CID]) -> [CompactionMachine.Layout] {
-        users(of: shards.compactMap(shard)).compactMap {
-            CompactionMachine.Layout(flat: $0, in: self) ?? .init(layer: $0, in: self)
-        }
+    func layouts(using shards: [CID], isJoin: Bool) -> [CompactionMachine.Layout] {
+        users(of: shards.compactMap(shard)).compactMap { .init($0, isJoin: isJoin, in: self) }
+    }
+
+    /// Whether a client's upload or a repair keeps a layer from being replaced.
+    func isBusy(_ layer: UploadID) -> Bool {
+        isKeptForClient(layer) || shardCountBelowRedundancy(of: layer) > 0
     }
 }
 
 extension CompactionMachine.Layout {
+    init?(_ upload: UploadID, isJoin: Bool, in state: PinsetState) {
+        guard
+            let layout = Self(flat: upload, isJoin: isJoin, in: state)
+                ?? Self(layer: upload, isJoin: isJoin, in: state)
+        else { return nil }
+        self = layout
+    }
+
     /// `nil` unless the upload is a flat layout of a pinned or restorable root and has dead blocks.
-    init?(flat upload: UploadID, in state: PinsetState) {
+    /// A join also takes the others that had a base or sources.
+    init?(flat upload: UploadID, isJoin: Bool = false, in state: PinsetState) {
         guard let holder = state.holder(upload), holder.isFlat,
             let layout = state.savedLayout(upload), let live = layout.liveByteCount,
-            live < layout.payloadByteCount
+            isJoin || live < layout.payloadByteCount
         else { return nil }
         self.init(
-            root: holder.root, upload: upload, liveByteCount: live, stacks: [],
+            root: holder.root, upload: upload, liveByteCount: live, stacks: [], isJoin: isJoin,
             policy: holder.policy, shardLimitByteCount: holder.shardLimitByteCount)
     }
 
-    /// `nil` unless the upload is a layer that only the stacks of versions list.
-    init?(layer upload: UploadID, in state: PinsetState) {
+    /// `nil` unless the upload is a layer that only the stacks of versions list. A join also
+    /// takes those of drafts, except internal ones, whose parts a completion is about to borrow.
+    private init?(layer upload: UploadID, isJoin: Bool, in state: PinsetState) {
         let stacks = state.holders(ofLayer: upload)
         guard let layer = state.layer(upload), let root = layer.root, !stacks.contains(upload),
-            stacks.allSatisfy({ state.savedPin(using: $0) != nil }),
+            stacks.allSatisfy({
+                state.savedPin(using: $0) != nil
+                    || isJoin && state.holder($0)?.draft?.isInternal == false
+            }),
             let first = stacks.first.flatMap(state.holder)
         else { return nil }
         self.init(
-            root: root, upload: upload, liveByteCount: 0, stacks: stacks, policy: layer.policy,
+            root: root, upload: upload, liveByteCount: 0, stacks: stacks, isJoin: isJoin,
+            policy: layer.policy,
             shardLimitByteCount: first.shardLimitByteCount)
     }
 }

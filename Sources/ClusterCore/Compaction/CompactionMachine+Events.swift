@@ -11,6 +11,8 @@ extension CompactionMachine {
         let isBackground: Bool
         /// Limits the pass to these changes and earlier unfinished work; `nil` for no limit.
         let changes: ChangeSet?
+        /// Makes the pass only join the small shards of these layers and flat layouts.
+        private(set) var joinedLayers: [UploadID]?
 
         /// The request of an operator.
         package init(purgesAll: Bool = false, isDryRun: Bool = false) {
@@ -25,6 +27,12 @@ extension CompactionMachine {
             (purgesAll, isDryRun) = (false, false)
             (isBackground, self.changes) = (true, changes)
         }
+
+        /// A background pass over the layers that a `JoinSchedule` has returned.
+        package init(joining layers: [UploadID]) {
+            self.init(following: nil)
+            joinedLayers = layers
+        }
     }
 
     /// The results of a pass. Byte counts are block bytes of one replica.
@@ -38,7 +46,7 @@ extension CompactionMachine {
         package var outdatedRoundCount = 0
     }
 
-    /// A flat layout or a layer that uses only some of the blocks in its shards.
+    /// A flat layout or a layer that a round may replace.
     package struct Layout: Equatable, Sendable {
         /// The root in the header of its index.
         package let root: CID
@@ -48,8 +56,13 @@ extension CompactionMachine {
         /// Empty for a flat layout, all of whose listed blocks are live. For a layer, the stacks
         /// that list it: a listed block is live if one of their roots reaches it.
         package let stacks: [UploadID]
+        /// A join keeps every listed block, so that it needs no walk.
+        let isJoin: Bool
         let policy: AllocationPolicy
         let shardLimitByteCount: Int?
+
+        /// The stacks whose walks tell its live blocks; empty if all listed blocks are live.
+        package var walkedStacks: [UploadID] { isJoin ? [] : stacks }
     }
 
     /// The blocks of a shard that at least one layout uses.

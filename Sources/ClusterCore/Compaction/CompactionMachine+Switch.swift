@@ -13,12 +13,12 @@ extension CompactionMachine {
     /// The action that follows once the live blocks are copied.
     mutating func prepareSwitch(_ round: inout Round, in state: PinsetState) -> Action {
         if let next = round.unstaged { return .relocate(next) }
-        guard state.layouts(using: round.retiring) == round.layouts, round.isIntact(in: state),
+        guard round.currentLayouts(in: state) == round.layouts, round.isIntact(in: state),
             state.uploads(keeping: round.retiring, besides: round.replacements).isEmpty
         else { return catchUp(&round, in: state) }
         let stacks = Set(round.layouts.flatMap(\.stacks))
         let flat = round.layouts.filter(\.stacks.isEmpty).map(\.root)
-        round.roots = Set(flat + stacks.compactMap { state.holder($0)?.root }).sorted()
+        round.roots = Set(flat + stacks.compactMap { state.versionStack($0)?.root }).sorted()
         return .settle(command(completing: round))
     }
 
@@ -45,7 +45,7 @@ extension CompactionMachine {
         let users = state.users(of: round.retiring.compactMap(state.shard))
         // The versions were deleted, or another peer has compacted them.
         guard !users.isEmpty else { return fail(round) }
-        let layouts = state.layouts(using: round.retiring)
+        let layouts = round.currentLayouts(in: state)
         let uploads = state.uploads(keeping: round.retiring, besides: round.replacements)
         // Of two compactions that wait for each other, the later one gives up.
         let start = round.replacements.compactMap { state.upload($0)?.openedIndex }.min()
@@ -71,7 +71,7 @@ extension CompactionMachine {
 
     /// Adopts the current users of the shards.
     mutating func recheck(_ round: inout Round, in state: PinsetState) -> Action {
-        let current = state.layouts(using: round.retiring)
+        let current = round.currentLayouts(in: state)
         guard !current.isEmpty else { return fail(round) }
         let known = Dictionary(uniqueKeysWithValues: round.layouts.map { ($0.upload, $0) })
         let kept = current.filter { known[$0.upload]?.hasSameReplacement(as: $0) == true }
@@ -123,6 +123,9 @@ extension PinsetState {
     fileprivate func datasets(of layouts: [CompactionMachine.Layout]) -> [Dataset] {
         let holders = Set(layouts.flatMap { self.holders(ofLayer: $0.upload) })
         let claims = holders.compactMap { holder($0)?.root }.flatMap { self.claims(on: $0) }
-        return Set(claims.compactMap(\.version?.dataset)).sorted().compactMap { dataset($0) }
+        let drafts = holders.compactMap { holder($0)?.draft?.dataset }
+        return Set(claims.compactMap(\.version?.dataset) + drafts).sorted().compactMap {
+            dataset($0)
+        }
     }
 }

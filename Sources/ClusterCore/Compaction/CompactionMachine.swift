@@ -12,6 +12,8 @@ package struct CompactionMachine: Sendable {
         let seed: Seed
         var shards: [ShardRecord]
         var layouts: [Layout]
+        /// In a join, the shards that are rewritten however much of them is live.
+        var small: Set<CID> = []
         /// Shards of stacks that did not fit this round.
         var remaining: [CID] = []
         var copiedByteCount = 0
@@ -25,6 +27,7 @@ package struct CompactionMachine: Sendable {
         var roots: [CID] = []
         var isSwitched = false
 
+        var isJoin: Bool { if case .small = seed { true } else { false } }
         var cids: [CID] { shards.map(\.description.cid) }
         var unstaged: Layout? { layouts.first { staged[$0.upload] == nil } }
         var replacements: Set<UploadID> { Set(staged.values.map(\.upload)) }
@@ -34,21 +37,27 @@ package struct CompactionMachine: Sendable {
             let written = Set(written)
             return cids.filter { !written.contains($0) }
         }
+
+        /// The layouts that use the retiring shards now.
+        func currentLayouts(in state: PinsetState) -> [Layout] {
+            state.layouts(using: retiring, isJoin: isJoin)
+        }
     }
 
     /// Each replaced layer is an open upload until the switch.
-    private static let roundLayerLimit = 256
+    static let roundLayerLimit = 256
     /// The switch names the stacks of each replaced layer, and must fit a log entry.
-    private static let roundStackLimit = 1 << 15
+    static let roundStackLimit = 1 << 15
 
     let coordinator: PeerID
-    private let roundByteLimit: Int
-    private var request = Request()
+    let roundByteLimit: Int
+    let joinCount: Int
+    private(set) var request = Request()
     private var estimates = GarbageEstimates()
     /// What this pass has yet to examine, from last to first.
     private var seeds: [Seed] = []
-    /// Flat layouts that the next pass examines again.
-    private var unfinished: Set<UploadID> = []
+    /// Flat layouts that the next pass examines again, or the layers that a join has postponed.
+    package private(set) var unfinished: Set<UploadID> = []
     /// Shards of stacks that the next pass examines again.
     private var leftovers: Set<CID> = []
     /// Shards that this pass does not examine again.
@@ -59,11 +68,14 @@ package struct CompactionMachine: Sendable {
     private var round: Round?
     package internal(set) var totals = Totals()
 
-    /// - Parameter roundByteLimit: Live bytes to copy before a switch. Each round rewrites the
-    ///   indexes of its layouts, so rounds should be large.
-    package init(coordinator: PeerID, roundByteLimit: Int = 64 << 30) {
+    /// - Parameters:
+    ///   - roundByteLimit: Live bytes to copy before a switch. Each round rewrites the indexes of
+    ///     its layouts, so rounds should be large.
+    ///   - joinCount: A shard is small if this many fit the size limit, and this many are joined.
+    package init(coordinator: PeerID, roundByteLimit: Int = 64 << 30, joinCount: Int = 8) {
         self.coordinator = coordinator
         self.roundByteLimit = roundByteLimit
+        self.joinCount = joinCount
     }
 
     /// Layouts and groups of stacks that wait to be examined.
@@ -90,6 +102,10 @@ package struct CompactionMachine: Sendable {
         self.request = request
         totals = Totals()
         round = nil
+        if let layers = request.joinedLayers {
+            (seeds, unfinished) = (layers.map(Seed.small), [])
+            return
+        }
         if let changed = request.changes?.shards {
             for cid in changed {
                 let users = state.shard(cid)?.uses.map(\.upload) ?? []
@@ -111,21 +127,25 @@ package struct CompactionMachine: Sendable {
 
     private mutating func beginRound(in state: PinsetState) -> [Action] {
         while let seed = seeds.popLast() {
-            let shards = candidates(of: seed, in: state)
-            guard !shards.isEmpty else { continue }
-            let layouts = state.layouts(using: shards.map(\.description.cid))
-            let begun = Round(seed: seed, shards: shards, layouts: layouts)
+            guard let begun = nextRound(of: seed, in: state) else { continue }
             round = begun
             let continuesWalk = if case .rest = seed { true } else { false }
-            return [.measure(begun.cids, layouts: layouts, continuesWalk: continuesWalk)]
+            return [.measure(begun.cids, layouts: begun.layouts, continuesWalk: continuesWalk)]
         }
         examined = []
         return []
     }
 
+    private mutating func nextRound(of seed: Seed, in state: PinsetState) -> Round? {
+        if case .small(let layer) = seed { return join(of: layer, in: state) }
+        var next = Round(seed: seed, shards: candidates(of: seed, in: state), layouts: [])
+        next.layouts = next.currentLayouts(in: state)
+        return next.shards.isEmpty ? nil : next
+    }
+
     /// Leaves shards to the next pass.
     mutating func postpone(_ shards: [CID], of seed: Seed) {
-        if case .flat(let id) = seed { unfinished.insert(id) } else { leftovers.formUnion(shards) }
+        if let id = seed.layout { unfinished.insert(id) } else { leftovers.formUnion(shards) }
     }
 
     // MARK: One round
@@ -140,7 +160,7 @@ package struct CompactionMachine: Sendable {
             round.written = shards
             examined.formUnion(shards)
             // Versions that were added or merged during the copying use the shards too.
-            round.layouts = state.layouts(using: round.retiring)
+            round.layouts = round.currentLayouts(in: state)
             guard !round.layouts.isEmpty else { return fail(round) }
             return prepareSwitch(&round, in: state)
         case .relocated(let used): return stage(&round, using: used, in: state)
@@ -154,9 +174,9 @@ package struct CompactionMachine: Sendable {
         case .done where !round.isSwitched:
             round.isSwitched = true
             count(round)
-            for old in round.layouts where old.stacks.isEmpty {
+            for old in round.layouts where old.stacks.isEmpty || round.isJoin {
                 guard let new = round.staged[old.upload] else { continue }
-                seeds.append(.flat(new.upload))
+                seeds.append(round.isJoin ? .small(new.upload) : .flat(new.upload))
                 if unfinished.contains(old.upload) { unfinished.insert(new.upload) }
             }
             if !round.remaining.isEmpty { seeds.append(.rest(round.remaining)) }
@@ -185,7 +205,7 @@ package struct CompactionMachine: Sendable {
         _ round: inout Round, by usages: [Usage], in state: PinsetState
     ) -> Action {
         let limit = min(roundByteLimit, state.rewriteByteLimit)
-        let small = shardsToJoin(of: round, in: state)
+        let small = smallShards(of: round, in: state)
         let stackCounts = Dictionary(
             uniqueKeysWithValues: round.layouts.map { ($0.upload, $0.stacks.count) })
         var (selected, replaced, namedCount) = ([ShardRecord](), Set<UploadID>(), 0)
@@ -208,7 +228,7 @@ package struct CompactionMachine: Sendable {
                 replaced.count + added.count <= Self.roundLayerLimit
                 && named <= Self.roundStackLimit
             let fits =
-                shard.redundancy == selected.first?.redundancy
+                (round.isJoin || shard.redundancy == selected.first?.redundancy)
                 && state.chargedOwners(of: shard) == selected.first.map(state.chargedOwners)
                 && round.copiedByteCount + usage.liveByteCount <= limit
                 && (added.isEmpty || fitsSwitch)
@@ -219,13 +239,16 @@ package struct CompactionMachine: Sendable {
                 round.copiedByteCount += usage.liveByteCount
             } else {
                 examined.remove(cid)
-                if case .flat = round.seed { continue }
-                round.remaining.append(cid)
+                if round.seed.layout == nil { round.remaining.append(cid) }
             }
         }
         round.shards = selected
-        round.layouts = state.layouts(using: round.cids)
-        guard let redundancy = selected.first?.redundancy, !request.isDryRun else {
+        round.layouts = round.currentLayouts(in: state)
+        // Of the shards in a join, the smallest may be replicas instead of fragments.
+        let largestShard = selected.max {
+            $0.description.fileByteCount < $1.description.fileByteCount
+        }
+        guard let redundancy = largestShard?.redundancy, !request.isDryRun else {
             count(round)
             return .endRound(isSwitched: false)
         }
@@ -233,24 +256,6 @@ package struct CompactionMachine: Sendable {
         guard !round.layouts.isEmpty else { return fail(round) }
         let largest = usages.map(\.largestBlockByteCount).max() ?? 0
         return .rewrite(round.cids, options(for: round, redundancy, largestBlockByteCount: largest))
-    }
-
-    /// Small shards that share all their users with enough others. Joining them replaces only these
-    /// few layers, and makes no version depend on the blocks of another.
-    private func shardsToJoin(of round: Round, in state: PinsetState) -> Set<CID> {
-        var limits: [UploadID: Int] = [:]
-        for layer in round.layouts where !layer.stacks.isEmpty {
-            let largest = ShardPacker.defaultLimitByteCount
-            limits[layer.upload] = min(layer.shardLimitByteCount ?? largest, largest) / 8
-        }
-        var groups: [[UploadID]: [CID]] = [:]
-        for shard in round.shards {
-            let users = state.users(of: [shard])
-            guard users.allSatisfy({ shard.description.payloadByteCount < limits[$0] ?? 0 })
-            else { continue }
-            groups[users, default: []].append(shard.description.cid)
-        }
-        return Set(groups.values.filter { $0.count >= (request.purgesAll ? 2 : 8) }.joined())
     }
 
     private func options(

@@ -21,6 +21,8 @@ final class CompactionRound {
     private static let batchByteCount = 2 << 20
     /// How long a round waits for edits in progress, or for the deletion of earlier shards.
     private static let waitLimit = Duration.seconds(3)
+    /// During uploads to any peer and reads through this one, a join is this many times slower.
+    private static let deference = 2
 
     let reachable: ReachableBlocks
     private let peer: CommitEnvironment
@@ -35,6 +37,7 @@ final class CompactionRound {
     private var shards: [CID]
     private var written: [CID] = []
     private var relocated: IndexReader?
+    private var isJoin = false
 
     /// - Parameter reachable: The walks of an earlier round, which this one need not repeat.
     init(
@@ -99,8 +102,9 @@ final class CompactionRound {
     private func measure(_ layouts: [CompactionMachine.Layout]) async throws -> [CompactionMachine
         .Usage]
     {
+        isJoin = layouts.contains(where: \.isJoin)
         // Blocks that a later walk finds would be live without having been copied.
-        try await reachable.add(layouts.flatMap(\.stacks), from: peer.driver, reader: reader)
+        try await reachable.add(layouts.flatMap(\.walkedStacks), from: peer.driver, reader: reader)
         var pending = layouts[...]
         while let layout = pending.popFirst() {
             let live = try await walk(layout)
@@ -111,11 +115,13 @@ final class CompactionRound {
                 }
             } catch {
                 // The successor of a layer that was merged meanwhile lists its blocks.
-                let current = try await peer.driver.read { [shards] in $0.layouts(using: shards) }
+                let current = try await peer.driver.read { [shards, isJoin] in
+                    $0.layouts(using: shards, isJoin: isJoin)
+                }
                 guard !current.contains(where: { $0.upload == layout.upload }) else { throw error }
                 pending = current.filter { !blocks.marked.contains($0.upload) }[...]
                 try await reachable.add(
-                    pending.flatMap(\.stacks), from: peer.driver, reader: reader)
+                    pending.flatMap(\.walkedStacks), from: peer.driver, reader: reader)
             }
         }
         return blocks.usages
@@ -161,7 +167,16 @@ final class CompactionRound {
             let extent = try await writer.append(block.cid, buffer.readableBytesView)
             try blocks.recordMove(of: block.cid, to: extent)
         }
-        try await budget.spend(batch.reduce(0) { $0 + $1.byteCount })
+        let byteCount = batch.reduce(0) { $0 + $1.byteCount }
+        try await budget.spend(try await yieldsToClients() ? byteCount * Self.deference : byteCount)
+    }
+
+    private func yieldsToClients() async throws -> Bool {
+        guard isJoin else { return false }
+        if !peer.storage.store.rootsBeingRead.isEmpty { return true }
+        return try await peer.driver.read(.applied) {
+            $0.allOpenUploads.contains { $0.options.purpose == .content }
+        }
     }
 
     private func relocate(_ layout: CompactionMachine.Layout) async throws -> Set<CID> {
@@ -208,7 +223,7 @@ final class CompactionRound {
     private func recheck(_ layouts: [CompactionMachine.Layout], obsolete: Set<UploadID>)
         async throws -> Set<UploadID>
     {
-        try await reachable.add(layouts.flatMap(\.stacks), from: peer.driver, reader: reader)
+        try await reachable.add(layouts.flatMap(\.walkedStacks), from: peer.driver, reader: reader)
         let discarded = obsolete.union(
             replacements.filter { $1.isLayer && $1.revivedCount < reachable.revivedCount }.keys)
         let outdated = discarded.compactMap { replacements.removeValue(forKey: $0)?.upload }
@@ -216,10 +231,10 @@ final class CompactionRound {
         return discarded
     }
 
-    /// - Returns: `nil` for a flat layout.
+    /// - Returns: `nil` if every listed block is live.
     private func walk(_ layout: CompactionMachine.Layout) async throws -> ReachableBlocks? {
-        guard !layout.stacks.isEmpty else { return nil }
-        try await reachable.add(layout.stacks, from: peer.driver, reader: reader)
+        guard !layout.walkedStacks.isEmpty else { return nil }
+        try await reachable.add(layout.walkedStacks, from: peer.driver, reader: reader)
         return reachable
     }
 

@@ -6,7 +6,8 @@ import Pinset
 import ShardReading
 import Synchronization
 
-/// Reclaims the space of blocks that no version uses, in the background and on request.
+/// Reclaims the space of blocks that no version uses, in the background and on request, and joins
+/// small shards.
 package final class Compactor: BackgroundWorker {
     /// The latest pass that an operator requested on this peer.
     package struct Job: Sendable {
@@ -63,7 +64,12 @@ package final class Compactor: BackgroundWorker {
 
     package func run() async throws {
         try await withThrowingDiscardingTaskGroup { group in
-            if budget.bytesPerSecond != nil { group.addTask { try await self.followChanges() } }
+            if budget.bytesPerSecond != nil {
+                let schedule = MachineCell(JoinSchedule(coordinator: peer.id))
+                group.addTask { try await self.followChanges() }
+                group.addTask { try await self.noteChanges(in: schedule) }
+                group.addTask { try await self.joinShards(by: schedule) }
+            }
             for await request in requests.stream { try await runJob(request) }
         }
     }
@@ -84,6 +90,30 @@ package final class Compactor: BackgroundWorker {
                 try await Task.sleep(for: interval * Self.intervalsAfterFailure)
             }
             try await Task.sleep(for: interval)
+        }
+    }
+
+    private func noteChanges(in schedule: MachineCell<JoinSchedule>) async throws {
+        for await hints in await peer.driver.effects() {
+            let changes = hints.isIncomplete ? nil : hints.changes
+            try await schedule.step(on: peer.driver) { $0.note(changes, in: $1) }
+            try await Task.sleep(for: interval / JoinSchedule.ticksPerInterval)
+        }
+    }
+
+    private func joinShards(by schedule: MachineCell<JoinSchedule>) async throws {
+        while true {
+            try await Task.sleep(for: interval / JoinSchedule.ticksPerInterval)
+            // The joined shards would stay on disk.
+            guard !peer.transfers.reconciler.recovery.isPending else { continue }
+            let layers = try await schedule.step(on: peer.driver) { $0.tick(in: $1) }
+            guard !layers.isEmpty else { continue }
+            let machine = MachineCell(CompactionMachine(coordinator: peer.id))
+            let failure = try await pass(.init(joining: layers), machine)
+            try await schedule.step(on: peer.driver) { schedule, _ in
+                schedule.postpone(machine.read(\.unfinished))
+            }
+            if failure != nil { try await Task.sleep(for: interval * Self.intervalsAfterFailure) }
         }
     }
 
@@ -148,6 +178,7 @@ package final class Compactor: BackgroundWorker {
     ) async throws -> (any Error)? {
         try await passLock.lock()
         defer { passLock.unlock() }
+        let isJoin = request.joinedLayers != nil
         var event = CompactionMachine.Event.start(request)
         var round: CompactionRound?
         var failure: (any Error)?
@@ -157,7 +188,7 @@ package final class Compactor: BackgroundWorker {
             let actions = try await machine.step(on: peer.driver) { [event] in
                 $0.step(event, in: $1)
             }
-            monitor.setBacklog(machine.read(\.backlog))
+            if !isJoin { monitor.setBacklog(machine.read(\.backlog)) }
             progress(machine.read(\.totals))
             guard let action = actions.first else { break }
             if case .measure(let shards, _, let continuesWalk) = action {
@@ -177,17 +208,25 @@ package final class Compactor: BackgroundWorker {
             } catch {
                 (event, lastError) = (.failed, error)
             }
+            // The joins of a large import take hours, and must not delay the reclaiming of space.
+            if isJoin, case .endRound = action {
+                passLock.unlock()
+                await passLock.lockIgnoringCancellation()
+            }
         }
         if failure == nil, machine.read(\.totals.outdatedRoundCount) > 0 {
             failure = CompactionError.outdated
         }
         try Task.checkCancellation()
-        report(request.isDryRun ? CompactionMachine.Totals() : machine.read(\.totals), failure)
+        monitor.setProgress(nil)
+        let totals = request.isDryRun ? CompactionMachine.Totals() : machine.read(\.totals)
+        // A join that has lost a race to a client has not failed.
+        let reported = isJoin && failure as? CompactionError == .outdated ? nil : failure
+        if !isJoin || totals.shardCount > 0 || reported != nil { report(totals, reported) }
         return failure
     }
 
     private func report(_ totals: CompactionMachine.Totals, _ failure: (any Error)?) {
-        monitor.setProgress(nil)
         monitor.recordSuccess(count: totals.shardCount)
         if totals.shardCount > 0 {
             peer.log.notice(

@@ -47,11 +47,12 @@ package struct DraftMerge: Equatable, Sendable {
         let candidates = drafts.filter { $0.writes.count >= tiers.fanIn || isIdle($0, at: now) }
         guard !candidates.isEmpty else { return [] }
         let busy = excluded.union(writesInUse(in: state))
-        let unreadable = Set(state.layersWithUnreadableShards)
+        // A join names the layers that it is replacing, not their writes.
+        let fixedLayers = busy.union(state.layersWithUnreadableShards)
         let byteLimit = state.rewriteByteLimit
         let merges = candidates.flatMap { draft -> [DraftMerge] in
             let segments = draft.writes.split {
-                busy.contains($0.id) || !unreadable.isDisjoint(with: $0.layers)
+                busy.contains($0.id) || !fixedLayers.isDisjoint(with: $0.layers)
             }
             let isWhole = segments.first?.count == draft.writes.count && isIdle(draft, at: now)
             let groups = isWhole ? [draft.writes.prefix(tiers.itemLimit)] : segments.flatMap(groups)

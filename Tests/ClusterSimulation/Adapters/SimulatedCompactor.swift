@@ -25,6 +25,7 @@ final class SimulatedCompactor: Adapter {
     /// An operator has requested `compact --all` on this peer.
     var isPurgeRequested = false
     private var machine: CompactionMachine
+    private var joins: JoinSchedule
     private var round = Round()
     /// `nil` before the first pass.
     private var changes: ChangeSet?
@@ -33,14 +34,34 @@ final class SimulatedCompactor: Adapter {
         self.daemon = daemon
         machine = CompactionMachine(
             coordinator: daemon.peer.id, roundByteLimit: 5 * Block.fullByteCount)
+        joins = JoinSchedule(coordinator: daemon.peer.id)
     }
 
-    func notify(_ new: ChangeSet) { changes?.add(.changed(new)) }
+    func notify(_ new: ChangeSet) {
+        changes?.add(.changed(new))
+        joins.note(new, in: peer.state)
+    }
 
-    func start() { tasks.every(5000, "compaction") { try await self.runPass() } }
+    func start() {
+        tasks.every(5000, "compaction") { [self] in
+            if let request = try await nextRequest() { machine = try await run(request, machine) }
+            try await joinShards()
+        }
+    }
 
-    private func runPass() async throws {
-        guard let request = try await nextRequest() else { return }
+    /// It does not wait for an idle cluster, and a shard of one full block counts as small.
+    private func joinShards() async throws {
+        let layers = (0...JoinSchedule.ticksPerInterval).flatMap { _ in joins.tick(in: peer.state) }
+        let joiner = CompactionMachine(coordinator: peer.id, joinCount: 3)
+        let ended = try await run(.init(joining: layers), joiner)
+        joins.postpone(ended.unfinished)
+        if ended.totals.shardCount > 0 { world.count(.joinedShards) }
+    }
+
+    private func run(_ request: CompactionMachine.Request, _ given: CompactionMachine) async throws
+        -> CompactionMachine
+    {
+        var machine = given
         var event = CompactionMachine.Event.start(request)
         while let planned = machine.step(event, in: peer.state).first {
             trace("compaction", event, [planned])
@@ -51,6 +72,7 @@ final class SimulatedCompactor: Adapter {
             case .failure: event = .failed
             }
         }
+        return machine
     }
 
     private func nextRequest() async throws -> CompactionMachine.Request? {
@@ -117,7 +139,8 @@ final class SimulatedCompactor: Adapter {
     }
 
     private func walk(_ layout: CompactionMachine.Layout) {
-        let stacks = layout.stacks.prefix(world.mistake == .compactionWalksOneStack ? 1 : .max)
+        let stacks = layout.walkedStacks.prefix(
+            world.mistake == .compactionWalksOneStack ? 1 : .max)
         for stack in stacks.compactMap(peer.state.holder) {
             round.reachable.formUnion(world.blocks(ofRoot: stack.root))
         }
@@ -125,7 +148,7 @@ final class SimulatedCompactor: Adapter {
 
     private func liveEntries(of layout: CompactionMachine.Layout) async throws -> BlockIndex {
         let index = try await daemon.reader.loadIndex(of: layout.root, layout: layout.upload)
-        guard !layout.stacks.isEmpty else { return index }
+        guard !layout.walkedStacks.isEmpty else { return index }
         round.omitted[layout.upload] = Set(index.keys).subtracting(round.reachable)
         return index.filter { round.reachable.contains($0.key) }
     }
