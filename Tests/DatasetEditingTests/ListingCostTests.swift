@@ -78,6 +78,55 @@ struct ListingCostTests {
         }
     }
 
+    /// Directories are emptied, removed and replaced, while older views and versions stay in use.
+    @Test(arguments: 1...6 as ClosedRange<UInt64>)
+    func aSharedCacheChangesNoListing(seed: UInt64) async throws {
+        var random = SeededGenerator(seed: seed)
+        let options: ImportOptions = seed % 2 == 0 ? .smallHAMTs : .with()
+        let tree = ["a/", "a/b/", "c/"].reduce(into: Tree()) { tree, prefix in
+            tree.merge(Tree(fileCount: 40, prefix: prefix + "f")) { $1 }
+        }
+        let (names, put) = (tree.keys.sorted(), PathChange.Action.put(try store.file("x")))
+        var reader = store.reader
+        reader.lineage = 1
+        var views = [
+            DraftView(root: try store.importing(tree, options).cid, runs: [], reader: reader)
+        ]
+        for step in 1...20 {
+            let (last, start) = (views[step - 1], Int.random(in: names.indices, using: &random))
+            var (root, runs) = (last.root, last.runs)
+            switch Int.random(in: 0..<8, using: &random) {
+            case 0:
+                let edit = names[start...].prefix(9).map { change($0 + "-\(step)", put) }
+                root = try await store.apply(edit, to: root, options).root.cid
+            case 1: runs.append(try await removals(of: [["a", "a/b", "c"][start % 3]]))
+            case 2, 3: runs.append(try await store.run([change(names[start], put)]))
+            default: runs.append(try await removals(of: names[start...].prefix(45)))
+            }
+            views.append(DraftView(root: root, runs: runs, reader: reader))
+            for view in [views[step], views[start % step]] {
+                let uncached = DraftView(root: view.root, runs: view.runs, reader: store.reader)
+                for after in [names[start], ""] {
+                    let expected = try await keys(of: uncached, after: after)
+                    #expect(try await keys(of: view, after: after) == expected, "step \(step)")
+                }
+            }
+        }
+    }
+
+    @Test func aDirectoryIsAnObjectOnlyIfAListingReturnsIt() async throws {
+        let tree = Tree(fileCount: 200, prefix: "d/f")
+        let (names, root) = (tree.keys.sorted(), try store.importing(tree, .smallHAMTs).cid)
+        for keptCount in 0...1 {
+            let run = try await store.run(names.dropLast(keptCount).map { change($0, .remove) })
+            let view = DraftView(root: root, runs: [run], reader: store.reader)
+            let directory = try #require(await view.entry(at: path("d")))
+            let isObject = try await view.isObject(directory) { _ in false }
+            #expect(isObject == (keptCount == 0))
+            #expect(try await keys(of: view) == (isObject ? ["d/"] : names.suffix(1)))
+        }
+    }
+
     @Test func aChangedHAMTIsNotSortedAgain() async throws {
         var random = SeededGenerator(seed: 1)
         let tree = Tree(fileCount: 1500, prefix: "f")

@@ -17,6 +17,26 @@ import Testing
         }
     }
 
+    @Test func pagesOfUploadsContinueWithinAKeyAndAfterAPrefix() async throws {
+        try await InProcessAPI.run { api in
+            try await api.signed("PUT /data")
+            var ids: [String] = []
+            for key in ["a", "a", "b-1", "b-2", "c"] {
+                ids += try await api.signed("POST /data/\(key)?uploads").values(of: "UploadId")
+            }
+            let (first, second) = (min(ids[0], ids[1]), max(ids[0], ids[1]))
+            let list = "GET /data?uploads&delimiter=-&max-uploads=2"
+            let page = try await api.signed("\(list)&key-marker=a&upload-id-marker=\(first)")
+            #expect(page.values(of: "UploadId") == [second])
+            #expect(page.values(of: "NextKeyMarker") == ["b-"])
+            #expect(page.values(of: "IsTruncated") == ["true"])
+            let last = try await api.signed("\(list)&key-marker=b-")
+            #expect(last.values(of: "Key") == ["c"] && last.values(of: "IsTruncated") == ["false"])
+            let beyond = try await api.signed("GET /data?uploads&prefix=b&key-marker=c")
+            #expect(beyond.values(of: "Key").isEmpty)
+        }
+    }
+
     @Test func aListingOfUploadsReadsOnlyTheNewOnes() async throws {
         try await InProcessAPI.run { api in
             try await api.signed("PUT /data")
