@@ -114,6 +114,28 @@ struct ListingCostTests {
         }
     }
 
+    @Test func lookupsInOneDirectorySearchTheOtherRunsOnce() async throws {
+        let tree = Tree(fileCount: 50, prefix: "d/kept/f")
+        var runs: [CID] = []
+        for number in 0..<20 { runs.append(try await removals(of: ["d/other/\(number)"])) }
+        let reader = TreeReader(store, cache: TreeCache(scratch: MemoryScratch(), byteLimit: 0))
+        var view = DraftView(root: try store.importing(tree).cid, runs: runs, reader: reader)
+        let names = tree.keys.sorted()
+        _ = try await view.entry(at: path(names[0]))
+        let count = try await store.readCount { [view] in
+            for name in names {
+                let entry = try await view.entry(at: path(name))
+                #expect(entry != nil)
+            }
+        }
+        #expect(count <= 2 * names.count)
+
+        let before = view
+        try await view.stage([change("d/kept", .remove)])
+        #expect(try await before.entry(at: path(names[0])) != nil)
+        #expect(try await view.entry(at: path(names[0])) == nil)
+    }
+
     @Test func aDirectoryIsAnObjectOnlyIfAListingReturnsIt() async throws {
         let tree = Tree(fileCount: 200, prefix: "d/f")
         let (names, root) = (tree.keys.sorted(), try store.importing(tree, .smallHAMTs).cid)

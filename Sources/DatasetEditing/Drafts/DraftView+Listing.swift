@@ -76,7 +76,7 @@ extension DraftView {
     {
         guard !directory.path.isRoot else { return false }
         if try await isMarker(directory) { return true }
-        return try await !rootNode().descendant(directory.path.components).hasEntries()
+        return try await !node(at: directory.path).hasEntries()
     }
 }
 

@@ -1,10 +1,17 @@
 import Importer
 import Multiformats
+import Synchronization
 
 /// A tree with runs of changes over it, read without building any directory node.
 ///
 /// It shows what `TreeEditor` produces from `changes()` with `.overwrite`.
 package struct DraftView: Sendable {
+    /// The nodes from the root to the path that was last looked up.
+    private final class Trail: Sendable {
+        /// A lock, because concurrent tasks may share a view.
+        let nodes = Mutex<[ViewNode]>([])
+    }
+
     /// The underlying version; `nil` if the dataset has none.
     package let root: CID?
     /// Oldest first.
@@ -12,6 +19,8 @@ package struct DraftView: Sendable {
     package private(set) var reader: TreeReader
     /// Changes that are newer than the runs and not stored yet.
     package private(set) var staged = ChangeBatch()
+    /// Is replaced whenever the view changes.
+    private var trail = Trail()
 
     package init(root: CID?, runs: [CID], reader: TreeReader) {
         self.root = root
@@ -23,6 +32,7 @@ package struct DraftView: Sendable {
     package var toleratingLoss: DraftView {
         var view = self
         view.reader.toleratesLoss = true
+        view.trail = Trail()
         return view
     }
 
@@ -32,7 +42,7 @@ package struct DraftView: Sendable {
     }
 
     package func entry(at path: EditPath) async throws -> ViewEntry? {
-        try await rootNode().descendant(path.components).resolve()
+        try await node(at: path).resolve()
     }
 
     /// Checks changes and adds them to `staged`, either all or none.
@@ -40,6 +50,7 @@ package struct DraftView: Sendable {
     {
         let batch = ChangeBatch(changes)
         try await check(batch.source, ignoringMissing: ignoringMissing)
+        trail = Trail()
         for change in batch.changes { staged.append(change) }
     }
 
@@ -60,6 +71,17 @@ package struct DraftView: Sendable {
             try await check(change, at: open[open.count - 1], ignoringMissing: ignoringMissing)
             open[open.count - 1].apply(change)
         }
+    }
+
+    /// A directory is searched in every run that changes it, so neighbouring paths share that work.
+    func node(at path: EditPath) async throws -> ViewNode {
+        var nodes = trail.nodes.withLock { Array($0.prefix { $0.path.contains(path) }) }
+        if nodes.isEmpty { nodes = [try await rootNode()] }
+        while let parent = nodes.last, let name = parent.path.childName(toward: path) {
+            nodes.append(try await parent.child(name))
+        }
+        trail.nodes.withLock { [nodes] in $0 = nodes }
+        return nodes[nodes.count - 1]
     }
 
     func rootNode() async throws -> ViewNode {
