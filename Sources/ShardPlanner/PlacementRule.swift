@@ -244,7 +244,10 @@ package struct PlacementRule: Sendable {
 
     /// One move may gain nothing by itself, so this follows moves to their end.
     private func canBeStronger(_ core: [File], for demand: PlacementDemand) -> Bool {
+        guard cost(core) > Crowding() else { return false }
         let allowed = members.filter { demand.allows($0) }
+        // Following moves takes milliseconds among hundreds of disks.
+        guard !isSpreadEvenly(core, over: allowed) else { return false }
         var best = core
         while let move = bestMove(in: best, to: { _ in allowed }) {
             best[move.index] = File(move.targets[0], number: best[move.index].number)
@@ -252,13 +255,30 @@ package struct PlacementRule: Sendable {
         return best != core && strength(of: best) > strength(of: core)
     }
 
+    /// Whether files survive as many failures as they would if they were spread evenly over all hosts
+    /// and zones, which no placement can exceed.
+    private func isSpreadEvenly(_ core: [File], over allowed: [Site]) -> Bool {
+        func limit<Domain: Hashable>(_ domain: (Site) -> Domain) -> Int {
+            var domains = Set(core.map { domain($0.site) })
+            for site in allowed where domains.count < core.count { domains.insert(domain(site)) }
+            return fatalLossCount(
+                among: (0..<domains.count).map { (core.count + $0) / domains.count })
+        }
+        let current = strength(of: core)
+        return current.hosts >= limit(\.machine) && current.zones >= limit(\.zone)
+    }
+
     private func strength(of core: [File]) -> Strength {
         func count<Domain: Hashable>(_ domain: (File) -> Domain) -> Int {
-            var sizes = Dictionary(grouping: core, by: domain).values.map(\.count).sorted()
-            let total = sizes.count
-            while sizes.reduce(0, +) >= scheme?.dataCount ?? 1 { sizes.removeLast() }
-            return total - sizes.count
+            fatalLossCount(among: Dictionary(grouping: core, by: domain).values.map(\.count))
         }
         return Strength(hosts: count(\.site.machine), zones: count(\.site.zone))
+    }
+
+    /// The fewest domains, of those with these numbers of files, whose loss leaves too few files.
+    private func fatalLossCount(among fileCounts: [Int]) -> Int {
+        var rest = fileCounts.sorted()
+        while rest.reduce(0, +) >= scheme?.dataCount ?? 1 { rest.removeLast() }
+        return fileCounts.count - rest.count
     }
 }
