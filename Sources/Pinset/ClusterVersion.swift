@@ -48,7 +48,10 @@ extension PinsetState {
         let previous = clusterVersion
         clusterVersion = version
         if previous < 3, version >= 3 { migrateToVersion3() }
-        if previous < 4, version >= 4 { migrateDatasetsToVersion4() }
+        if previous < 4, version >= 4 {
+            migrateDatasetsToVersion4()
+            migrateShardRowsToVersion4()
+        }
         effects.changes.settings = true
         return .done
     }

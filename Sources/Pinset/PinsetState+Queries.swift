@@ -88,11 +88,9 @@ extension PinsetState {
     package func shard(_ cid: CID) -> ShardRecord? { shards[cid] }
 
     /// Sealed shards, of visible roots and of open uploads.
-    package var shardCount: Int { placements.count(of: .data) }
-    package var codedShardCount: Int {
-        placements.groups { !$0.codings.isEmpty }.reduce(0) { $0 + $1.members.count }
-    }
-    package var fragmentCount: Int { placements.count(of: .fragment) }
+    package var shardCount: Int { placements.totals.dataCount }
+    package var codedShardCount: Int { placements.totals.codedCount }
+    package var fragmentCount: Int { placements.totals.fragmentCount }
     /// Visible roots.
     package var rootCount: Int { roots.count }
     /// Uploads that have not ended.
@@ -219,8 +217,7 @@ extension PinsetState {
 
     /// A page of the files that a peer should hold, by CID.
     package func copies(on peer: PeerID, after: CID?, limit: Int) -> [Holdings.Copy] {
-        let cids = PlacementIndex.merge(placements.groups(on: peer), after: after, limit: limit)
-        return cids.compactMap { cid in
+        lowestFiles(on: peer, after: after, limit: limit).compactMap { cid in
             shards[cid]?.copy(on: peer).map {
                 Holdings.Copy(
                     shard: cid, generation: $0.generation, fileByteCount: $0.fileByteCount,

@@ -67,6 +67,8 @@ package struct PinsetState: Sendable {
 
     var erasures = Erasures()
     var dirty = DirtyRows()
+    /// How many of the shard table's holders have a row.
+    var savedHolderCount = 0
     var effects = PendingEffects()
     /// Shards that the current command has taken out of `placements`.
     var ungrouped: Set<CID> = []
@@ -214,8 +216,9 @@ package struct PinsetState: Sendable {
 
     private mutating func remember(_ outcome: Outcome, of requestID: RequestID) {
         dirty.requests.append(appliedIndex)
-        if let evicted = requests.remember(outcome, of: requestID, at: appliedIndex) {
-            dirty.requests.append(evicted)
+        let evicted = requests.remember(outcome, of: requestID, at: appliedIndex) { [peers] in
+            peers[$0] != nil
         }
+        if let evicted { dirty.requests.append(evicted) }
     }
 }

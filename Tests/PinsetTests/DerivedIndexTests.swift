@@ -33,7 +33,9 @@ struct DerivedIndexTests {
             record.description.cid = cid
             table[cid] = record
         }
+        table.pack()
         for cid in cids.prefix(1200) { table[cid] = nil }
+        table.pack()
         let found = cids.compactMap { table[$0]?.description.cid }
         #expect(found == Array(cids.suffix(800)))
         #expect(table.keys.sorted() == found.sorted())

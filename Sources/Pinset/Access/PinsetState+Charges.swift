@@ -10,9 +10,7 @@ extension PinsetState {
     package func charge(ofOwner owner: String, besides excluded: UploadID? = nil) -> Charge {
         var total = Charge(overheadByteCount: pinOverheads.byOwner[owner] ?? 0)
         total.overheadByteCount.addClamping(catalog.metadataByteCounts[owner] ?? 0)
-        for group in placements.groups(where: { $0.chargedTokens.contains(owner) }) {
-            total = total + Charge(group.total)
-        }
+        if let pinned = placements.totals.charged[owner] { total = total + Charge(pinned) }
         for upload in clientUploads(where: { $0.owner == owner }) where upload.id != excluded {
             total = total + charge(ofUpload: upload.id) + charge(ofReservationsOf: upload)
         }
@@ -25,15 +23,12 @@ extension PinsetState {
         let own = Charge(recordOf: options) + Charge(overheadByteCount: overhead(ofLayout: id))
         // An additional root of a CAR has only shards of the open upload that is its base.
         if let base = options.base, openUploads.contains(base) { return own }
-        let isNew = { (placement: Placement) in
-            placement.kind != .fragment && !placement.chargedTokens.contains(owner)
-        }
         guard manifests[id]?.entries.count ?? 0 > placements.groupCount,
             !options.sources.contains(where: openUploads.contains)
         else {
             return own + charge(ofShards: shardCIDs(ofUpload: id), addedWith: options)
         }
-        return placements.groups(where: isNew).compactMap { $0.uses[id] }
+        return placements.groups { !$0.chargedTokens.contains(owner) }.compactMap { $0.uses[id] }
             .reduce(own) { $0 + Charge($1) }
     }
 
@@ -55,7 +50,7 @@ extension PinsetState {
     /// What a pin that uses these shards adds to an owner's pins.
     package func charge(ofShards cids: [CID], for owner: String) -> Charge {
         Set(cids).compactMap { shards[$0] }
-            .filter { !placement(of: $0).chargedTokens.contains(owner) }
+            .filter { !chargedOwners(of: $0).contains(owner) }
             .reduce(Charge()) { $0 + Charge($1.description) }
     }
 

@@ -25,7 +25,7 @@ extension PinsetState {
 
     func strength(ofCoding coding: ShardCoding, offline: Set<PeerID>) -> Int {
         coding.scheme.strength(
-            fragments: coding.fragments.count { shards[$0]?.hasGoodCopy(outside: offline) == true })
+            fragments: fragments(of: coding).count { $0.hasGoodCopy(outside: offline) })
     }
 
     /// The tolerance of a root's weakest shard; `nil` if the root is unreadable or has no shards.
@@ -39,12 +39,22 @@ extension PinsetState {
     }
 
     func tolerance(of records: [ShardRecord], offline: Set<PeerID>) -> FailureTolerance? {
-        let strengths = records.map { domainStrength(of: $0, offline: offline) }
-        guard let hosts = strengths.map(\.hosts).min(), let zones = strengths.map(\.zones).min(),
+        tolerance(of: records.map { protection(of: $0, offline: offline) })
+    }
+
+    func tolerance(of protections: [Protection]) -> FailureTolerance? {
+        guard let hosts = protections.map(\.hosts).min(),
+            let zones = protections.map(\.zones).min(),
             hosts > 0
         else { return nil }
-        let disks = hasDisks ? records.map { strength(of: $0, offline: offline) - 1 }.min() : nil
+        let disks = hasDisks ? protections.map { $0.holders - 1 }.min() : nil
         return FailureTolerance(hosts: hosts - 1, zones: zones - 1, disks: disks)
+    }
+
+    func protection(of shard: ShardRecord, offline: Set<PeerID>) -> Protection {
+        let (hosts, zones) = domainStrength(of: shard, offline: offline)
+        return Protection(
+            holders: strength(of: shard, offline: offline), hosts: hosts, zones: zones)
     }
 
     /// The fewest hosts, and zones, whose loss makes the strongest form of a shard unreadable.

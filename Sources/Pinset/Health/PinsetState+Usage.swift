@@ -31,12 +31,17 @@ package struct RootSizes: Equatable, Sendable {
 extension PinsetState {
     package func fileCounts(on peer: PeerID) -> FileCounts {
         placements.groups(on: peer).reduce(into: FileCounts()) { counts, group in
-            switch group.placement.kind {
-            case .data: counts.replicas += group.total.count
-            case .fragment: counts.fragments += group.total.count
-            case .index:
-                counts.indexes += group.total.count
-                counts.indexByteCount += group.total.fileByteCount
+            let (placement, total) = (group.placement, group.total)
+            for coding in placement.codings {
+                counts.fragments +=
+                    total.count * coding.fragments.joined().count { $0.peer == peer }
+            }
+            guard placement.replicas.contains(where: { $0.peer == peer }) else { return }
+            if placement.kind == .data {
+                counts.replicas += total.count
+            } else {
+                counts.indexes += total.count
+                counts.indexByteCount += total.fileByteCount
             }
         }
     }

@@ -59,43 +59,56 @@ extension PinsetState {
             survey.shards.add(counts)
             if counts.health != .healthy { survey.unhealthyDrafts[draft.id] = counts }
         }
-        let pinned = placements.groups(where: \.isPinned)
-        let readable = pinned.map { sample(of: $0) }.filter {
-            strength(of: $0, offline: offline) > 0
+        // The index has the totals of the other pinned groups.
+        let pinned = groupsNeedingAttention(lost: offline).filter(\.placement.isPinned)
+        var regular = placements.totals.pinned
+        for group in pinned {
+            guard let protection = group.protection else { continue }
+            regular[protection]? -= group.total.count
         }
-        survey.toleratedFailures = tolerance(of: readable, offline: offline)
-        countLimitedShards(in: pinned, into: &survey)
+        regular = regular.filter { $0.value > 0 }
+        let readable = pinned.map { protection(of: sample(of: $0), offline: offline) }
+            .filter { $0.holders > 0 }
+        survey.toleratedFailures = tolerance(of: readable + regular.keys)
+        countLimitedShards(in: pinned, regular: regular, into: &survey)
         survey.rootCount = roots.count
         survey.singleReplicaCount = rootIndex.singleReplicaCount
         survey.shards.total = rootIndex.shardCount + draftShardCount
         for group in groups where group.placement.isPinned {
             for file in group.placement.files where !file.isGood {
-                survey.corrupt[file.peer, default: []].formUnion(group.members)
+                survey.corrupt[file.peer, default: []].formUnion(cids(in: group))
             }
         }
         return survey
     }
 
     /// Counts the shards whose tolerance is limited by the labels or allocations of the peers.
-    private func countLimitedShards(in groups: [PlacementGroup], into survey: inout RootSurvey) {
+    ///
+    /// - Parameter regular: The number of pinned shards outside `groups`.
+    private func countLimitedShards(
+        in groups: [PlacementGroup], regular: [Protection: Int], into survey: inout RootSurvey
+    ) {
         let hasZones = Set(peers.values.map(\.zone)).count > 1
         let ids = holders.map(\.peer)
         guard hasZones || hostCount(of: ids) < ids.count else { return }
         // In the domain `disk` files share hosts by design, so one host is all that is expected.
         let hostLimit = failureDomain == .disk ? min(2, hostCount(of: ids)) : .max
+        func add(_ count: Int, _ found: Protection, target: Int, isMisplaced: () -> Bool) {
+            let wanted = min(found.holders, target, hostLimit)
+            guard found.hosts < wanted || hasZones && found.zones == 1 && wanted > 1, !isMisplaced()
+            else { return }
+            if found.hosts < wanted {
+                survey.shardsSharingAHost += count
+            } else {
+                survey.shardsNeedingEveryZone += count
+            }
+        }
+        for (found, count) in regular { add(count, found, target: found.holders) { false } }
         for group in groups where group.placement.files.allSatisfy({ isReliable($0) }) {
             let shard = sample(of: group)
-            let wanted = min(strength(of: shard), shard.redundancy.targetStrength, hostLimit)
-            let (hosts, zones) = domainStrength(of: shard, offline: [])
-            guard hosts < wanted || hasZones && zones == 1 && wanted > 1,
-                !group.placement.demands.contains(where: {
-                    isMisplaced(shard, for: $0, offline: [])
-                })
-            else { continue }
-            if hosts < wanted {
-                survey.shardsSharingAHost += group.members.count
-            } else {
-                survey.shardsNeedingEveryZone += group.members.count
+            let target = shard.redundancy.targetStrength
+            add(group.total.count, protection(of: shard, offline: []), target: target) {
+                group.placement.demands.contains { isMisplaced(shard, for: $0, offline: []) }
             }
         }
     }

@@ -62,7 +62,7 @@ extension PinsetState {
             layers.contains { group.uses[$0] != nil }
                 && !isReusable(sample(of: group), offline: offline)
         }
-        return Set(groups.flatMap(\.members)).filter { cid in
+        return Set(groups.flatMap(cids(in:))).filter { cid in
             uses(of: cid).contains { layers.contains($0.upload) }
         }
     }

@@ -120,7 +120,7 @@ extension PinsetState {
         }
         // Uploads that need no repair, and manifests that are being released, state no demand.
         let others = openUploads.union(detached).flatMap { shardCIDs(ofUpload: $0) }
-        for cid in Set(restricted.flatMap { Array($0.members) } + others).sorted() {
+        for cid in Set(restricted.flatMap(cids(in:)) + others).sorted() {
             updateRedundancy(of: cid)
         }
     }

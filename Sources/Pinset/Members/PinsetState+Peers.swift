@@ -128,8 +128,9 @@ extension PinsetState {
     /// All copies of a peer are gone, dropped ones included.
     mutating func loseCopies(of peer: PeerID) {
         regroup()
-        for cid in placements.groups(on: peer).flatMap({ Array($0.members) }) {
+        for cid in lowestFiles(on: peer, after: nil, limit: .max) {
             updateShard(cid) { $0.copies.removeAll { $0.peer == peer } }
+            shards.packIfLarge()
         }
         for cid in (drops[peer] ?? [:]).keys {
             noteDropChange(of: cid, on: peer)

@@ -124,7 +124,12 @@ extension PinsetState {
     private func placementFindings() -> [String] {
         var expected = PlacementIndex()
         expected.setSites(holders.map(\.site), failureDomain: declaredFailureDomain)
-        for (_, shard) in shards { _ = expected.insert(shard, at: placement(of: shard)) }
+        for number in shards.numbers {
+            guard let shard = shards[shards.description(of: number).cid] else { continue }
+            let group = expected.group(
+                at: placement(of: shard), fileByteCount: shard.description.fileByteCount)
+            expected.insert(shard.description, number: number, uses: shard.uses, into: group)
+        }
         return placements.hasSameContent(as: expected) ? [] : ["the placement index is outdated"]
     }
 

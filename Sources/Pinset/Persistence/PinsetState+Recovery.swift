@@ -5,8 +5,8 @@ import ShardPlanner
 extension PinsetState {
     /// The bytes on all peers that only removed, restorable pins hold. Fragment padding is omitted.
     package var removedByteCount: Int {
-        let groups = placements.groups {
-            $0.kind == .data && $0.isCommitted && !$0.isPinned && !$0.isInOpenUpload
+        let groups = placements.unpinnedGroups.filter {
+            $0.placement.kind == .data && $0.placement.isCommitted && !$0.placement.isInOpenUpload
         }
         return groups.reduce(into: 0) { sum, group in
             guard group.uses.keys.contains(where: { !roots(ofLayer: $0, limit: 1).isEmpty }) else {

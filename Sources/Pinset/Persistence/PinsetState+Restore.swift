@@ -3,6 +3,8 @@ import ShardPlanner
 
 /// The way back from rows.
 extension PinsetState {
+    private typealias NumberedEntry = (number: Int, entry: Manifest.Entry)
+
     /// Restores a state from all its rows, in any order.
     ///
     /// - Throws: `newerVersion` for rows of a newer program, another error for rows that make no
@@ -10,7 +12,8 @@ extension PinsetState {
     package init(rows: some Sequence<StateRow>) throws(WireError) {
         var header: CBOR?
         var requestEntries: [RequestMemory.Entry] = []
-        var entries: [UploadID: [Int: Manifest.Entry]] = [:]
+        var entries: [UploadID: [NumberedEntry]] = [:]
+        var shardRows = ShardRowReader()
         self.init()
         for row in rows {
             let value = try Wire.decode(row.value)
@@ -24,11 +27,10 @@ extension PinsetState {
                 uploads[id] = try UploadRecord(id, rowValue: value)
             case .uploadShard:
                 let use = try RowKey.decodeEntry(row.key)
-                entries[use.upload, default: [:]][use.number] = try Manifest.Entry(rowValue: value)
-            case .shard:
-                let (cid, shard) = (try RowKey.decodeCID(row.key), try ShardRecord(rowValue: value))
-                guard shard.description.cid == cid else { throw .badValue(what: "shard row") }
-                shards[cid] = shard
+                let entry = try Manifest.Entry(rowValue: value)
+                entries[use.upload, default: []].append((use.number, entry))
+            case .shard: try shardRows.addShard(key: row.key, value)
+            case .holder: try shardRows.addHolder(key: row.key, value)
             case .root:
                 let root = try RowKey.decodeCID(row.key)
                 roots[root] = try RootRecord(root, rowValue: value)
@@ -63,7 +65,7 @@ extension PinsetState {
         try restoreHeader(header, requestEntries)
         try restoreManifests(entries)
         entries = [:]
-        try restoreFragments()
+        shards = try shardRows.finish(expectingPackedRows: hasPackedRows)
         try restoreDerived()
         forgetChanges()
     }
@@ -99,14 +101,15 @@ extension PinsetState {
         }
         requests = RequestMemory(
             limit: limit, forgottenThrough: try fields.take("forgottenThrough"),
-            entries: requestEntries)
+            entries: requestEntries
+        ) { [peers] in peers[$0] != nil }
         catalog.lastID = max(catalog.lastID, try fields.takeSerial("lastID") ?? 0)
         modes = Set(try fields.takeOptional("modes") ?? [])
         try fields.finish()
     }
 
     private mutating func restoreManifests(
-        _ entries: [UploadID: [Int: Manifest.Entry]]
+        _ entries: [UploadID: [NumberedEntry]]
     ) throws(WireError) {
         for upload in uploads.values where upload.isOpen {
             openUploads.insert(upload.id)
@@ -127,11 +130,12 @@ extension PinsetState {
             guard manifests[id] != nil else {
                 throw .badValue(what: "upload shard row without an upload")
             }
-            for number in 0..<numbered.count {
-                guard let entry = numbered[number] else {
+            manifests[id]?.reserveCapacity(numbered.count)
+            for (number, saved) in numbered.sorted(by: { $0.number < $1.number }).enumerated() {
+                guard saved.number == number else {
                     throw .missingField(what: "upload \(id)", field: "shard \(number)")
                 }
-                manifests[id]?.set(entry, at: number)
+                manifests[id]?.set(saved.entry, at: number)
             }
         }
     }
@@ -148,19 +152,6 @@ extension PinsetState {
     private mutating func restore(_ manifest: Manifest, of id: UploadID) throws(WireError) {
         guard manifests.updateValue(manifest, forKey: id) == nil else {
             throw .badValue(what: "root row: an upload with two roots")
-        }
-    }
-
-    private mutating func restoreFragments() throws(WireError) {
-        let coded = shards.flatMap { entry in entry.value.codings.map { (entry.key, $0) } }
-        for (shard, coding) in coded {
-            for (number, cid) in coding.fragments.enumerated() {
-                guard let file = shards[cid], file.fragmentOf == nil, file.codings.isEmpty else {
-                    throw .missingField(what: "state", field: "fragment \(cid)")
-                }
-                shards[cid]?.fragmentOf = FragmentPosition(
-                    shard: shard, scheme: coding.scheme, number: number)
-            }
         }
     }
 
@@ -206,17 +197,17 @@ extension PinsetState {
         for id in manifests.keys.sorted() {
             for (number, entry) in (manifests[id]?.entries ?? []).enumerated() {
                 guard case .sealed(let cid) = entry else { continue }
-                guard let shard = shards[cid]?.description else {
+                let use = ShardUse(upload: id, number: number)
+                guard let shard = shards.updateUses(of: cid, { $0.append(use) }) else {
                     throw .missingField(what: "state", field: "shard \(cid)")
                 }
-                shards[cid]?.uses.append(ShardUse(upload: id, number: number))
                 manifests[id]?.count(shard, times: 1)
             }
         }
         try restoreStacks()
         for root in roots.values { addToIndexes(root) }
         for removed in removedRoots.values { rootIndex.insert(removed) }
-        for cid in shards.keys { assignGroup(to: cid) }
+        assignGroups(to: shards.numbers)
         let reservedOn = manifests.values.flatMap(\.reservations).flatMap(\.peers)
         let holders = placements.groups { _ in true }.flatMap(\.placement.holders)
         let named = Set(holders).union(drops.keys).union(reservedOn)

@@ -7,12 +7,13 @@ extension PinsetState {
     /// transaction before it tells anyone an outcome.
     package mutating func drainChanges() -> [RowChange] {
         defer { forgetChanges() }
+        shards.pack()
         var changes: [RowChange] = []
         if dirty.header { changes.append(.upsert(headerRow)) }
         append(.peer, dirty.peers, RowKey.peer, { peers[$0]?.rowValue }, to: &changes)
         append(.upload, dirty.uploads, RowKey.upload, { uploads[$0]?.rowValue }, to: &changes)
         append(.uploadShard, dirty.entries, RowKey.entry, { entry($0)?.rowValue }, to: &changes)
-        append(.shard, dirty.shards, RowKey.cid, { shards[$0]?.rowValue }, to: &changes)
+        append(.shard, changedShardRows, RowKey.cid, shardRow, to: &changes)
         append(.root, dirty.roots, RowKey.cid, { roots[$0]?.rowValue }, to: &changes)
         append(
             .drop, dirty.drops, RowKey.drop, { drops[$0.peer]?[$0.shard]?.rowValue }, to: &changes)
@@ -32,17 +33,24 @@ extension PinsetState {
             to: &changes)
         append(.owner, owners.dirty, RowKey.owner, { owners.records[$0]?.wire }, to: &changes)
         append(.draft, catalog.dirtyDrafts, RowKey.draft, { draft($0)?.wire }, to: &changes)
+        append(.holder, holderRows(from: savedHolderCount), RowKey.holder, holderRow, to: &changes)
         return changes
     }
 
     mutating func forgetChanges() {
         dirty = DirtyRows()
+        savedHolderCount = shards.holders.ids.count
         (catalog.dirtyClaims, catalog.dirtyDatasets, owners.dirty) = ([], [], [])
         catalog.dirtyDrafts = []
     }
 
     /// Hands every row to `body`, in order of table and key, without building them all first.
     package func forEachRow<E: Error>(_ body: (StateRow) throws(E) -> Void) throws(E) {
+        guard shards.isPacked else {
+            var packed = self
+            packed.shards.pack()
+            return try packed.forEachRow(body)
+        }
         try body(headerRow)
         try emit(.peer, sortedPeers, RowKey.peer, { peers[$0]?.rowValue }, body)
         try emit(.upload, uploads.keys.sorted(), RowKey.upload, { uploads[$0]?.rowValue }, body)
@@ -52,7 +60,7 @@ extension PinsetState {
             }
             try emit(.uploadShard, uses, RowKey.entry, { entry($0)?.rowValue }, body)
         }
-        try emit(.shard, shards.keys.sorted(), RowKey.cid, { shards[$0]?.rowValue }, body)
+        try emit(.shard, allShardRows.sorted(), RowKey.cid, shardRow, body)
         try emit(.root, Array(rootIndex.all), RowKey.cid, { roots[$0]?.rowValue }, body)
         for peer in drops.keys.sorted() {
             let keys = (drops[peer] ?? [:]).keys.sorted().map { DropKey(peer: peer, shard: $0) }
@@ -79,6 +87,7 @@ extension PinsetState {
         let ownerIDs = owners.records.keys.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
         try emit(.owner, ownerIDs, RowKey.owner, { owner($0)?.wire }, body)
         try emit(.draft, allDrafts.map(\.id), RowKey.draft, { draft($0)?.wire }, body)
+        try emit(.holder, holderRows(from: 0), RowKey.holder, holderRow, body)
     }
 
     /// SHA-256 over all rows in order: equal states, equal digests, in every process.

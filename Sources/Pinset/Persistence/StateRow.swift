@@ -8,6 +8,7 @@ package enum StateTable: UInt8, CaseIterable, Sendable {
     case upload = 2
     /// Key: upload ID and shard number.
     case uploadShard = 3
+    /// Fragments have rows of their own only before cluster version 4.
     case shard = 4
     case root = 5
     /// Key: peer and shard.
@@ -29,6 +30,8 @@ package enum StateTable: UInt8, CaseIterable, Sendable {
     case owner = 14
     /// Key: the dataset's ID, then the name.
     case draft = 15
+    /// Key: the number by which shard rows name a peer or disk, as four bytes.
+    case holder = 16
 
     /// The name in snapshots.
     package var name: String { String(describing: self) }
@@ -101,6 +104,8 @@ enum RowKey {
 
     static func owner(_ id: String) -> [UInt8] { Array(id.utf8) }
 
+    static func holder(_ number: Int) -> [UInt8] { BigEndian.bytes(UInt32(number)) }
+
     static func request(_ logIndex: LogIndex) -> [UInt8] { BigEndian.bytes(logIndex.rawValue) }
 
     static func decodeCID(_ key: [UInt8]) throws(WireError) -> CID {
@@ -130,6 +135,11 @@ enum RowKey {
         return DropKey(
             peer: try decodePeer(Array(key.prefix(32))),
             shard: try decodeCID(Array(key.dropFirst(32))))
+    }
+
+    static func decodeHolder(_ key: [UInt8]) throws(WireError) -> Int {
+        guard key.count == 4 else { throw .badValue(what: "row key of a holder") }
+        return Int(BigEndian.word(key))
     }
 
     static func decodeRequest(_ key: [UInt8]) throws(WireError) -> LogIndex {

@@ -93,7 +93,11 @@ extension PinsetState {
         let copies = balance.copies(on: from) {
             let groups = placements.groups(on: from)
             let share = max(1, Self.choiceCount / max(1, groups.count))
-            return groups.flatMap { Array($0.members.prefix(share)) }.compactMap { cid in
+            var files: [CID] = []
+            for group in groups {
+                forEachFile(on: from, in: group, shardLimit: share) { files.append($0) }
+            }
+            return files.compactMap { cid in
                 shards[cid].map { ($0.description.fileByteCount, cid) }
             }
         }

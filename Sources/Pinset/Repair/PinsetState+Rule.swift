@@ -43,6 +43,7 @@ extension PinsetState {
     func isMisplaced(
         _ shard: ShardRecord, for demand: PlacementDemand, minimum: Int = 1, offline: Set<PeerID>
     ) -> Bool {
+        guard shard.fragmentOf == nil else { return false }
         if placements.isRegular(shard),
             offline.isEmpty
                 || placements.placement(of: shard).map({ offline.isDisjoint(with: $0.holders) })

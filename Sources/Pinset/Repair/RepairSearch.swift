@@ -91,7 +91,7 @@ extension PinsetState {
                     if mayHaveWork { batch.append(group) }
                 }
                 var byShard: [CID: [Work]] = [:]
-                let cids = PlacementIndex.merge(batch, limit: limit - found.count) { cid in
+                let cids = lowestMembers(of: batch, limit: limit - found.count) { cid in
                     guard let shard = shards[cid] else { return false }
                     let items = work(files(of: shard)).filter(isWanted)
                     if !items.isEmpty { byShard[cid] = items }

@@ -4,9 +4,7 @@ import ShardPlanner
 /// Sealing erasure-coded shards, and the rule that a failure domain has one fragment of each (RFC 0021).
 extension PinsetState {
     /// By fragment number.
-    package func fragments(of coding: ShardCoding) -> [ShardRecord] {
-        coding.fragments.compactMap { shards[$0] }
-    }
+    package func fragments(of coding: ShardCoding) -> [ShardRecord] { shards.fragments(of: coding) }
 
     /// A shard's record, followed by those of its fragments.
     package func files(of shard: ShardRecord) -> [ShardRecord] {
@@ -152,12 +150,11 @@ extension PinsetState {
         Set(siblings(of: file).map { domain(of: $0.peer) })
     }
 
-    private func siblings(of file: ShardRecord) -> [ShardCopy] {
+    func siblings(of file: ShardRecord) -> [ShardCopy] {
         guard let position = file.fragmentOf,
             let coding = shards[position.shard]?.coding(position.scheme)
         else { return [] }
-        return coding.fragments.filter { $0 != file.description.cid }.flatMap {
-            shards[$0]?.copies ?? []
-        }
+        return fragments(of: coding).filter { $0.description.cid != file.description.cid }
+            .flatMap(\.copies)
     }
 }

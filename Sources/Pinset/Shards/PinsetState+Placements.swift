@@ -37,14 +37,16 @@ extension PinsetState {
     /// its uses.
     mutating func ungroup(_ cid: CID) {
         guard ungrouped.insert(cid).inserted, let shard = shards[cid] else { return }
-        placements.remove(shard)
-        shards[cid]?.group = nil
+        if shard.group != nil, let number = shards.clearGroup(of: cid) {
+            placements.remove(shard, number: number)
+        }
         if let position = shard.fragmentOf { ungroup(position.shard) }
         for coding in shard.codings { effects.changes.shards.formUnion(coding.fragments) }
     }
 
     mutating func regroup() {
-        for cid in ungrouped { assignGroup(to: cid) }
+        shards.pack()
+        assignGroups(to: ungrouped.compactMap(shards.number(ofShard:)))
         if effects.changes.shards.isEmpty {
             effects.changes.shards = ungrouped
         } else {
@@ -53,10 +55,38 @@ extension PinsetState {
         ungrouped = []
     }
 
-    mutating func assignGroup(to cid: CID) {
-        guard let shard = shards[cid] else { return }
-        let id = placements.insert(shard, at: placement(of: shard))
-        shards[cid]?.group = id
+    /// Adds shards of the packed table to the index.
+    ///
+    /// The placement of a coded shard is slow to derive, and follows from its signature and its use.
+    /// It is therefore derived once for each distinct pair.
+    mutating func assignGroups(to numbers: [ShardTable.Number]) {
+        var usages: [UploadID: Int] = [:]
+        var distinctUsages: [Placement: Int] = [:]
+        var known: [[Int]: PlacementIndex.GroupID] = [:]
+        for number in numbers {
+            let (shard, uses) = (shards.description(of: number), shards.uses(of: number))
+            var key = uses.count == 1 ? shards.packedShard(number).signature : nil
+            if key != nil {
+                if usages[uses[0].upload] == nil {
+                    var usage = Placement(
+                        kind: .index, redundancy: .replicas(min: 1, max: 1), replicas: [])
+                    add(uses, to: &usage)
+                    let next = distinctUsages.count
+                    usages[uses[0].upload] = distinctUsages[usage] ?? next
+                    if distinctUsages[usage] == nil { distinctUsages[usage] = next }
+                }
+                key?.append(usages[uses[0].upload] ?? 0)
+            }
+            var group = key.flatMap { known[$0] }
+            if group == nil, let record = shards[shard.cid] {
+                group = placements.group(
+                    at: placement(of: record), fileByteCount: shard.fileByteCount)
+                if let key { known[key] = group }
+            }
+            guard let group else { preconditionFailure("a numbered shard has a record") }
+            placements.insert(shard, number: number, uses: uses, into: group)
+            shards.setGroup(group, of: number)
+        }
     }
 
     func placement(of shard: ShardRecord) -> Placement {
@@ -64,14 +94,19 @@ extension PinsetState {
             kind: shard.fragmentOf == nil ? .index : .fragment, redundancy: shard.redundancy,
             replicas: Placement.File.all(of: shard))
         guard shard.fragmentOf == nil else { return result }
-        result.demands = collectDemands(of: shard.uses)
         result.codings = shard.codings.map { coding in
             let files = fragments(of: coding).map(Placement.File.all)
             let stored = files.filter { !$0.isEmpty }.sorted { $0[0].peer < $1[0].peer }
             return Placement.Coding(scheme: coding.scheme, fragments: stored)
         }
+        add(shard.uses, to: &result)
+        return result
+    }
+
+    private func add(_ uses: [ShardUse], to result: inout Placement) {
+        result.demands = collectDemands(of: uses)
         var previousRoot: CID?
-        for use in shard.uses {
+        for use in uses {
             guard let manifest = manifests[use.upload] else { continue }
             if !manifest.isIndex { result.kind = .data }
             if manifest.owner.wantsRepair { result.wantsRepair = true }
@@ -86,13 +121,12 @@ extension PinsetState {
                 previousRoot = root
             }
         }
-        return result
     }
 
     // MARK: - Samples
 
     func sample(of group: PlacementGroup) -> ShardRecord {
-        guard let cid = group.members.first, let shard = shards[cid] else {
+        guard let member = group.members.first, let shard = shards[cid(of: member)] else {
             preconditionFailure("a placement group has at least one shard")
         }
         return shard
@@ -110,7 +144,7 @@ extension PinsetState {
         guard ungrouped.isEmpty, manifests[id]?.entries.count ?? 0 > placements.groupCount else {
             return shards(ofUpload: id).map { ShardSample($0) }
         }
-        return placements.groups { $0.kind != .fragment }.compactMap { group in
+        return placements.groups { _ in true }.compactMap { group in
             group.uses[id].map { ShardSample(sample(of: group), for: $0) }
         }
     }
@@ -139,7 +173,61 @@ extension PinsetState {
     // MARK: - Searches
 
     func members(of groups: [PlacementGroup], after: CID?, limit: Int) -> [ShardRecord] {
-        PlacementIndex.merge(groups, after: after, limit: limit).compactMap { shards[$0] }
+        lowestMembers(of: groups, after: after, limit: limit).compactMap { shards[$0] }
+    }
+
+    func cids(in group: PlacementGroup) -> [CID] { group.members.map(cid(of:)) }
+
+    private func cid(of member: PlacementGroup.Member) -> CID {
+        shards.description(of: member.number).cid
+    }
+
+    /// Passes the replicas and fragments that a peer has of a group's first shards to `body`.
+    func forEachFile(
+        on peer: PeerID, in group: PlacementGroup, shardLimit: Int = .max, _ body: (CID) -> Void
+    ) {
+        guard let holder = shards.holders.number(of: peer) else { return }
+        for member in group.members.prefix(shardLimit) {
+            shards.packedShard(member.number).forEachFile(on: holder, body)
+        }
+    }
+
+    /// The lowest `limit` members of some groups that are above `bound` and satisfy a condition.
+    func lowestMembers(
+        of groups: [PlacementGroup], after bound: CID? = nil, limit: Int,
+        where isIncluded: (CID) -> Bool = { _ in true }
+    ) -> [CID] {
+        var page = LowestCIDs(after: bound, limit: limit)
+        let lowest = bound.map(PlacementGroup.Member.prefix) ?? 0
+        for group in groups where limit > 0 {
+            var (count, last) = (0, page.cutoff.map(PlacementGroup.Member.prefix) ?? .max)
+            for member in group.members.elements(skipping: { $0.prefix < lowest }) {
+                guard member.prefix <= last else { break }
+                let cid = cid(of: member)
+                guard page.accepts(cid), isIncluded(cid) else { continue }
+                page.insert(cid)
+                count += 1
+                if count == limit { last = member.prefix }
+            }
+        }
+        return page.sorted
+    }
+
+    /// The lowest `limit` replicas and fragments on a peer that are above `bound`.
+    ///
+    /// Fragments are not ordered, which would take memory for each, so every page visits them all.
+    func lowestFiles(on peer: PeerID, after bound: CID?, limit: Int) -> [CID] {
+        var page = LowestCIDs(after: bound, limit: limit)
+        var replicated: [PlacementGroup] = []
+        for group in placements.groups(on: peer) {
+            if group.placement.codings.isEmpty {
+                replicated.append(group)
+            } else {
+                forEachFile(on: peer, in: group) { if page.accepts($0) { page.insert($0) } }
+            }
+        }
+        for cid in lowestMembers(of: replicated, after: bound, limit: limit) { page.insert(cid) }
+        return page.sorted
     }
 
     /// The pinned and restorable roots with a shard in one of the groups.
@@ -150,5 +238,32 @@ extension PinsetState {
     func groupsNeedingAttention(lost: Set<PeerID>) -> [PlacementGroup] {
         let unreliable = peers.values.filter { !$0.isReliable }.map(\.peer)
         return placements.irregularGroups(orOn: lost.union(unreliable))
+    }
+}
+
+/// Selects a page of CIDs that arrive in any order.
+private struct LowestCIDs {
+    private let bound: CID?
+    private let limit: Int
+    private var found: [CID] = []
+    /// No higher CID is on the page.
+    private(set) var cutoff: CID?
+
+    init(after bound: CID?, limit: Int) {
+        self.bound = bound
+        self.limit = max(0, limit)
+    }
+
+    var sorted: [CID] { Array(found.sorted().prefix(limit)) }
+
+    func accepts(_ cid: CID) -> Bool {
+        bound.map { $0 < cid } ?? true && cutoff.map { cid < $0 } ?? true
+    }
+
+    mutating func insert(_ cid: CID) {
+        found.append(cid)
+        guard found.count / 2 >= limit else { return }
+        found = sorted
+        cutoff = found.last
     }
 }

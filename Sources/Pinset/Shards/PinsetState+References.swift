@@ -56,9 +56,9 @@ extension PinsetState {
 
     mutating func addUse(_ use: ShardUse, of cid: CID) {
         ungroup(cid)
-        shards[cid]?.uses.append(use)
+        let shard = shards.updateUses(of: cid) { $0.append(use) }
         manifests[use.upload]?.set(.sealed(cid), at: use.number)
-        if let shard = shards[cid]?.description { manifests[use.upload]?.count(shard, times: 1) }
+        if let shard { manifests[use.upload]?.count(shard, times: 1) }
         dirty.entries.append(use)
         updateRedundancy(of: cid)
     }
@@ -84,6 +84,7 @@ extension PinsetState {
         for case .sealed(let cid) in manifest.entries {
             ungroup(cid)
             if !keepsPolicies { updateRedundancy(of: cid) }
+            shards.packIfLarge()
         }
         if let index = indexes[id] {
             assign(index.upload, to: .layout(id), manifest.combinedPolicy.forIndex)
@@ -111,6 +112,7 @@ extension PinsetState {
         var deleted = (shardCount: 0, byteCount: 0)
         // Drops are numbered in this order, which is part of the replicated state.
         for number in start..<count {
+            shards.packIfLarge()
             guard let byteCount = removeUse(ShardUse(upload: id, number: number)) else { continue }
             deleted.shardCount += 1
             deleted.byteCount += byteCount
@@ -160,7 +162,7 @@ extension PinsetState {
     private mutating func removeUse(_ use: ShardUse) -> Int? {
         guard let cid = manifests[use.upload]?.entries[use.number].shard else { return nil }
         ungroup(cid)
-        shards[cid]?.uses.removeAll { $0 == use }
+        shards.updateUses(of: cid) { $0.removeAll { $0 == use } }
         guard let shard = shards[cid] else { return nil }
         manifests[use.upload]?.count(shard.description, times: -1)
         if shard.uses.isEmpty { return deleteShard(shard) }

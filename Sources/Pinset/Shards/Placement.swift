@@ -8,6 +8,13 @@ package enum ShardKind: Hashable, Sendable {
     case fragment
 }
 
+/// The fewest holders, hosts and zones whose loss makes a shard unreadable.
+struct Protection: Hashable, Sendable {
+    let holders: Int
+    let hosts: Int
+    let zones: Int
+}
+
 /// Everything about a shard, except its size, that health, repair and quotas depend on.
 ///
 /// Queries evaluate their conditions on one shard per placement. A condition may therefore read only
@@ -49,21 +56,31 @@ struct Placement: Hashable, Sendable {
     var files: [File] { replicas + codings.flatMap { $0.fragments.joined() } }
     var holders: [PeerID] { files.map(\.peer) }
 
-    /// Whether the shard needs no work as long as its holders are up and not draining.
-    func isRegular(among members: [Site], in failureDomain: FailureDomain) -> Bool {
+    /// `nil` unless the shard needs no work as long as its holders are up and not draining.
+    ///
+    /// - Parameter members: By ID.
+    func regularProtection(among members: [Site], in failureDomain: FailureDomain) -> Protection? {
         let stored = redundancy.scheme == nil ? [replicas] : codings.first?.fragments ?? []
         let files = self.files
         guard files.count == redundancy.targetFileCount, files.allSatisfy(\.isGood),
             codings.map(\.scheme) == [redundancy.scheme].compactMap(\.self),
             redundancy.scheme == nil || stored.count == files.count
-        else { return false }
+        else { return nil }
         let placed = stored.enumerated().flatMap { number, copies in
-            members.filter { site in copies.contains { $0.peer == site.peer } }
-                .map { PlacementRule.File($0, number: number) }
+            copies.compactMap { copy -> PlacementRule.File? in
+                let index = members.partitionPoint { $0.peer < copy.peer }
+                guard index < members.count, members[index].peer == copy.peer else { return nil }
+                return PlacementRule.File(members[index], number: number)
+            }
         }
         let rule = PlacementRule(
             files: placed, scheme: redundancy.scheme, demands: demands, members: members,
             failureDomain: failureDomain)
-        return !demands.isEmpty && !demands.contains { rule.isMisplaced(for: $0.atTarget) }
+        if demands.isEmpty || demands.contains(where: { rule.isMisplaced(for: $0.atTarget) }) {
+            return nil
+        }
+        let strength = rule.strength
+        return Protection(
+            holders: redundancy.targetStrength, hosts: strength.hosts, zones: strength.zones)
     }
 }

@@ -16,29 +16,86 @@ struct PlacementGroup: Sendable {
         }
     }
 
+    /// A shard. Members are ordered as their CIDs are, except for those with the same prefix.
+    struct Member: Comparable, Sendable {
+        let prefix: UInt64
+        let number: ShardTable.Number
+
+        /// The first eight bytes of a binary CID.
+        static func prefix(of cid: CID) -> UInt64 {
+            withUnsafeTemporaryAllocation(byteCount: max(8, cid.byteCount), alignment: 8) { bytes in
+                bytes.storeBytes(of: 0, as: UInt64.self)
+                cid.write(to: bytes)
+                return UInt64(bigEndian: bytes.load(as: UInt64.self))
+            }
+        }
+
+        static func < (left: Member, right: Member) -> Bool {
+            left.prefix == right.prefix ? left.number < right.number : left.prefix < right.prefix
+        }
+    }
+
     let placement: Placement
+    /// That of each member while its holders are reliable; `nil` for an irregular placement.
+    fileprivate(set) var protection: Protection?
     /// Bounds on the members' file sizes. They do not shrink when a member leaves.
     fileprivate(set) var sizes: ClosedRange<Int>
-    fileprivate(set) var members = SortedSet<CID>()
+    fileprivate(set) var members = SortedSet<Member>()
     fileprivate(set) var total = Tally()
     /// The members that each manifest references.
     fileprivate(set) var uses: [UploadID: Tally] = [:]
 
-    fileprivate mutating func count(_ shard: ShardRecord, times: Int) {
-        let size = shard.description.fileByteCount
+    fileprivate mutating func count(
+        _ shard: ShardDescription, number: ShardTable.Number, uses own: [ShardUse], times: Int
+    ) {
+        let member = Member(prefix: Member.prefix(of: shard.cid), number: number)
+        if times > 0 { members.insert(member) } else { members.remove(member) }
+        let size = shard.fileByteCount
         sizes = min(size, sizes.lowerBound)...max(size, sizes.upperBound)
-        total.add(shard.description, times: times)
-        for use in shard.uses {
-            uses[use.upload, default: Tally()].add(shard.description, times: times)
-            if uses[use.upload]?.count == 0 { uses[use.upload] = nil }
-        }
+        total.add(shard, times: times)
+        for use in own { uses.add(shard, times: times, under: use.upload) }
+    }
+}
+
+/// Sums over all groups, so that frequent queries visit none.
+struct PlacementTotals: Equatable, Sendable {
+    fileprivate(set) var dataCount = 0
+    fileprivate(set) var codedCount = 0
+    /// Includes the fragments that no peer holds.
+    fileprivate(set) var fragmentCount = 0
+    /// The shards that count against each owner's quota.
+    fileprivate(set) var charged: [String: PlacementGroup.Tally] = [:]
+    /// The number of pinned shards in regular groups.
+    fileprivate(set) var pinned: [Protection: Int] = [:]
+
+    fileprivate mutating func count(_ shard: ShardDescription, at placement: Placement, times: Int)
+    {
+        if placement.kind == .data { dataCount += times }
+        if !placement.codings.isEmpty { codedCount += times }
+        for coding in placement.codings { fragmentCount += times * coding.scheme.fragmentCount }
+        for owner in placement.chargedTokens { charged.add(shard, times: times, under: owner) }
+    }
+
+    fileprivate mutating func countPinned(_ count: Int, in group: PlacementGroup) {
+        guard group.placement.isPinned, let protection = group.protection else { return }
+        let sum = (pinned[protection] ?? 0) + count
+        pinned[protection] = sum == 0 ? nil : sum
+    }
+}
+
+extension Dictionary where Value == PlacementGroup.Tally {
+    fileprivate mutating func add(_ shard: ShardDescription, times: Int, under key: Key) {
+        var tally = self[key] ?? PlacementGroup.Tally()
+        tally.add(shard, times: times)
+        self[key] = tally.count == 0 ? nil : tally
     }
 }
 
 /// Groups shards by placement. Derived from the shard table, never saved.
 ///
-/// The number of groups depends on the peers and policies, not on the amount of data: 12 peers have
-/// 220 ways to hold 3 replicas. Placements exclude the status of peers, so a failure changes no group.
+/// The number of groups depends on the holders and policies, not on the amount of data: 12 peers have
+/// 220 ways to hold 3 replicas, and `DiskSets` bounds the ways of many disks. Placements exclude the
+/// status of peers, so a failure changes no group. Fragments belong to the group of their shard.
 /// Groups are returned in no particular order.
 struct PlacementIndex: Sendable {
     typealias GroupID = Int
@@ -46,10 +103,10 @@ struct PlacementIndex: Sendable {
     private var byID: [GroupID: PlacementGroup] = [:]
     private var ids: [Placement: GroupID] = [:]
     private var nextID = 0
-    /// These two omit fragments, which are repaired through the groups of their shards.
     private var irregular: Set<GroupID> = []
+    private var unpinned: Set<GroupID> = []
     private var byHolder: [PeerID: Set<GroupID>] = [:]
-    private var counts: [ShardKind: Int] = [:]
+    private(set) var totals = PlacementTotals()
 
     /// The labels of all holders, by ID. With the domain, they decide which groups are misplaced.
     private(set) var sites: [Site] = []
@@ -58,16 +115,18 @@ struct PlacementIndex: Sendable {
     mutating func setSites(_ sites: [Site], failureDomain: FailureDomain) {
         guard sites != self.sites || failureDomain != self.failureDomain else { return }
         (self.sites, self.failureDomain) = (sites, failureDomain)
-        let groups = byID.filter { $1.placement.kind != .fragment }
-        irregular = Set(
-            groups.filter { !$1.placement.isRegular(among: sites, in: failureDomain) }.keys)
+        (irregular, totals.pinned) = ([], [:])
+        for (id, var group) in byID {
+            group.protection = group.placement.regularProtection(among: sites, in: failureDomain)
+            if group.protection == nil { irregular.insert(id) }
+            totals.countPinned(group.total.count, in: group)
+            byID[id] = group
+        }
     }
 
     var groupCount: Int { byID.count }
 
-    func count(of kind: ShardKind) -> Int { counts[kind] ?? 0 }
-
-    /// `nil` while a command changes the shard.
+    /// `nil` for a fragment, and while a command changes the shard.
     func placement(of shard: ShardRecord) -> Placement? {
         shard.group.flatMap { byID[$0]?.placement }
     }
@@ -81,84 +140,74 @@ struct PlacementIndex: Sendable {
         byID.values.filter { isIncluded($0.placement) }
     }
 
-    /// The groups whose members are files on a peer.
+    /// The shards that have a replica or fragment on a peer.
     func groups(on peer: PeerID) -> [PlacementGroup] {
-        groups { $0.replicas.contains { $0.peer == peer } }
+        (byHolder[peer] ?? []).compactMap { byID[$0] }
     }
+
+    var unpinnedGroups: [PlacementGroup] { unpinned.compactMap { byID[$0] } }
 
     /// The shards that are irregular, or have a replica or fragment on one of `peers`.
     func irregularGroups(orOn peers: Set<PeerID>) -> [PlacementGroup] {
-        peers.reduce(irregular) { $0.union(byHolder[$1] ?? []) }.compactMap { byID[$0] }
+        peers.reduce(into: irregular) { $0.formUnion(byHolder[$1] ?? []) }.compactMap { byID[$0] }
     }
 
-    mutating func insert(_ shard: ShardRecord, at placement: Placement) -> GroupID {
-        let id = ids[placement] ?? addGroup(placement, size: shard.description.fileByteCount)
-        byID[id]?.members.insert(shard.description.cid)
-        count(shard, in: id, placement, times: 1)
-        return id
+    /// The group of a placement. A new one must receive a shard of the given size next.
+    mutating func group(at placement: Placement, fileByteCount size: Int) -> GroupID {
+        if let known = ids[placement] { return known }
+        nextID += 1
+        ids[placement] = nextID
+        let protection = placement.regularProtection(among: sites, in: failureDomain)
+        byID[nextID] = PlacementGroup(
+            placement: placement, protection: protection, sizes: size...size)
+        if protection == nil { irregular.insert(nextID) }
+        if !placement.isPinned { unpinned.insert(nextID) }
+        for peer in placement.holders { byHolder[peer, default: []].insert(nextID) }
+        return nextID
+    }
+
+    mutating func insert(
+        _ shard: ShardDescription, number: ShardTable.Number, uses: [ShardUse], into id: GroupID
+    ) {
+        count(shard, number: number, uses: uses, in: id, times: 1)
     }
 
     /// - Parameter shard: Must have the same uses as when it was inserted.
-    mutating func remove(_ shard: ShardRecord) {
-        guard let id = shard.group, let placement = byID[id]?.placement else { return }
-        byID[id]?.members.remove(shard.description.cid)
-        count(shard, in: id, placement, times: -1)
-        guard byID[id]?.members.isEmpty == true else { return }
-        byID[id] = nil
-        ids[placement] = nil
+    mutating func remove(_ shard: ShardRecord, number: ShardTable.Number) {
+        guard let id = shard.group else { return }
+        count(shard.description, number: number, uses: shard.uses, in: id, times: -1)
+        guard byID[id]?.members.isEmpty == true, let group = byID.removeValue(forKey: id) else {
+            return
+        }
+        ids[group.placement] = nil
         irregular.remove(id)
-        for peer in placement.holders { byHolder[peer]?.remove(id) }
+        unpinned.remove(id)
+        for peer in group.placement.holders { byHolder[peer]?.remove(id) }
     }
 
+    /// Shard numbers are not compared, because they differ between processes.
     func hasSameContent(as other: PlacementIndex) -> Bool {
-        byID.count == other.byID.count && sites == other.sites
-            && irregular.count == other.irregular.count
+        byID.count == other.byID.count && sites == other.sites && totals == other.totals
+            && irregular.count == other.irregular.count && unpinned.count == other.unpinned.count
             && byID.values.allSatisfy { group in
                 guard let id = other.ids[group.placement], let twin = other.byID[id] else {
                     return false
                 }
                 return group.total == twin.total && group.uses == twin.uses
-                    && group.members.elementsEqual(twin.members)
+                    && group.members.elementsEqual(twin.members) { $0.prefix == $1.prefix }
             }
-    }
-
-    /// The lowest `limit` members of some groups that are above `bound` and satisfy a condition.
-    static func merge(
-        _ groups: [PlacementGroup], after bound: CID? = nil, limit: Int,
-        where isIncluded: (CID) -> Bool = { _ in true }
-    ) -> [CID] {
-        guard limit > 0 else { return [] }
-        var found: [CID] = []
-        var cutoff: CID?
-        for group in groups {
-            let start = found.count
-            for cid in group.members.elements(after: bound) {
-                guard found.count - start < limit, cutoff.map({ cid < $0 }) ?? true else { break }
-                if isIncluded(cid) { found.append(cid) }
-            }
-            if found.count / 2 >= limit {
-                found = Array(found.sorted().prefix(limit))
-                cutoff = found.last
-            }
-        }
-        return Array(found.sorted().prefix(limit))
-    }
-
-    private mutating func addGroup(_ placement: Placement, size: Int) -> GroupID {
-        nextID += 1
-        ids[placement] = nextID
-        byID[nextID] = PlacementGroup(placement: placement, sizes: size...size)
-        if placement.kind != .fragment {
-            if !placement.isRegular(among: sites, in: failureDomain) { irregular.insert(nextID) }
-            for peer in placement.holders { byHolder[peer, default: []].insert(nextID) }
-        }
-        return nextID
     }
 
     private mutating func count(
-        _ shard: ShardRecord, in id: GroupID, _ placement: Placement, times: Int
+        _ shard: ShardDescription, number: ShardTable.Number, uses: [ShardUse], in id: GroupID,
+        times: Int
     ) {
-        byID[id]?.count(shard, times: times)
-        counts[placement.kind, default: 0] += times
+        guard let index = byID.index(forKey: id) else {
+            preconditionFailure("a shard belongs to a group that exists")
+        }
+        byID.values[index].count(shard, number: number, uses: uses, times: times)
+        let group = byID.values[index]
+        totals.count(shard, at: group.placement, times: times)
+        totals.countPinned(times, in: group)
     }
 }

@@ -1,7 +1,8 @@
 import Multiformats
 import ShardPlanner
 
-/// An erasure-coded form of a shard. Each fragment has a `ShardRecord` of its own.
+/// An erasure-coded form of a shard. Each fragment has a `ShardRecord`, which is stored with
+/// that of the shard.
 package struct ShardCoding: Equatable, Sendable {
     package var scheme: ErasureScheme
     /// By fragment number, including fragments that no peer holds.

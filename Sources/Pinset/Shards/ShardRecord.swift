@@ -93,9 +93,10 @@ package struct ShardRecord: Equatable, Sendable {
     /// The strictest redundancy among the shard's users. A fragment has one replica.
     package var redundancy: Redundancy
     private var link: CodingLink?
-    /// The shard's entry in `PlacementIndex`; `nil` while a command changes the shard.
+    /// The shard's entry in `PlacementIndex`; `nil` for a fragment, and while a command changes the
+    /// shard.
     var group: PlacementIndex.GroupID?
-    private var packedDecision: PackedDecision
+    private(set) var storedDecision: StoredDecision
     /// The uploads (open, or committed and still the content of a root) that use the shard.
     /// Derived from their entries, not saved.
     package internal(set) var uses: [ShardUse] = []
@@ -104,10 +105,19 @@ package struct ShardRecord: Equatable, Sendable {
         description: ShardDescription, copies: [ShardCopy], redundancy: Redundancy,
         decision: KeptDecision
     ) {
+        self.init(
+            description: description, copies: copies, redundancy: redundancy,
+            stored: .plain(decision))
+    }
+
+    init(
+        description: ShardDescription, copies: [ShardCopy], redundancy: Redundancy,
+        stored decision: StoredDecision
+    ) {
         self.description = description
         self.copies = copies
         self.redundancy = redundancy
-        packedDecision = PackedDecision(decision)
+        storedDecision = decision
     }
 
     package var replicationMin: Int { redundancy.minimumFactor }
@@ -128,7 +138,7 @@ package struct ShardRecord: Equatable, Sendable {
     package static func == (left: ShardRecord, right: ShardRecord) -> Bool {
         left.description == right.description && left.copies == right.copies
             && left.redundancy == right.redundancy && left.link == right.link
-            && left.packedDecision == right.packedDecision && Set(left.uses) == Set(right.uses)
+            && left.storedDecision == right.storedDecision && Set(left.uses) == Set(right.uses)
     }
 
     func coding(_ scheme: ErasureScheme) -> ShardCoding? { codings.first { $0.scheme == scheme } }
@@ -139,8 +149,8 @@ package struct ShardRecord: Equatable, Sendable {
 
     /// The decision that placed the newest copies.
     package var decision: KeptDecision {
-        get { packedDecision.decision }
-        set { packedDecision = PackedDecision(newValue) }
+        get { storedDecision.decision }
+        set { storedDecision = .plain(newValue) }
     }
 
     /// The copy that a peer holds, if it does.

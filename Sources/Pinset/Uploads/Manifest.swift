@@ -98,6 +98,8 @@ struct Manifest: Equatable, Sendable {
         }
     }
 
+    mutating func reserveCapacity(_ count: Int) { entries.reserveCapacity(count) }
+
     /// Replaces an entry, or appends the next one.
     mutating func set(_ entry: Entry, at number: Int) {
         if number == entries.count { entries.append(entry) } else { entries[number] = entry }
