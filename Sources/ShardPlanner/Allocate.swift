@@ -8,6 +8,7 @@ package enum AllocationRules {
     /// Minimizes `Crowding`.
     package static let newest = 2
     /// The same in the failure domain `disk`, where the fragments of a shard may share a host.
+    /// Among many disks it chooses one of the `DiskSets`.
     package static let sharingHosts = 3
 }
 

@@ -44,6 +44,8 @@ package enum Verdict: Equatable, Sendable, CustomStringConvertible {
     case fuller(fillPermille: Int, lastChosenPermille: Int)
     /// As full as the last peer picked; the rendezvous hash preferred the other.
     case tieLost
+    /// Had enough space, but is not in the chosen one of the `DiskSets`.
+    case outsideSet
 
     package var description: String {
         switch self {
@@ -65,6 +67,7 @@ package enum Verdict: Equatable, Sendable, CustomStringConvertible {
         case .fuller(let fill, let last):
             "fuller: \(Self.percent(fill)) with this shard, against \(Self.percent(last)) on the last chosen peer"
         case .tieLost: "as full as the last chosen peer; lost the tie-break"
+        case .outsideSet: "not in the set of disks chosen for this shard"
         }
     }
 
@@ -104,7 +107,7 @@ package struct VerdictCounts: Equatable, Sendable, CustomStringConvertible {
         case .down: down += 1
         case .notAllowed: notAllowed += 1
         case .excluded: excluded += 1
-        case .zoneUsed, .hostUsed, .hostHasFragment, .fuller, .tieLost: notNeeded += 1
+        case .zoneUsed, .hostUsed, .hostHasFragment, .fuller, .tieLost, .outsideSet: notNeeded += 1
         }
     }
 }

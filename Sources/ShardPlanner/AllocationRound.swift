@@ -38,10 +38,14 @@ struct AllocationRound {
                 choose(best(of: disks) ?? first)
             }
         } else {
-            while chosen.count < request.policy.redundancy.targetFileCount,
-                let next = best(of: candidates)
-            {
-                choose(next)
+            var perDisk = self
+            perDisk.chooseOneByOne()
+            if let set = diskSet(insteadOf: perDisk.chosen) {
+                for index in set { choose(index) }
+                for index in candidates { verdicts[index] = .outsideSet }
+                candidates = []
+            } else {
+                self = perDisk
             }
         }
         let verdicts = finishedVerdicts()
@@ -132,6 +136,24 @@ struct AllocationRound {
 
     // MARK: - Picking
 
+    private mutating func chooseOneByOne() {
+        while chosen.count < request.policy.redundancy.targetFileCount,
+            let next = best(of: candidates)
+        {
+            choose(next)
+        }
+    }
+
+    private func diskSet(insteadOf preferred: [Int]) -> [Int]? {
+        guard request.rulesVersion == AllocationRules.sharingHosts, chosen.isEmpty else {
+            return nil
+        }
+        let sets = DiskSets(peers: peers, candidates: candidates, preferred: preferred) {
+            UInt64(fill(of: $0, scale: 1 << 32))
+        }
+        return sets?.choice(for: rendezvous)
+    }
+
     private mutating func best(of candidates: [Int]) -> Int? {
         guard var best = candidates.first else { return nil }
         for candidate in candidates.dropFirst() where isBetter(candidate, best) {
@@ -181,8 +203,10 @@ struct AllocationRound {
 
     private func capacity(_ index: Int) -> UInt { UInt(peers[index].capacityByteCount) }
 
-    private func fillPermille(_ index: Int) -> Int {
-        let product = occupied(index).multipliedFullWidth(by: 1000)
+    private func fillPermille(_ index: Int) -> Int { fill(of: index, scale: 1000) }
+
+    private func fill(of index: Int, scale: UInt) -> Int {
+        let product = occupied(index).multipliedFullWidth(by: scale)
         return Int(capacity(index).dividingFullWidth(product).quotient)
     }
 

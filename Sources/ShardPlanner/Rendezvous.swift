@@ -18,11 +18,18 @@ package struct Rendezvous {
 
     /// The peer's weight; the largest wins.
     package func weight(of peer: PeerID) -> UInt64 {
-        var hash = withUnsafeTemporaryAllocation(byteCount: PeerID.byteCount, alignment: 8) {
+        let hash = withUnsafeTemporaryAllocation(byteCount: PeerID.byteCount, alignment: 8) {
             peer.write(to: $0)
             return Self.hash(beginning, UnsafeRawBufferPointer($0))
         }
-        hash = (hash ^ hash >> 33) &* 0xff51_afd7_ed55_8ccd
+        return Self.mix(hash)
+    }
+
+    /// One of a sequence of independent values for the shard.
+    func draw(_ number: Int) -> UInt64 { Self.mix(Self.mix(beginning) &+ UInt64(number)) }
+
+    static func mix(_ value: UInt64) -> UInt64 {
+        var hash = (value ^ value >> 33) &* 0xff51_afd7_ed55_8ccd
         hash = (hash ^ hash >> 33) &* 0xc4ce_b9fe_1a85_ec53
         return hash ^ hash >> 33
     }

@@ -50,8 +50,7 @@ extension PinsetState {
         let free = peersWithSpace(for: file).filter { !taken.contains(domain(of: $0.peer)) }
         let (rule, eligible) = repairRule(for: file, among: free, lost: lost, planned: planned)
         let best = rule.targets(for: file.fileNumber, among: eligible)
-        let seed = cid.withDigest { BigEndian.word($0.prefix(8)) }
-        let rendezvous = Rendezvous(upload: UploadID(high: seed, low: 0), shardNumber: 0)
+        let rendezvous = Rendezvous(upload: UploadID(high: seed(of: file), low: 0), shardNumber: 0)
         func rank(_ member: PeerRecord) -> (Int, Int, Int, UInt128) {
             let weight = UInt128(rendezvous.weight(of: member.peer)) * UInt128(member.freeByteCount)
             let hasStarted = repairers[cid]?.contains(member.peer) == true
@@ -66,5 +65,15 @@ extension PinsetState {
         let order = able.map { ($0.peer, rank($0)) }.sorted { $0.1 > $1.1 }.map(\.0)
         let last = order.lastIndex { best.contains($0) }
         return RepairLine(file: cid, holders: order, preferredCount: last.map { $0 + 1 })
+    }
+
+    /// The shards of one disk set share a seed, so that they stay together. A disk is in many sets,
+    /// so its files are still rebuilt by many others.
+    private func seed(of file: ShardRecord) -> UInt64 {
+        guard failureDomain == .disk, let scheme = file.fragmentOf?.scheme,
+            DiskSets.count(diskCount: placements.sites.count, fileCount: scheme.fragmentCount)
+                != nil
+        else { return file.description.cid.withDigest { BigEndian.word($0.prefix(8)) } }
+        return siblings(of: file).reduce(0) { $0 &+ BigEndian.word($1.peer.publicKey.prefix(8)) }
     }
 }
