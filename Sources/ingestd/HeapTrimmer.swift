@@ -25,6 +25,7 @@ struct HeapTrimmer {
         var (previous, trimmed) = (0, 0)
         var interval = Self.shortInterval
         var lastSweep = ContinuousClock.now
+        var isStarting = true
         while true {
             try await Task.sleep(for: interval)
             let resident = ProcessFigures.residentByteCount
@@ -32,7 +33,10 @@ struct HeapTrimmer {
             interval = isGrowing ? Self.shortInterval : min(interval * 2, Self.longInterval)
             trimmed = min(trimmed, resident)
             previous = resident
-            if resident > max(pressureByteCount, trimmed + growthByteCount) {
+            // Loading the state and comparing it with the disks frees much that is not needed again.
+            let hasStarted = isStarting && !isGrowing
+            if hasStarted { isStarting = false }
+            if hasStarted || resident > max(pressureByteCount, trimmed + growthByteCount) {
                 trimmed = try await workers.run { relievePressure() }
             } else if lastSweep.duration(to: .now) >= Self.sweepInterval {
                 lastSweep = .now
