@@ -466,7 +466,8 @@ let package = Package(
         .executableTarget(
             name: "PinsetBenchmark",
             dependencies: [
-                "CShims", "Multiformats", "Pinset", "PosixIO", "SeededRandom", "ShardPlanner",
+                "CShims", "Multiformats", "Pinset", "PosixIO", "ReplicatedLog", "SeededRandom",
+                "ShardPlanner",
             ], path: "benchmarks/Sources/PinsetBenchmark"),
     ],
     swiftLanguageModes: [.v6]

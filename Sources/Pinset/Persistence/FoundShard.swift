@@ -18,6 +18,8 @@ package struct FoundShard: Sendable {
 
     package var replicas: [Receipt] = []
     package var codings: [Coding] = []
+    /// What placed the files, if that is known.
+    package var decision: KeptDecision?
 
     package init() {}
 }
@@ -33,11 +35,13 @@ extension PinsetState {
         try check(shard, reservedByteCount: .max, in: id)
         if shards[shard.cid] == nil {
             let receipts = found.replicas + found.codings.flatMap { $0.receipts.joined() }
-            let decision = KeptDecision(
-                logIndex: appliedIndex, logTime: logTime, upload: id, shardNumber: use.number,
-                shardByteCount: shard.fileByteCount, policy: policy, keeping: [], excluding: [],
-                chosen: Set(receipts.map(\.peer)).sorted(), counts: VerdictCounts(),
-                inputDigest: [], rulesVersion: rulesVersion)
+            let decision =
+                found.decision
+                ?? KeptDecision(
+                    logIndex: appliedIndex, logTime: logTime, upload: id, shardNumber: use.number,
+                    shardByteCount: shard.fileByteCount, policy: policy, keeping: [], excluding: [],
+                    chosen: Set(receipts.map(\.peer)).sorted(), counts: VerdictCounts(),
+                    inputDigest: [], rulesVersion: rulesVersion)
             insertShard(shard, redundancy: policy.redundancy, decision: decision)
             _ = accept(found.replicas, of: shard.cid, keeping: found.replicas, decision: decision)
             for coding in found.codings {

@@ -15,7 +15,7 @@ struct Cluster {
 
     private static let reservedByteCount = 101 << 20
 
-    private(set) var state: PinsetState
+    var state: PinsetState
     private var random: SeededGenerator
     private var lastIndex: UInt64
 
@@ -46,11 +46,14 @@ struct Cluster {
         Self.expect(apply(.activateVersion(ClusterVersion.newest, members: members)))
     }
 
-    mutating func openUpload(named name: String = "benchmark") -> UploadID {
+    mutating func openUpload(
+        named name: String = "benchmark", policy: AllocationPolicy? = nil, owner: String? = nil
+    ) -> UploadID {
         let id = UploadID(high: random.next(), low: random.next())
-        let options = UploadOptions(
-            name: name, policy: Self.policy, shardLimitByteCount: 100 << 20,
+        var options = UploadOptions(
+            name: name, policy: policy ?? Self.policy, shardLimitByteCount: 100 << 20,
             coordinator: state.members[0].peer)
+        options.owner = owner
         Self.expect(apply(.openUpload(id, options)))
         return id
     }
@@ -120,7 +123,7 @@ struct Cluster {
             among: peers)
     }
 
-    private mutating func apply(_ command: Command) -> Outcome {
+    mutating func apply(_ command: Command) -> Outcome {
         let requestID = RequestID(
             proposerIndex: LogIndex(rawValue: lastIndex), high: 7, low: lastIndex)
         lastIndex += 1
@@ -132,7 +135,7 @@ struct Cluster {
     }
 
     /// Static, as a copy of the state would be kept for a method while the command is applied.
-    private static func expect(_ outcome: Outcome) {
+    static func expect(_ outcome: Outcome) {
         if let refusal = outcome.refusal { fatalError("refused: \(refusal)") }
     }
 
@@ -146,7 +149,7 @@ struct Cluster {
         }
     }()
 
-    private static func join(_ number: Int) -> PeerJoin {
+    static func join(_ number: Int) -> PeerJoin {
         var random = SeededGenerator(seed: UInt64(number))
         let key = (0..<32).map { _ in UInt8.random(in: 0...255, using: &random) }
         do {
@@ -172,14 +175,14 @@ struct Cluster {
             fileByteCount: payload + 10_000, depth: 1)
     }
 
-    private mutating func makeCID(_ codec: Codec) -> CID {
+    mutating func makeCID(_ codec: Codec) -> CID {
         let words = (0..<4).map { _ in random.next() }
         return words.withUnsafeBytes {
             CID(version: .v1, codec: codec, hashFunction: .sha2_256, digest: $0)
         }
     }
 
-    private static func receipts(of shard: ShardDescription, _ peers: [PeerID]) -> [Receipt] {
+    static func receipts(of shard: ShardDescription, _ peers: [PeerID]) -> [Receipt] {
         peers.map { peer in
             Receipt(
                 peer: peer, storageID: storageID(peer.publicKey), generation: 0,

@@ -9,6 +9,7 @@ import ShardPlanner
 ///     PinsetBenchmark growth                 up to 10,000 peers and 1,000,000 shards
 ///     PinsetBenchmark growth PEERS SHARDS    one line of that table
 ///     PinsetBenchmark catalog                lookups among 100 and 100,000 versions
+///     PinsetBenchmark scale DIR [SHARDS]     8+4 on 480 disks, by default 1 PiB, loaded from SQLite
 ///
 /// Prints a Markdown table. The work is the same in every run; times are processor times of the one
 /// thread.
@@ -23,8 +24,12 @@ enum PinsetBenchmark {
         case ("growth", 1): try Growth.run()
         case ("growth", 3) where numbers.count == 2 && numbers[0] >= 3 && numbers[1] >= 1:
             try Growth.run([(peers: numbers[0], shards: numbers[1])])
+        case ("scale", 2):
+            try Scale.run(shardCount: Scale.pebibyteShardCount, directory: arguments[2])
+        case ("scale", 3) where Int(arguments[3]) ?? 0 >= 1:
+            try Scale.run(shardCount: numbers[numbers.count - 1], directory: arguments[2])
         default:
-            print("usage: PinsetBenchmark [catalog | growth [PEERS SHARDS]]")
+            print("usage: PinsetBenchmark [catalog | growth [PEERS SHARDS] | scale DIR [SHARDS]]")
             exit(2)
         }
     }
