@@ -127,6 +127,8 @@ extension StateStore {
                 path: path,
                 finding: "the archive does not end at the applied log index \(state.appliedIndex)")
         }
+        // The scans have filled SQLite's caches with pages that are not read again.
+        pool.releaseMemory()
         return state
     }
 
