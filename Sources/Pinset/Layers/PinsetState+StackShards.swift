@@ -78,10 +78,12 @@ extension PinsetState {
             let count = all.count - omitted.count
             defer { skipped = max(0, skipped - count) }
             guard skipped < count else { continue }
-            let entries =
-                omitted.isEmpty ? all : all.indices.filter { !omitted.contains($0) }.map { all[$0] }
-            let page = entries.dropFirst(skipped).prefix(wanted)
-            found += page.compactMap(\.shard)
+            let page =
+                omitted.isEmpty
+                ? Array(all.indices.dropFirst(skipped).prefix(wanted))
+                : Array(
+                    all.indices.filter { !omitted.contains($0) }.dropFirst(skipped).prefix(wanted))
+            found += page.compactMap { all[$0].shard }
             wanted -= page.count
         }
         return found

@@ -140,3 +140,15 @@ struct PackedReader {
         )
     }
 }
+
+extension CID {
+    /// The CID of a list node, as those of shards and fragments are.
+    init(shardDigest: UnsafeRawBufferPointer) {
+        self.init(version: .v1, codec: .dagCBOR, hashFunction: .sha2_256, digest: shardDigest)
+    }
+
+    /// Whether `init(shardDigest:)` restores this CID from its digest.
+    var isShardDigest: Bool {
+        version == .v1 && codec == .dagCBOR && hashFunction == .sha2_256 && digestByteCount == 32
+    }
+}

@@ -151,9 +151,7 @@ extension PackedWriter {
         let (shard, cid) = (file.description, file.description.cid)
         var inherited = previous?.description
         inherited?.cid = cid
-        let isUsualCID =
-            cid.version == .v1 && cid.codec == .dagCBOR && cid.hashFunction == .sha2_256
-            && cid.digestByteCount == 32
+        let isUsualCID = cid.isShardDigest
         let inherits = inherited == shard && previous?.redundancy == file.redundancy
         let hasOneCopy =
             file.copies.count == 1 && file.copies[0].isGood && file.copies[0].generation == 0
@@ -230,9 +228,7 @@ private struct FileCursor {
     }
 
     func cid() throws(WireError) -> CID {
-        if flags & FileFlag.otherCID == 0 {
-            return CID(version: .v1, codec: .dagCBOR, hashFunction: .sha2_256, digest: cidBytes)
-        }
+        if flags & FileFlag.otherCID == 0 { return CID(shardDigest: cidBytes) }
         do { return try CID(exactly: cidBytes) } catch { throw PackedReader.malformed }
     }
 

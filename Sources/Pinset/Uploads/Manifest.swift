@@ -46,7 +46,7 @@ struct Manifest: Equatable, Sendable {
     var stacks = StackUses()
     /// The root in the header of the index, for a layer that is not a flat layout.
     var indexRoot: CID?
-    private(set) var entries: [Entry] = []
+    private(set) var entries: ManifestEntries = []
     private(set) var reservedNumbers: Set<Int> = []
 
     init(policy: AllocationPolicy, owner: Owner, isIndex: Bool = false) {
@@ -102,7 +102,7 @@ struct Manifest: Equatable, Sendable {
 
     /// Replaces an entry, or appends the next one.
     mutating func set(_ entry: Entry, at number: Int) {
-        if number == entries.count { entries.append(entry) } else { entries[number] = entry }
+        entries.set(entry, at: number)
         if case .reserved = entry {
             reservedNumbers.insert(number)
         } else {
