@@ -54,10 +54,11 @@ package struct EtcdSettings: Sendable {
     package var space: EtcdSpace { EtcdSpace(directory: directory) }
     private var memberName = "data"
     private var memberDirectory: String { directory + "/" + memberName }
+    var walDirectory: String { memberDirectory + "/member/wal" }
 
     /// Whether a member has begun here. etcd puts its log in place whole, by renaming it.
     var hasData: Bool {
-        get throws { try FileSystem.loadStatus(memberDirectory + "/member/wal") != nil }
+        get throws { try FileSystem.loadStatus(walDirectory) != nil }
     }
 
     /// Processes that ran a member in this very directory since the machine was started. They have ended:
@@ -236,6 +237,8 @@ package struct EtcdSettings: Sendable {
             // Revisions; what was trimmed from the log is gone with them.
             "--auto-compaction-mode", "revision", "--auto-compaction-retention", "10000",
             "--snapshot-count", "10000", "--client-cert-auth", "--peer-client-cert-auth",
+            // Each commit of the backend takes two syncs. The write-ahead log makes commands durable.
+            "--backend-batch-interval", "1s",
             "--logger", "zap", "--log-level", "warn", "--log-outputs", "stderr",
         ]
         for prefix in ["--", "--peer-"] {

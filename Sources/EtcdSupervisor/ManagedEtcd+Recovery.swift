@@ -32,6 +32,7 @@ extension ManagedEtcd {
             // Half of this would leave a member alone with the ID that the others know.
             let restorer = try await EtcdProgram.restorer()
             let former = try settings.movedForRecovery()
+            try EtcdLogSegment.commitAllEntries(in: former.walDirectory)
             // What is committed and not applied yet comes into its file. Some of the others may run unseen: it still has
             // the ID that they know.
             try await runAlone(try former.hidden(), .alone) {}

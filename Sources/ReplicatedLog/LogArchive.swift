@@ -117,7 +117,9 @@ package final class LogArchive: StateHistory {
 
     /// The state as of now, as the lines of a snapshot in a file that goes when it is closed.
     package func openSnapshot() async throws -> FileDescriptor {
-        try await snapshots.takeTransient(of: driver.store)
+        let snapshot = try await snapshots.takeTransient(of: driver.store)
+        try await driver.persist()
+        return snapshot
     }
 
     /// Shortens the log when this peer is the one to do it, and keeps a snapshot that the archive
@@ -133,11 +135,12 @@ package final class LogArchive: StateHistory {
         let last = snapshots.newestIndex ?? begun
         if applied.rawValue - min(last, applied).rawValue >= UInt64(Self.snapshotDistance) {
             try await snapshots.take(of: driver.store)
+            try await driver.persist()
         }
         try await workers.run { [snapshots] in try snapshots.removeOld(before: begun) }
     }
 
-    /// Only what every peer that is up has saved is forgotten, unless one of them is so far behind that
+    /// Only what every peer that is up has synced is forgotten, unless one of them is so far behind that
     /// the log would fill its etcd; it gets a snapshot then, as one that was away.
     private func shortenLog() async throws {
         guard let client else { return }

@@ -3,6 +3,7 @@ import Logging
 import Multiformats
 import PeerRuntime
 import Pinset
+import PosixIO
 import Synchronization
 
 /// Owns a peer's copy of the state and applies the log to it, a batch at a time.
@@ -12,6 +13,9 @@ import Synchronization
 package actor PinsetDriver: ReplicatedState {
     /// The largest command any engine takes, in encoded bytes; wider work is split.
     package static let commandByteLimit = 512 << 10
+
+    /// The longest time for which only a durable log has an applied command.
+    private static let syncDelay = Duration.seconds(DiskSeam.limit(1, "STATE_SYNC_SECONDS"))
 
     private static let commitLatency = CoreMetrics.Timer(
         label: "ingestd_log_commit_duration_seconds")
@@ -26,6 +30,9 @@ package actor PinsetDriver: ReplicatedState {
     private let logResponded = Atomic(true)
     private let published: PublishedState
     private var inboxes: [EffectInbox] = []
+    /// Set while the state has transactions that are not synced. Unstructured, because it must run
+    /// while the loop waits for the log; `stop` cancels it.
+    private var scheduledSync: Task<Void, Never>?
     /// Uploads that ended since this process began, by coordinator.
     private var endings: [PeerID: [UploadRecord.Ending: Int]] = [:]
 
@@ -47,6 +54,11 @@ package actor PinsetDriver: ReplicatedState {
         return try await executor.perform {
             let store = try StateStore(path: path, retention: retention)
             let state = try store.loadState()
+            if log.isDurable {
+                // The previous process may have been killed before its sync.
+                try store.syncTransactions()
+                try store.deferSyncs()
+            }
             return PinsetDriver(
                 executor: executor, store: store, state: state, log: log, logger: logger,
                 clock: clock)
@@ -111,12 +123,13 @@ package actor PinsetDriver: ReplicatedState {
     private func checkHistory() async throws {
         let found = try await log.history()
         let expected = try store.claim(found)
+        try syncIfDeferred()
         guard found == expected else {
             throw LogError.foreignHistory(found: found, expected: expected)
         }
     }
 
-    /// One transaction for the whole batch; nobody is told anything before it is on disk.
+    /// One transaction for the whole batch; no outcome is reported before it is saved.
     private func applyAndSave(_ delivered: [LogEntry]) throws {
         let entries = delivered.filter { $0.index > state.appliedIndex }
         guard let last = entries.last else { return }
@@ -133,6 +146,11 @@ package actor PinsetDriver: ReplicatedState {
         }
         count(effects)
         try store.save(changes, entries: entries.map(ArchivedEntry.init))
+        if entries.contains(where: \.proposal.command.needsImmediateSync) {
+            try syncIfDeferred()
+        } else if log.isDurable {
+            scheduleSync()
+        }
         published.update { $0.isTentative = false }
         pending.answer(outcomes, applied: last.index)
         for inbox in inboxes { inbox.wake(for: effects) }
@@ -152,6 +170,7 @@ package actor PinsetDriver: ReplicatedState {
             throw LogError.diverged(applied: state.appliedIndex)
         }
         try store.replace(with: snapshot)
+        try syncIfDeferred()
         _ = published.update { exchange(&$0.state, with: snapshot) }
         logger.notice(
             "installed a state snapshot from another peer",
@@ -164,6 +183,7 @@ package actor PinsetDriver: ReplicatedState {
         guard closed == nil else { return }
         published.update { $0.closed = .closed(cause: cause) }
         logger.notice("stopped applying the log", metadata: ["cause": "\(cause)"])
+        scheduledSync.take()?.cancel()
         pending.close(cause)
         log.close()
         for inbox in inboxes { inbox.finish() }
@@ -172,6 +192,37 @@ package actor PinsetDriver: ReplicatedState {
         } catch {
             logger.warning("cannot close the state file", metadata: ["error": "\(error)"])
         }
+    }
+}
+
+// MARK: - Syncing
+
+extension PinsetDriver {
+    @discardableResult
+    package func persist() throws(LogError) -> LogIndex {
+        do {
+            if scheduledSync != nil { try syncIfDeferred() }
+        } catch {
+            // A second sync would succeed without writing what the first has lost.
+            stop(cause: String(describing: error))
+        }
+        if let closed { throw closed }
+        return state.appliedIndex
+    }
+
+    private func scheduleSync() {
+        guard scheduledSync == nil else { return }
+        scheduledSync = Task {
+            // It is cancelled once it is unnecessary, and `run` reports a failure.
+            guard (try? await Task.sleep(for: Self.syncDelay)) != nil else { return }
+            _ = try? persist()
+        }
+    }
+
+    private func syncIfDeferred() throws(StateStoreError) {
+        guard log.isDurable else { return }
+        try store.syncTransactions()
+        scheduledSync.take()?.cancel()
     }
 }
 
@@ -233,6 +284,7 @@ extension PinsetDriver {
 
     package nonisolated func isSettled() throws -> Bool { try store.isSettled() }
 
+    /// A power failure may undo it, which only repeats the cautious comparison.
     package nonisolated func markSettled() throws { try store.settle() }
 
     package nonisolated func newestIndex() async throws(LogError) -> LogIndex {
@@ -267,6 +319,7 @@ extension PinsetDriver {
 
     /// Lets the log forget what is saved here and by everyone who may need it; see `ClusterLog`.
     package nonisolated func trimLog(through index: LogIndex) async throws(LogError) {
+        try await persist()
         try await log.trim(through: index)
     }
 }

@@ -9,7 +9,8 @@ import Synchronization
 ///
 /// One SQLite file in WAL mode with `synchronous=FULL`. A batch of log entries is one transaction:
 /// the rows of the state that changed, the applied index, and the entries themselves. With one
-/// machine the archived entries *are* the log; with several they are this peer's copy of it.
+/// machine the archived entries *are* the log; with several they are this peer's copy of it, and
+/// `deferSyncs` lowers the setting.
 ///
 /// Not isolated by itself. Only `PinsetDriver` writes, on its own queue.
 package final class StateStore: Sendable {
@@ -182,8 +183,8 @@ extension StateStore {
         }
     }
 
-    /// Saves one batch. Durable when it returns; when it throws, it may be saved or not, and only a
-    /// new look at the file can tell.
+    /// Saves one batch. Durable when it returns, unless syncs are deferred. When it throws, it may be
+    /// saved or not, and only a new look at the file can tell.
     package func save(
         _ changes: [RowChange], entries: [ArchivedEntry]
     ) throws(StateStoreError) {

@@ -70,7 +70,8 @@ struct DiskSeamTests {
             "ReplicatedLog/StateStore+Schema.swift: try db.inTransaction(.immediate) {",
         ],
         "settings of the connection, and the tables, which pass the seam": [
-            "ReplicatedLog/StateStore.swift: try pool.writeWithoutTransaction { db in"
+            "ReplicatedLog/StateStore.swift: try pool.writeWithoutTransaction { db in",
+            "ReplicatedLog/StateStore+Syncing.swift: try pool.writeWithoutTransaction { try $0.execute(sql: \"PRAGMA synchronous = NORMAL\") }",
         ],
         "a copy for a backup, which a process of its own makes": [
             "ReplicatedLog/StateStore.swift: let target = try DatabaseQueue(path: copy)",

@@ -135,6 +135,7 @@ package final class Reconciler: BackgroundWorker {
         let claimed = Set(files.filter { storage.store.isClaimed($0) })
         let steps = try await step(
             .started(files: files, claimed: claimed, time: .wallClock(), isStateNew: isStateNew))
+        try await driver.persist()
         let hasUnknownShards = steps.contains { if case .setAside = $0 { true } else { false } }
         // Otherwise such records belong to pins that were deleted while this peer was down.
         if !isDisk, isStateNew || !isStateOfOthers || hasUnknownShards || recovery.isPending {
@@ -312,6 +313,7 @@ package final class Reconciler: BackgroundWorker {
     }
 
     private func performAll(_ actions: [Action]) async throws {
+        if actions.contains(where: \.deletesShardFile) { try await driver.persist() }
         try await actions.forEachDespiteFailures { action in
             do {
                 try await perform(action)
@@ -396,6 +398,15 @@ package final class Reconciler: BackgroundWorker {
         try await Task.sleep(for: Self.confirmationDelay)
         return unconfirmedDrops.withLock {
             Array($0.lazy.filter { $0 != drop }.prefix(PinsetState.sliceLimit))
+        }
+    }
+}
+
+extension ReconcileWorkflow.Action {
+    fileprivate var deletesShardFile: Bool {
+        switch self {
+        case .drop, .remove, .removeUnknown: true
+        default: false
         }
     }
 }

@@ -215,6 +215,7 @@ final class RecordWriter: Sendable {
     /// Deletes records that nothing uses.
     func remove(_ ids: [UploadID]) async throws {
         if ids.isEmpty { return }
+        try await driver.persist()
         try await readStacksIfNeeded(and: ids)
         try await ids.forEachDespiteFailures { try await remove($0) }
     }

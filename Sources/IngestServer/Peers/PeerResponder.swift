@@ -76,7 +76,10 @@ package struct PeerResponder: HTTPResponder {
             try await peer.finishRecovery()
             return Self.ok(ByteBuffer())
         case .state: return try await state().paced(on: context.channel)
-        case .appliedIndex: return Self.ok(ByteBuffer(string: "\(peer.driver.position.applied)"))
+        case .appliedIndex:
+            // The log is trimmed up to this index.
+            let index = try await peer.driver.persist()
+            return Self.ok(ByteBuffer(string: "\(index)"))
         case .signReceipt: return Self.ok(try await signature(request))
         case .block(let cid, let index): return Self.ok(try await block(cid, minimumIndex: index))
         case .read: return try await read(request)

@@ -15,6 +15,13 @@ package protocol ReplicatedState: Sendable {
     /// Subscribes one consumer to changes for the life of the process.
     func effects() async -> EffectStream
 
+    /// Makes the applied commands survive a power failure without the help of the log. Call it before
+    /// deleting what an older state would need.
+    ///
+    /// - Returns: The last of them.
+    @discardableResult
+    func persist() async throws(LogError) -> LogIndex
+
     var position: LogPosition { get }
     func newestIndex() async throws(LogError) -> LogIndex
     func waitUntilApplied(_ index: LogIndex) async throws(LogError)
