@@ -1,4 +1,5 @@
 import Foundation
+import Logging
 import Multiformats
 import PeerRuntime
 import Pinset
@@ -62,6 +63,24 @@ package final class PendingRecovery: Sendable {
         updated.isSurveyed = true
         try await storage.workers.run { [path, updated] in try Self.save(updated, to: path) }
         content.withLock { [updated] in $0 = updated }
+    }
+
+    /// Completes the open uploads whose records show that they were committed. Call it before the
+    /// uploads of the previous process are aborted.
+    func repeatCommits(log: Logger) async throws {
+        var files: [RootRecordFile] = []
+        for id in try await driver.read({ $0.allOpenUploads.map(\.id) }) {
+            if let file = try await storage.roots.loadIfValid(id) { files.append(file) }
+        }
+        for command in try await driver.read({ [files] in $0.commits(provenBy: files) }) {
+            if let refusal = try await driver.appendPersistently(command, logger: log).refusal {
+                log.warning(
+                    "cannot repeat a recorded commit; see `ingest-cli health`",
+                    metadata: ["cause": "\(refusal)"])
+            } else {
+                log.notice("repeated a commit that the recovered state had missed")
+            }
+        }
     }
 
     /// Omits what the state has by now.

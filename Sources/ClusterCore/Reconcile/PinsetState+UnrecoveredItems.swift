@@ -8,8 +8,13 @@ import ShardStorage
 extension PinsetState {
     /// The draft, pins, versions and tags of a record that this state lacks.
     func items(missingFrom file: RootRecordFile, as id: UploadID) -> [RecoveryStatus.Item] {
-        // Otherwise the state has seen the upload end, and has deleted its result since.
-        guard needsRecord(id) || upload(id)?.isOpen != false else { return [] }
+        switch needsRecord(id) ? nil : upload(id)?.phase {
+        case nil, .open: break
+        // A sequenced record proves a commit, so this state has aborted the upload without knowing.
+        case .aborted where file.sequence != .beforeFirst: break
+        // The state has seen the upload end, and has deleted its result since.
+        default: return []
+        }
         if let layer = file.layer {
             guard !needsRecord(id), let saved = layer.write else { return [] }
             return [.init(name: "\(saved.draft.id.name) of \(saved.dataset.name)", root: nil)]

@@ -115,7 +115,10 @@ package final class Reconciler: BackgroundWorker {
     func resumeRecovery(isStateOfOthers: Bool) async throws {
         guard recovery.isPending else { return }
         log.warning("a recovery is pending; nothing is deleted until `ingest-cli recovery finish`")
-        if isStateOfOthers { try await recovery.survey(preservingIn: unknownFiles) }
+        if isStateOfOthers {
+            try await recovery.survey(preservingIn: unknownFiles)
+            try await recovery.repeatCommits(log: log)
+        }
         try await recovery.refresh()
     }
 
