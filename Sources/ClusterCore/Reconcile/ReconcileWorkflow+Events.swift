@@ -43,7 +43,7 @@ extension ReconcileWorkflow {
         case released(ShardCopyID, lastClaim: UInt64, others: [ShardCopyID: UInt64])
         /// Repair has given a kept file another generation.
         case renamed(ShardCopyID, to: ShardCopyID)
-        /// The files of a drop are durably deleted and closed.
+        /// The files of a drop are deleted and closed.
         case dropped(DroppedShard)
         case confirmed(DroppedShard)
         /// The action failed, or a `drop` has to wait for a claim or a read.
@@ -80,7 +80,8 @@ extension ReconcileWorkflow {
         case removeUnusedRecords
         /// Answered by `dropped` or `postponed`.
         case drop(DroppedShard, ignoringReadsOf: Set<CID>)
-        /// Proposes `confirmDropped`. Answered by `confirmed`, even after a refusal.
+        /// Makes the deletion durable and proposes `confirmDropped`. Answered by `confirmed`, even
+        /// after a refusal.
         case confirm(DroppedShard)
     }
 }

@@ -194,7 +194,8 @@ package final class Reconciler: BackgroundWorker {
             }
             group.addTask {
                 for await drop in self.completedDrops.stream {
-                    try await self.handle(.dropped(drop))
+                    // After a disk error, the next audit repeats the drop.
+                    try await self.attempt(try await self.step(.dropped(drop)))
                 }
             }
         }
@@ -385,6 +386,7 @@ package final class Reconciler: BackgroundWorker {
     private func confirm(_ drop: DroppedShard) async throws {
         if unconfirmedDrops.withLock({ $0.contains(drop) }) {
             let others = try await drops(toConfirmWith: drop)
+            try await storage.workers.run { [store = storage.store] in try store.flushRemovals() }
             try await driver.appendPersistently(
                 others.isEmpty
                     ? .confirmDropped(peer, shard: drop.shard, generation: drop.generation)

@@ -84,6 +84,7 @@ package struct ShardIntake: Sendable {
         let writer = try await staging.makeWriter(
             upload: transfer.upload.description, number: transfer.number)
         writer.reservedByteCount = reservedByteCount
+        writer.deferSync()
         let receiver = ShardReceiver(transfer.framing, writer: writer, hashers: hashers) {
             needed in
             let known = try await reservation(of: transfer, .plain)

@@ -64,7 +64,7 @@ final class SegmentWriter {
     }
 
     /// Whether `finish` synchronizes the file.
-    var isDurable: Bool { stalls == nil }
+    var isDurable = true
 
     var byteCount: Int { writtenByteCount + filledByteCount }
 
@@ -125,7 +125,7 @@ final class SegmentWriter {
     }
 
     /// Omits the final fsync, and continues in the page cache if the disk cannot keep up.
-    func makeTransient() { stalls = DiskStalls(since: .now) }
+    func makeTransient() { (isDurable, stalls) = (false, DiskStalls(since: .now)) }
 
     /// Writes to the page cache and allocates no blocks, so that a short-lived file never reaches the disk.
     func avoidDisk() {

@@ -89,7 +89,7 @@ package final class ShardReceiver {
         }
     }
 
-    /// Makes the file durable in staging.
+    /// Completes the file in staging.
     package func finish() async throws -> StagedShard {
         let shard = try announcedShard()
         try await verifier?.finish()

@@ -14,7 +14,7 @@ package struct StagedShard: Sendable {
     package let payloadByteCount: Int
     /// 1, or 2 when the list of blocks has an indirect level.
     package let depth: Int
-    /// `false` for a transient spool, which `ShardStore.install` must synchronize first.
+    /// `false` if `ShardStore.install` still has to make the contents durable.
     var isDurable = true
 
     /// Opens the file for sending it.
@@ -80,6 +80,9 @@ package final class ShardWriter {
         precondition(canAttachTap, "a tap needs the file from its first byte")
         segments.tap = tap
     }
+
+    /// Leaves the file's sync to `ShardStore.install`, so that a file that is not kept needs none.
+    package func deferSync() { segments.isDurable = false }
 
     /// Declares the file a spool that need not survive a crash.
     package func makeTransient() { segments.makeTransient() }

@@ -490,7 +490,7 @@ package final class ShardStore: Sendable {
 
     /// Deletes the copies of a shard that were made before its drop number `generation`, and calls
     /// `whenGone` when their space is free, which is after their last reader. Reads that begin after the
-    /// first call do not see them.
+    /// first call do not see them. The deletion is durable after `flushRemovals`.
     ///
     /// - Parameter others: What can be read without these copies; nobody waits for who reads that.
     /// - Returns: False, with nothing promised, while one of them is claimed or a read that began
@@ -529,6 +529,9 @@ package final class ShardStore: Sendable {
         }
         return true
     }
+
+    /// Makes all deletions of shard files durable.
+    package func flushRemovals() throws { try FileSystem.synchronizeDirectory(directory) }
 
     /// Moves the files of copies to another folder of the same disk, without replacing any there.
     package func setAside(_ copies: [ShardCopyID], in folder: String) throws {
@@ -575,6 +578,7 @@ package final class ShardStore: Sendable {
         guard let forgotten else { return }
         do {
             _ = try removeFile(of: forgotten)
+            try flushRemovals()
         } catch {
             putBack(forgotten)
             throw error
@@ -596,7 +600,6 @@ package final class ShardStore: Sendable {
         catalogueBox.withLock { $0 }?.remove(forgotten.serial)
         let name = ShardFileName(copy: forgotten.copy, serial: forgotten.serial).text
         try FileSystem.removeFile(directory + "/" + name)
-        try FileSystem.synchronizeDirectory(directory)
         return forgotten.open
     }
 
