@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <malloc.h>
 #include <openssl/crypto.h>
 #include <pthread.h>
@@ -11,7 +12,9 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/statfs.h>
 #include <sys/uio.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 // When a process exits, libcrypto frees what threads still use that end at the same moment, and the process dies of
@@ -34,6 +37,20 @@ const void *cshims_memmem(
 int cshims_fallocate(int descriptor, off_t offset, off_t count)
 {
     return fallocate(descriptor, 0, offset, count) == 0 ? 0 : errno;
+}
+
+int cshims_sync_file_system(int descriptor)
+{
+    struct statfs volume;
+    struct utsname kernel;
+    if (fstatfs(descriptor, &volume) != 0 || uname(&kernel) != 0) return -1;
+    int major = 0, minor = 0;
+    sscanf(kernel.release, "%d.%d", &major, &minor);
+    uint32_t type = (uint32_t)volume.f_type;
+    int is_known = type == EXT4_SUPER_MAGIC || type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC;
+    if (is_known && (major > 5 || (major == 5 && minor >= 8))) return syncfs(descriptor);
+    errno = EOPNOTSUPP;
+    return -1;
 }
 
 ssize_t cshims_read_cached(int descriptor, void *bytes, size_t count, off_t offset)

@@ -9,6 +9,8 @@ import Glibc
 package enum DiskSeam {
     package enum Change: String, Sendable {
         case create, write, truncate, preallocate, synchronize, link, rename, remove
+        /// Of a whole file system.
+        case synchronizeAll = "synchronize-all"
         case makeDirectory = "make-directory"
         case removeDirectory = "remove-directory"
         /// A transaction of SQLite.

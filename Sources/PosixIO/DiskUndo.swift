@@ -92,12 +92,16 @@
             case .rename:
                 guard let former = event.former, Self.exists(former) else { return }
                 keepName(path, .renameBack(path, former: former, replaced: keep(path)))
-            case .synchronize, .begin, .commit: break
+            case .synchronize, .synchronizeAll, .begin, .commit: break
             }
         }
 
         /// After a change: what is synchronised stays.
         mutating func settle(_ event: DiskFault.Event) {
+            if event.change == .synchronizeAll {
+                for number in numbers.values { close(number) }
+                (formers, numbers) = ([], [:])
+            }
             guard event.change == .synchronize, let id = Self.id(of: event.number) else { return }
             formers.removeAll { former in
                 switch former {

@@ -313,6 +313,26 @@ extension FileDescriptor {
         }
     }
 
+    /// Waits until all files and names of the file's file system are on the disk.
+    ///
+    /// - Returns: `false` if nothing was done, because the file system cannot be relied on for that.
+    package func synchronizeFileSystem(
+        file: DebugText = #fileID, line: DebugNumber = #line
+    ) throws(IOError) -> Bool {
+        do throws(IOError) {
+            try DiskSeam.perform(.synchronizeAll, path, file: file, line: line) {
+                () throws(IOError) in
+                guard timedSync({ cshims_sync_file_system(number) }) == 0 else {
+                    throw IOError.current("synchronize the file system of", path)
+                }
+            }
+            return true
+        } catch {
+            guard error.code == EOPNOTSUPP else { throw error }
+            return false
+        }
+    }
+
     /// Cuts the file, or extends it with zeros.
     package func truncate(
         to byteCount: Int, file: DebugText = #fileID, line: DebugNumber = #line

@@ -61,7 +61,7 @@
                 fault = self.fault(at: path) ?? .healthy
             }
             switch (fault, access) {
-            case (_, .close): return nil
+            case (_, .close), (.readOnly, .change(.synchronizeAll)): return nil
             case (.errors, _): return EIO
             case (.readOnly, .change(let change)) where change != .synchronize: return EROFS
             // Opening a file that exists needs no space.

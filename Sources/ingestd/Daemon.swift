@@ -85,7 +85,8 @@ struct Daemon: Sendable {
         let storage = LocalStorage(
             store: store,
             roots: try RootRecords(
-                dataDirectory: directory, workers: disk, disks: { disks.mirrorTargets }),
+                dataDirectory: directory, workers: disk, journal: store.journal,
+                disks: { disks.mirrorTargets }),
             received: try ReceivedShards(dataDirectory: directory, store: store, workers: disk),
             journals: try UploadJournals(dataDirectory: directory), scratch: scratch,
             workers: disk,

@@ -30,7 +30,7 @@ struct RebuildCommand: AsyncParsableCommand {
             Shards on disks stay in place. If the whole data directory is lost, name each remaining \
             disk with --disk; the command then creates the directory.
 
-            To recover a lost cluster's roots, copy the shards and roots directories of each \
+            To recover a lost cluster's roots, copy shards, roots and journal from each \
             peer to collected/PEER in a new standalone data directory first. Of several replicas, \
             an intact one is kept. Erasure-coded shards are decoded from their fragments.
 
@@ -93,9 +93,16 @@ struct RebuildCommand: AsyncParsableCommand {
         disks options: RebuildDiskOptions, backup: PinsetState? = nil
     ) async throws {
         let directory = configuration.dataDirectory
+        try DiskJournal.replay(in: directory)
         let disks = try RebuildDisks(
             of: DiskOwner(configuration, peer: peer), options, values: values)
         defer { withExtendedLifetime(disks) {} }
+        let collected = try FileSystem.loadNames(ifPresent: directory + "/collected").map {
+            "\(directory)/collected/\($0)"
+        }
+        for folder in collected + Array(disks.paths.values) {
+            try DiskJournal.replay(in: folder)
+        }
         if try !disks.joins.isEmpty && !RootRecords.recover(into: directory, from: disks.paths) {
             print(
                 "warning: no disk with the newest root records is left, so recent versions may be "
@@ -104,9 +111,6 @@ struct RebuildCommand: AsyncParsableCommand {
         let workers = try WorkerPool(name: "rebuild", threadCount: 1)
         defer { workers.shutDown() }
         let roots = try RootRecords(dataDirectory: directory, workers: workers)
-        let collected = try FileSystem.loadNames(ifPresent: directory + "/collected").map {
-            "\(directory)/collected/\($0)"
-        }
         for folder in collected {
             guard
                 try disks.joins.isEmpty

@@ -8,6 +8,7 @@ import PeerRuntime
 import Pinset
 import PosixIO
 import ReplicatedLog
+import ShardStorage
 
 struct RecoverCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -82,6 +83,8 @@ struct RecoverCommand: AsyncParsableCommand {
                 "\(data.directory) does not belong to a cluster with managed etcd")
         }
         let identity = try PeerIdentity.load(from: data.directory)
+        // The operator may move shards and root records before the next start.
+        try DiskJournal.replay(in: data.directory)
         let workers = try WorkerPool(name: "recover", threadCount: 1)
         defer { workers.shutDown() }
         let cluster = try ClusterConnection(

@@ -37,6 +37,7 @@ struct DiskSeamTests {
             "CShims/CShims.c: int cshims_o_tmpfile(void) { return O_TMPFILE; }",
             "CShims/CShims.c: int cshims_fallocate(int descriptor, off_t offset, off_t count)",
             "CShims/CShims.c: return fallocate(descriptor, 0, offset, count) == 0 ? 0 : errno;",
+            "CShims/CShims.c: if (is_known && (major > 5 || (major == 5 && minor >= 8))) return syncfs(descriptor);",
             "CShims/CShims.c: int cshims_link_unnamed(int descriptor, const char *path)",
             "CShims/CShims.c: return linkat(AT_FDCWD, source, AT_FDCWD, path, AT_SYMLINK_FOLLOW) == 0 ? 0 : errno;",
             "CShims/include/CShims.h: int cshims_o_tmpfile(void);",

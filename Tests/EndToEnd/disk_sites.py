@@ -15,7 +15,7 @@ NOT_REACHED = {
         'SnapshotFiles takeTransient: removeFile', 'PeerClient saveState: FileDescriptor', 'PeerClient saveState: writeAll',
         'PeerClient saveState: synchronize', 'ClusterFile save: saveFile', 'InitCommand create: saveFile',
         'RemovalMarker save: saveFile', 'MembershipMarker save: saveFile', 'MembershipMarker remove: removeFile',
-        'MembershipMarker remove: synchronizeDirectory'),
+        'MembershipMarker remove: synchronizeDirectory', 'StateStore+Syncing syncTransactions: synchronizeData'),
     'only a pending recovery does it': (
         'PendingRecovery save: saveFile', 'PendingRecovery finish: removeFile',
         'PendingRecovery finish: synchronizeDirectory', 'RootRecords preserve: removeFile', 'RootRecords preserve: link',
@@ -24,7 +24,8 @@ NOT_REACHED = {
     'an etcd that the daemon starts has files of its own around it': (
         'Ballast keep: removeFile', 'Ballast keep: FileDescriptor', 'Ballast keep: preallocate', 'EtcdProcess savePlace: saveFile',
         'EtcdProcess beginAnother: removeTree', 'EtcdProcess beginAnother: FileDescriptor', 'EtcdProcess beginAnother: rename',
-        'EtcdProcess movedForRecovery: rename',
+        'EtcdProcess movedForRecovery: rename', 'EtcdLogSegment commitAllEntries: truncate',
+        'EtcdLogSegment commitAllEntries: writeAll', 'EtcdLogSegment commitAllEntries: synchronize',
         'EtcdProcess removeData: removeTree', 'EtcdProcess setDataAside: rename', 'EtcdProcess forget: removeTree',
         'EtcdProcess start: makeDirectory', 'EtcdProcess start: saveFile', 'EtcdProcess start: removeFile',
         'EtcdProcess start: rename', 'EtcdProcess start: FileDescriptor', 'ManagedEtcd run: makeDirectory'),
@@ -41,9 +42,10 @@ NOT_REACHED = {
         'Backup save: removeTree 2', 'Backup save: synchronizeDirectory 2', 'Backup copy: saveFile',
         'Backup removeDatabase: removeFile', 'Backup copyState: rename', 'Backup copyState: synchronizeDirectory',
         'RegularBackups save: makeDirectory', 'RegularBackups save: removeTree', 'RegularBackups save: removeTree 2'),
-    'a reading of all shards that takes less than a minute is not noted': ('Scrubber note: saveFile',),
+    'a reading of all shards that takes less than a minute is not noted': ('DiskScrubber note: saveFile',),
     'only after a change that failed': (
         'SnapshotFiles writing: removeFile', 'BlockCatalogueRunWriter deinit: removeFile',
+        'JournalFile clear: removeFile', 'JournalFile clear: synchronizeDirectory',
         'ShardStore takeBack: rename', 'UploadJournal append: truncate',
         'UploadJournal next: truncate'),
     'the archive is trimmed after a million commands': ('SnapshotFiles removeOld: removeFile',),
@@ -66,7 +68,10 @@ NOT_REACHED = {
     'only files copied from another peer need it': (
         'ShardStore renumber: makeDirectory', 'ShardStore renumber: removeTree', 'ShardStore renumber: rename',
         'ShardStore renumber: synchronizeDirectory'),
-    'only a small shard of a coded upload needs it': ('ShardStore synchronizeSpool: synchronizeData',),
+    'only the replay of a journal does it': (
+        'JournaledFiles restore: removeFile', 'JournaledFiles restore: writeAll', 'JournaledFiles restore: makeDirectory',
+        'JournaledFiles restore: rename'),
+    'only a file that the journal cannot take needs it': ('DiskJournal save: saveFile', 'JournaledFiles stage: removeFile'),
     'only a separate disk is probed': (
         'DiskProbe writeAndRead: FileDescriptor', 'DiskProbe writeAndRead: writeAll',
         'DiskProbe writeAndRead: synchronizeData'),
@@ -76,7 +81,7 @@ NOT_REACHED = {
         'DiskInventory init: removeTree', 'DiskInventory init: removeTree 2', 'DiskLabel save: saveFile',
         'NoShardsMarker save: saveFile', 'RootRecords+Mirrors recover: makeDirectory'),
     'only separate disks have copies of the root records': (
-        'RecordFolder remove: removeFile', 'RecordFolder removeManifest: removeFile', 'RecordFolder save: makeDirectory',
+        'RecordFolder remove: removeFile', 'RecordFolder save: makeDirectory',
         'RecordFolder save: saveFile', 'RecordFolder save: saveFile 2', 'RecordFolder setAside: makeDirectory',
         'RecordFolder setAside: rename', 'RecordFolder setAside: synchronizeDirectory'),
     'it never makes a file': ('UploadJournal open: FileDescriptor',),
@@ -86,7 +91,8 @@ BY_CHANCE = {
     'StagingArea restore: makeDirectory', 'StagingArea restore: removeFile', 'StagingArea restore: rename',
     'StagingArea copy: FileDescriptor', 'StagingArea copy: writeAll',
     'StagingArea copy: synchronize', 'ShardStore addName: link', 'ShardStore addName: rename',
-    'ShardStore renew: synchronizeDirectory',
+    'ShardStore renew: synchronizeDirectory', 'JournaledFiles flush: synchronizeFileSystem',
+    'JournaledFiles flush: synchronizeData', 'JournaledFiles flush: synchronizeDirectory',
     'UnknownFiles makeFolders: makeDirectory', 'UnknownFiles makeFolders: makeDirectory 2',
     'RootRecords setAside: rename', 'RootRecords setAside: removeFile',
     'RootRecords setAside: synchronizeDirectory', 'RootRecords setAside: synchronizeDirectory 2',

@@ -127,6 +127,9 @@ final class DiskSupervisor: Sendable {
             } onCancel: {
                 session.interrupt(CancellationError())
             }
+            if Task.isCancelled || cause.stopsWorker || !self.isListed {
+                await state.withLock { $0.disk }?.reconciler.checkpoints.finish()
+            }
             close(session, after: cause)
             group.cancelAll()
             return cause

@@ -160,6 +160,7 @@ package final class LocalPeer: Sendable {
                     if case .failure(let error) = result, error is StateStoreError { end = result }
                     end = end ?? result
                 }
+                await self.reconciler.checkpoints.finish()
                 try end?.get()
             }
         } catch {

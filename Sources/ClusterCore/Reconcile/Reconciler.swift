@@ -22,6 +22,7 @@ package final class Reconciler: BackgroundWorker {
     package let recorder: RootRecorder
     package let recovery: PendingRecovery
     let fileCheck: FileCheck
+    let checkpoints: JournalCheckpoints
     let watch: DiskWatch
     let live: LiveUploads
     /// Whether the holder is a disk, and not the data directory.
@@ -59,6 +60,7 @@ package final class Reconciler: BackgroundWorker {
             ?? RootRecorder(peer: peer, driver: driver, roots: storage.roots, log: log)
         recovery = daemon?.recovery ?? PendingRecovery(driver: driver, storage: storage)
         unknownFiles = UnknownFiles(storage: storage, log: log)
+        checkpoints = JournalCheckpoints(storage: storage, watch: watch, log: log)
         fileCheck = FileCheck(
             storage: storage, watch: watch, recorder: isDisk ? nil : recorder,
             interval: timers.housekeeping * 4, log: log)
@@ -167,6 +169,7 @@ package final class Reconciler: BackgroundWorker {
 
     package func run() async throws {
         try await withThrowingDiscardingTaskGroup { group in
+            group.addTask { try await self.checkpoints.run() }
             group.addTask {
                 // A disk receives its changes through `note`.
                 if self.isDisk { return try await self.notify(.changed(nil)) }
@@ -263,6 +266,7 @@ package final class Reconciler: BackgroundWorker {
         _ event: @autoclosure @escaping @Sendable () -> ReconcileWorkflow.Event
     ) async throws -> [Action] {
         try await driver.read { state in
+            if state.clusterVersion >= 4 { self.storage.store.journal.enable() }
             let current = event()
             return self.workflow.withLock { workflow in
                 workflow.holdsFiles = self.recovery.isPending

@@ -178,6 +178,8 @@ final class SegmentWriter {
         let head = head
         (head ?? current).bytes.copyBytes(from: header)
         let rest = unalignedRest
+        // It is read again for the journal, or deleted before it reaches the disk.
+        if !isDurable, byteCount <= DiskJournal.fileByteLimit { openFile.setDirect(false) }
         try await writeCurrent()
         try await tap?.finish(header: header)
         try await settleAll()

@@ -19,9 +19,12 @@ struct RecordFolder: Sendable {
     static let suffix = ".car"
 
     private let top: String
+    private let journal: DiskJournal?
 
-    init(in directory: String) {
+    /// - Parameter journal: `nil` if no daemon uses the directory, and its journal has been replayed.
+    init(in directory: String, journal: DiskJournal? = nil) {
         top = directory
+        self.journal = journal
     }
 
     var path: String { top + "/roots" }
@@ -51,10 +54,17 @@ struct RecordFolder: Sendable {
     }
 
     func save(_ bytes: [UInt8], as id: UploadID) throws {
-        try FileSystem.saveFile(path(of: id), bytes)
+        guard let journal else { return try FileSystem.saveFile(path(of: id), bytes) }
+        try journal.save(bytes, as: path(of: id))
     }
 
-    func remove(_ id: UploadID) throws { try FileSystem.removeFile(path(of: id)) }
+    func remove(_ id: UploadID) throws {
+        if let journal { return try journal.remove(path(of: id)) }
+        try FileSystem.removeFile(path(of: id))
+    }
+
+    /// Call it before renaming or linking a record.
+    func release(_ id: UploadID) throws { try journal?.release(path(of: id)) }
 
     /// Deletes a record that the data directory lacks, or keeps it if its origin is in doubt.
     func discard(_ id: UploadID, isOwn: Bool) throws {
@@ -68,6 +78,7 @@ struct RecordFolder: Sendable {
         else { return }
         let unknown = RecordFolder(in: top + "/unknown")
         try FileSystem.makeDirectory(unknown.path)
+        try release(id)
         try FileSystem.rename(path(of: id), to: unknown.path(of: id))
         try FileSystem.synchronizeDirectory(unknown.path)
     }

@@ -17,6 +17,7 @@ package final class RootMirrors: Sendable {
     package struct Disk: Sendable {
         let path: String
         let workers: WorkerPool
+        let journal: DiskJournal
     }
 
     /// Returns the disks that are online.
@@ -298,7 +299,7 @@ package final class RootMirrors: Sendable {
         await withTaskGroup(of: PeerID?.self) { group in
             for (id, disk) in targets {
                 group.addTask {
-                    let folder = RecordFolder(in: disk.path)
+                    let folder = RecordFolder(in: disk.path, journal: disk.journal)
                     do {
                         let done: Void? = try await withTimeout(self.delays.write) {
                             try await disk.workers.runUnlessCancelled { try job(folder) }

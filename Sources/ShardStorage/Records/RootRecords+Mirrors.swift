@@ -21,7 +21,7 @@ extension RootRecords {
     {
         let target = RecordFolder(in: dataDirectory)
         try FileSystem.makeDirectory(target.path)
-        let folders = disks.mapValues(RecordFolder.init)
+        let folders = disks.mapValues { RecordFolder(in: $0) }
         let own = try target.loadManifest()
         let newest = try (folders.values.map { try $0.loadManifest() } + [own]).compactMap(\.self)
             .max { $0.epoch < $1.epoch }

@@ -22,18 +22,24 @@ package final class RootRecords: Sendable {
     private static let suffix = RecordFolder.suffix
 
     package let mirrors: RootMirrors
+    private let ownFolder: RecordFolder
     private let directory: String
     private let workers: WorkerPool
     private let known: Names
 
     /// Opens the directory, and removes records whose writing was cut short.
     ///
-    /// - Parameter disks: Where the records are mirrored.
+    /// - Parameters:
+    ///   - journal: That of the data directory. Without it, each record is synced by itself, and the
+    ///     caller must have replayed the journal.
+    ///   - disks: Where the records are mirrored.
     package init(
-        dataDirectory: String, workers: WorkerPool, disks: @escaping RootMirrors.Disks = { [:] },
+        dataDirectory: String, workers: WorkerPool, journal: DiskJournal? = nil,
+        disks: @escaping RootMirrors.Disks = { [:] },
         delays: RootMirrors.Delays = RootMirrors.Delays()
     ) throws {
-        let folder = RecordFolder(in: dataDirectory)
+        let folder = RecordFolder(in: dataDirectory, journal: journal)
+        ownFolder = folder
         directory = folder.path
         self.workers = workers
         try FileSystem.makeDirectory(directory)
@@ -89,10 +95,9 @@ package final class RootRecords: Sendable {
 
     /// Writes a record and makes it durable.
     package func write(_ record: RootRecordFile) async throws {
-        let path = path(of: record.upload)
-        let bytes = record.encoded
+        let (id, bytes) = (record.upload, record.encoded)
         known.uploads.withLock { _ = $0.insert(record.upload) }
-        try await workers.run { try FileSystem.saveFile(path, bytes) }
+        try await workers.run { [ownFolder] in try ownFolder.save(bytes, as: id) }
         await mirrors.update(record.upload, strength: record.strength)
     }
 
@@ -164,8 +169,7 @@ package final class RootRecords: Sendable {
     /// Removes the record of an upload, if there is one.
     package func remove(_ upload: UploadID) async throws {
         guard known.uploads.withLock({ $0.remove(upload) }) != nil else { return }
-        let path = path(of: upload)
-        _ = try await workers.run { try FileSystem.removeFile(path) }
+        try await workers.run { [ownFolder] in try ownFolder.remove(upload) }
         await mirrors.update(upload)
     }
 
@@ -178,6 +182,7 @@ package final class RootRecords: Sendable {
             {
                 continue
             }
+            try ownFolder.release(upload)
             try FileSystem.removeFile(target)
             try FileSystem.link(path(of: upload), as: target)
         }
@@ -187,6 +192,7 @@ package final class RootRecords: Sendable {
     /// Moves records to another folder of the same disk.
     package func setAside(_ uploads: [UploadID], in folder: String) throws {
         for upload in uploads {
+            try ownFolder.release(upload)
             try FileSystem.rename(path(of: upload), to: "\(folder)/\(upload)" + Self.suffix)
             // A rename onto another link to the same file does nothing.
             try FileSystem.removeFile(path(of: upload))

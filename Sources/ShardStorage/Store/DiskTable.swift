@@ -11,7 +11,10 @@ package final class DiskTable: Sendable {
     package var all: [PeerID: LocalStorage] { storages.withLock { $0 } }
 
     package var mirrorTargets: [PeerID: RootMirrors.Disk] {
-        all.mapValues { RootMirrors.Disk(path: $0.store.dataDirectory, workers: $0.workers) }
+        all.mapValues {
+            RootMirrors.Disk(
+                path: $0.store.dataDirectory, workers: $0.workers, journal: $0.store.journal)
+        }
     }
 
     package subscript(id: PeerID) -> LocalStorage? { storages.withLock { $0[id] } }

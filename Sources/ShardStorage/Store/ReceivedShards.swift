@@ -84,7 +84,7 @@ package final class ReceivedShards: Sendable {
     /// Uploads that brought something here.
     package var uploads: Set<UploadID> { state.withLock { Set($0.places.keys) } }
 
-    /// Notes durably that a shard is about to arrive.
+    /// Notes that a shard is about to arrive. `ShardStore.install` makes that durable.
     ///
     /// - Parameter shard: `nil` if it is not known yet; `announce` it before the file is renamed.
     /// - Returns: `false` while the same one is arriving already.
@@ -105,12 +105,12 @@ package final class ReceivedShards: Sendable {
     }
 
     private func save(_ shard: CID, at place: Place) async throws {
-        try await workers.run { [path = directory + "/" + place.name] in
-            try FileSystem.saveFile(path, Array("\(shard)\n".utf8))
+        try await workers.run { [path = directory + "/" + place.name, store] in
+            try store.journal.save(Array("\(shard)\n".utf8), as: path, isDeferred: true)
         }
     }
 
-    /// Notes durably that a shard is about to get its name here.
+    /// Notes that a shard is about to get its name here. `ShardStore.install` makes that durable.
     package func announce(_ upload: UploadID, number: Int, shard: CID) async throws {
         let place = Place(upload: upload, number: number)
         state.withLock { _ = $0.places[place.upload, default: []].insert(place) }
@@ -162,7 +162,7 @@ package final class ReceivedShards: Sendable {
             state.places[upload, default: []].subtracting(state.arriving)
         }
         let paths = places.map { directory + "/" + $0.name }
-        try await workers.run { for path in paths { try FileSystem.removeFile(path) } }
+        try await workers.run { [store] in for path in paths { try store.journal.remove(path) } }
         return state.withLock { state in
             state.places[upload]?.subtract(places)
             if state.places[upload]?.isEmpty == true { state.places[upload] = nil }

@@ -12,6 +12,8 @@ import Synchronization
 package final class ShardStore: Sendable {
     /// Where files are written that may become copies.
     package let staging: StagingArea
+    /// Also serves the markers and root records of the same directory.
+    package let journal: DiskJournal
     package let dataDirectory: String
     package let directory: String
     private let catalogueDirectory: String
@@ -71,6 +73,7 @@ package final class ShardStore: Sendable {
             dataDirectory: root, pool: pool, workers: workers, scratch: scratch,
             createsParents: !isDisk)
         try FileSystem.takeOverDirectory(directory, createsParents: false)
+        journal = try DiskJournal(in: root)
         try FileSystem.makeDirectory(catalogueDirectory)
         try readDirectory()
     }
@@ -282,8 +285,19 @@ package final class ShardStore: Sendable {
     @discardableResult
     package func install(_ staged: StagedShard, generation: Int) throws -> Bool {
         let copy = ShardCopyID(shard: staged.cid, generation: generation)
-        if !staged.isDurable { try Self.synchronizeSpool(staged) }
-        let isNew = try naming.withLock(copy.shard) { try rename(staged.path, to: copy) }
+        let fitsJournal = !staged.isDurable && journal.accepts(byteCount: staged.fileByteCount)
+        if !fitsJournal { try prepareRename(of: staged) }
+        var isJournaled = false
+        let isNew = try naming.withLock(copy.shard) {
+            try claim(copy) { path in
+                isJournaled = try fitsJournal && journal.install(staged.path, as: path)
+                if isJournaled { return }
+                if fitsJournal { try prepareRename(of: staged) }
+                try journal.release(path)
+                try FileSystem.rename(staged.path, to: path)
+            }
+        }
+        if isJournaled { return isNew }
         do {
             try FileSystem.synchronizeDirectory(directory)
         } catch {
@@ -294,10 +308,10 @@ package final class ShardStore: Sendable {
         return isNew
     }
 
-    /// Renames a staged file and claims the copy. Call it under `naming`.
+    /// Claims a copy whose file `place` puts at the given path. Call it under `naming`.
     ///
     /// - Returns: Whether the copy is new.
-    private func rename(_ staged: String, to copy: ShardCopyID) throws -> Bool {
+    private func claim(_ copy: ShardCopyID, place: (String) throws -> Void) throws -> Bool {
         let (serial, isNew) = state.withLock { state in
             guard let known = state.copies[copy] else { return (state.reserveSerial(), true) }
             // Prevents its removal during the rename.
@@ -305,7 +319,7 @@ package final class ShardStore: Sendable {
             return (known, false)
         }
         defer { if !isNew { state.withLock { _ = $0.unclaim(copy) } } }
-        try FileSystem.rename(staged, to: path(of: copy, serial: serial))
+        try place(path(of: copy, serial: serial))
         state.withLock { state in
             if isNew { state.insert(copy, serial: serial) } else { state.replaced(serial) }
             state.claim(copy)
@@ -313,8 +327,10 @@ package final class ShardStore: Sendable {
         return isNew
     }
 
-    private static func synchronizeSpool(_ staged: StagedShard) throws {
-        try FileDescriptor(staged.path, for: .read).synchronizeData()
+    /// Makes the contents of a staged file durable, and the marker that announces it.
+    private func prepareRename(of staged: StagedShard) throws {
+        if !staged.isDurable { try FileDescriptor(staged.path, for: .read).synchronizeData() }
+        try journal.commit()
     }
 
     /// Gives the file of a claimed copy its former name again: its upload goes on from there.
@@ -329,6 +345,7 @@ package final class ShardStore: Sendable {
             defer { state.withLock { _ = $0.leaving.remove(copy) } }
             guard let serial else { return nil }
             guard isExclusive else { return path(of: copy, serial: serial) }
+            try journal.release(path(of: copy, serial: serial))
             try FileSystem.rename(path(of: copy, serial: serial), to: staged.path)
             state.withLock { _ = $0.forget(copy) }
             return nil
@@ -393,6 +410,7 @@ package final class ShardStore: Sendable {
         guard let (old, new) = serials else { return false }
         defer { state.withLock { _ = $0.leaving.remove(copy) } }
         let (oldPath, newPath) = (path(of: copy, serial: old), path(of: renewed, serial: new))
+        try journal.release(oldPath)
         if old == new {
             try FileSystem.rename(oldPath, to: newPath)
         } else {
@@ -531,7 +549,10 @@ package final class ShardStore: Sendable {
     }
 
     /// Makes all deletions of shard files durable.
-    package func flushRemovals() throws { try FileSystem.synchronizeDirectory(directory) }
+    package func flushRemovals() throws {
+        try journal.commit()
+        try FileSystem.synchronizeDirectory(directory)
+    }
 
     /// Moves the files of copies to another folder of the same disk, without replacing any there.
     package func setAside(_ copies: [ShardCopyID], in folder: String) throws {
@@ -543,6 +564,7 @@ package final class ShardStore: Sendable {
                 target = folder + "/" + name.text
                 name.serial += 1
             }
+            try journal.release(path)
             try FileSystem.rename(path, to: target)
             state.withLock { _ = $0.forget(copy) }
         }
@@ -599,7 +621,7 @@ package final class ShardStore: Sendable {
     private func removeFile(of forgotten: ForgottenCopy) throws -> ShardFile? {
         catalogueBox.withLock { $0 }?.remove(forgotten.serial)
         let name = ShardFileName(copy: forgotten.copy, serial: forgotten.serial).text
-        try FileSystem.removeFile(directory + "/" + name)
+        try journal.remove(directory + "/" + name)
         return forgotten.open
     }
 

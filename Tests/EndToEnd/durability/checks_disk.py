@@ -16,6 +16,7 @@ from catalog import mark
 from cluster import Cluster, copies
 from daemon import CheckFailed, CheckSkipped, Daemon, TookTooLong, eventually, expect
 from disk_sites import expect_reached, quiet_files
+from durability import journal
 from forms import Entry, Form, random_bytes
 from wire import WireError, query
 
@@ -201,7 +202,7 @@ class Ingest:
 
     def verify_records(self):
         """Call it before a start, because the daemon rewrites missing and corrupt root records from its state."""
-        records = [path.read_bytes() for path in self.daemon.directory.glob('roots/*.car')]
+        records = journal.replayed_files(self.daemon.directory, 'roots').values()
         expect(all(records), 'a root record is empty')
         for name, root in self.roots.items():
             if name != 'removed' or not self.removed:
@@ -280,18 +281,20 @@ def debug_daemon(bench):
     return program
 
 
-def run(program, directory, fault=None, roots=None, lie=None, then=None, is_long=False):
+def run(program, directory, fault=None, roots=None, lie=None, then=None, is_long=False, version=None):
     """One ingest with one fault; the names of all changes of the disk, and the ingest.
 
     `lie`: what the disk only says that it has synchronised. `then`: what happens when the daemon has been
     started again: a fault, and whether the upload goes on before. `is_long`: with a start in the middle, and with
-    what is beyond limits."""
+    what is beyond limits. `version`: the highest cluster version."""
     data, undo, log = directory / 'data', directory / 'undo', directory / 'points'
     undo.mkdir(parents=True)
     sites = directory / 'sites'
     environment = {
-        **(LIMITS if is_long else {}), 'INGESTD_DISK_ROOT': str(data), 'INGESTD_DISK_UNDO': str(undo),
-        'INGESTD_DISK_POINTS': str(log), 'INGESTD_DISK_SITES': str(sites)}
+        **(LIMITS if is_long else {}), **journal.NO_CHECKPOINTS, 'INGESTD_DISK_ROOT': str(data),
+        'INGESTD_DISK_UNDO': str(undo), 'INGESTD_DISK_POINTS': str(log), 'INGESTD_DISK_SITES': str(sites)}
+    if version:
+        environment['INGESTD_CLUSTER_MAX_VERSION'] = str(version)
     if fault:
         environment['INGESTD_DISK_FAULT'] = '%s@%s' % fault
     if lie:
@@ -458,7 +461,8 @@ def a_power_cut_after_a_kill_and_a_start_loses_nothing_that_was_told(bench):
 def each_synchronisation_that_is_left_out_loses_something(bench):
     """What the check above is worth: it finds a single fsync that is missing."""
     program = debug_daemon(bench)
-    points, ingest = run(program, bench.directory / 'without')
+    # Every file is then synced by itself. checks_journal.py leaves out the syncs of the journal and its checkpoints.
+    points, ingest = run(program, bench.directory / 'without', version=3)
     lies = sorted({point.rsplit(' ', 1)[0] for point in points if point.startswith('synchronize ')})
     # The clock reading is not acknowledged to a client.
     lies = [lie for lie in lies if not lie.startswith('synchronize /clock')]
@@ -470,7 +474,7 @@ def each_synchronisation_that_is_left_out_loses_something(bench):
 
     def loses(number, lie, fault):
         try:
-            run(program, bench.directory / ('lie-%d' % number), fault, ingest.roots, lie)
+            run(program, bench.directory / ('lie-%d' % number), fault, ingest.roots, lie, version=3)
         except Lost:
             return True
         except CheckFailed:

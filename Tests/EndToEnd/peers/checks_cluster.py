@@ -700,7 +700,7 @@ def nobody_relies_on_a_peer_that_has_lost_its_files(bench):
         root = cluster.add(files, shard_size=30_000, user_allocations=victim.id, **copies(1))
         victim.kill()
         cluster.peers[0].expect_states({**dict.fromkeys(cluster.ids, 'up'), victim.id: 'down'})
-        for path in victim.shard_paths:
+        for path in [*victim.shard_paths, *victim.directory.glob('journal')]:
             path.unlink()
         victim.spawn()
         cluster.peers[0].expect_states(dict.fromkeys(cluster.ids, 'up'))
