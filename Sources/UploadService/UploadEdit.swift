@@ -25,11 +25,18 @@ struct UploadEdit {
             options: options, intent: plan.intent, quotaByteCount: plan.quotaByteCount)
     }
 
+    /// The link to the entry that a version has at the edit's path.
+    func target(in root: CID, of content: DatasetReader) async throws -> DagPBLink? {
+        try await editor.drafts.reader.tree(content).entry(at: EditPath(path), in: root).map {
+            DagPBLink(cid: $0.cid, name: [], tsize: $0.cumulativeByteCount)
+        }
+    }
+
     /// - Parameter fileCount: The files of a form.
     func put(
         _ entry: ImportedEntry, of content: any UploadContent, fileCount: Int,
         from payload: Payload,
-        reuse: AddedOutput.Reuse? = nil
+        reuse: AddedOutput.Reuse? = nil, omittingBlocksOf layers: [IndexedLayer] = []
     ) async throws -> UploadResult {
         let archive = content.archiveSummary
         guard archive?.otherRoots.isEmpty != false else { throw DatasetEditError.severalRoots }
@@ -40,7 +47,8 @@ struct UploadEdit {
         }
         let outcome = try await editor.put(
             entry.cid, totals: archive == nil ? (fileCount, content.contentByteCount) : nil,
-            from: payload, reusedByteCount: reuse?.reusedByteCount ?? 0, at: EditPath(path),
+            from: payload, reusedByteCount: reuse?.reusedByteCount ?? 0, omittingBlocksOf: layers,
+            at: EditPath(path),
             in: destination)
         let root = outcome.root.map {
             ImportedEntry(

@@ -22,7 +22,8 @@ final class UploadSession: BlockSink {
     private let reader: BlockReader
     private var storedBlocks: DatasetReader?
     private let base: UploadBase?
-    /// Set once the version is known to be a stack: the bytes of the subtrees that it omits whole.
+    /// Set once the version is known to be a stack, or the payload to list only its new blocks:
+    /// the bytes of the subtrees that it omits whole.
     private var provenByteCount: Int?
     private let totals: AddParameters.Totals
     private let log: Logger
@@ -31,7 +32,7 @@ final class UploadSession: BlockSink {
     var mayReadStoredBlocks = false
     /// The additional roots of a CAR become plain pins.
     var mayCreatePlainPins = true
-    /// Takes the root instead of a pin. The upload is then a self-contained layer.
+    /// Takes the root instead of a pin.
     var edit: UploadEdit?
     /// Receives each finished entry, with the peers of the newest shard.
     var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
@@ -135,7 +136,19 @@ final class UploadSession: BlockSink {
         try await sharesLayers(keeping: .max) ? OmittedBlocks(scratch: peer.storage.scratch) : nil
     }
 
-    func prove(_ omitted: OmittedBlocks) async throws { try await base?.prove(omitted) }
+    func prove(_ omitted: OmittedBlocks) async throws {
+        guard let base else { return }
+        guard let edit else { return try await base.prove(omitted) }
+        // A search from the root would visit the rest of the dataset.
+        let content = try await reader.open(base.root, layers: baseLayers())
+        if let target = try await edit.target(in: base.root, of: content) {
+            try await base.prove(omitted, from: target)
+        }
+    }
+
+    private func baseLayers() async throws -> [IndexedLayer] {
+        try await peer.driver.read { [id] in $0.indexedLayers($0.upload(id)?.baseLayers ?? []) }
+    }
 
     /// Makes the version a stack if the rule allows it. Otherwise the caller must `reuse` every
     /// block of the proven subtrees.
@@ -147,8 +160,15 @@ final class UploadSession: BlockSink {
     }
 
     private func sharesLayers(keeping byteCount: Int) async throws -> Bool {
-        guard edit == nil, let base, isIndexed else { return false }
-        return try await base.sharesLayers(with: writer.plan.options, keptByteCount: byteCount)
+        guard let base, isIndexed else { return false }
+        guard let edit else {
+            return try await base.sharesLayers(with: writer.plan.options, keptByteCount: byteCount)
+        }
+        // A write to a draft owns its blocks. An edit decides itself whether it keeps enough.
+        guard edit.destination.draft == nil, byteCount > writer.storedByteCount else {
+            return false
+        }
+        return try await base.sharesLayers(with: writer.plan.options, keptByteCount: .max)
     }
 
     func entryDone(_ entry: ImportedEntry) async throws {
@@ -249,7 +269,10 @@ final class UploadSession: BlockSink {
         let sealed = SealedUpload(upload: id, root: entry.cid, shardCount: writer.shardCount)
         let result = try await edit.put(
             entry, of: content, fileCount: fileCount, from: .upload(sealed),
-            reuse: base.map { (writer.storedByteCount, $0.reusedByteCount) })
+            reuse: base.map {
+                (writer.storedByteCount, $0.reusedByteCount + (provenByteCount ?? 0))
+            },
+            omittingBlocksOf: provenByteCount == nil ? [] : baseLayers())
         await layer.completeAbsorbed()
         log.notice(
             "upload complete",

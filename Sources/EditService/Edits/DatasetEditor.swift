@@ -51,20 +51,24 @@ package final class DatasetEditor: Sendable {
     /// - Parameters:
     ///   - totals: The files below a directory, if the caller has counted them.
     ///   - reusedByteCount: What the payload's upload took from its base.
+    ///   - layers: Those of that base, if the payload does not list these blocks. Not for a draft.
     package func put(
         _ root: CID, totals: (fileCount: Int, byteCount: UInt64)?, from payload: Payload,
-        reusedByteCount: Int = 0, at path: EditPath, in destination: EditDestination
+        reusedByteCount: Int = 0, omittingBlocksOf layers: [IndexedLayer] = [], at path: EditPath,
+        in destination: EditDestination
     ) async throws -> EditOutcome {
         try destination.checkCIDOptions(of: root, recorded: nil)
-        let tree = try await tree(of: payload)
+        let tree = try await tree(of: payload, over: layers)
         var entry = try await tree.entry(root)
         if entry.kind == .directory, let totals {
             (entry.fileCount, entry.fileByteCount) = totals
-        } else if destination.draft == nil {
+        } else if destination.draft == nil, layers.isEmpty {
+            // Otherwise the edit counts only the files that differ.
             entry = try await tree.counting(entry)
         }
         let edit = TreeEdit(
-            operation: .put(entry, at: path), payload: payload, reusedByteCount: reusedByteCount)
+            operation: .put(entry, at: path), payload: payload, reusedByteCount: reusedByteCount,
+            omittedLayers: layers.map(\.id))
         var outcome =
             destination.draft == nil
             ? try await apply(edit, to: destination, .apply)
@@ -117,7 +121,8 @@ package final class DatasetEditor: Sendable {
         -> EditOutcome
     {
         var destination = destination
-        destination.options.sources = edit.payload.upload.map { [$0.upload] } ?? []
+        destination.options.sources =
+            (edit.payload.upload.map { [$0.upload] } ?? []) + edit.omittedLayers
         if mode.isDryRun { return try await runAttempts(of: edit, to: destination, mode) }
         return try await locks.withLock(of: destination) {
             try await runAttempts(of: edit, to: destination, mode)
@@ -253,11 +258,11 @@ package final class DatasetEditor: Sendable {
         return tree
     }
 
-    private func tree(of payload: Payload) async throws -> TreeReader {
-        guard let sealed = payload.upload, sealed.shardCount > 0 else {
+    private func tree(of payload: Payload, over base: [IndexedLayer]) async throws -> TreeReader {
+        guard let sealed = payload.upload, sealed.shardCount > 0 || !base.isEmpty else {
             return tree(OverlaidBlocks(payload, over: []))
         }
-        let layer = IndexedLayer(id: sealed.upload, root: sealed.root)
-        return drafts.reader.tree(try await reader.open(sealed.root, layers: [layer]))
+        let own = sealed.shardCount > 0 ? [IndexedLayer(id: sealed.upload, root: sealed.root)] : []
+        return drafts.reader.tree(try await reader.open(sealed.root, layers: base + own))
     }
 }

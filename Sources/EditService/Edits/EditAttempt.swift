@@ -101,6 +101,11 @@ struct EditAttempt {
             try await nodes.addTargets(of: [entry.cid], isFlat: false)
         }
         var sharesLayers = try await mayShareLayers(keptByteCount: baseByteCount)
+        if sharesLayers, case .put(let entry, _) = edit.operation,
+            try await lacksOmittedLayers(builder.id)
+        {
+            try await nodes.addTargets(of: [entry.cid], isFlat: true)
+        }
         let result = try await write(to: nodes, isFlat: !sharesLayers, reading: blocks)
         let added = try await newByteCount(in: result)
         let kept = try await keptByteCount(after: result, adding: added, reading: blocks)
@@ -223,6 +228,14 @@ struct EditAttempt {
     private var addedByteCount: Int {
         let sum = basis.writes.reduce(edit.addedByteCount) { Self.total($0, adding: $1.byteCount) }
         return min(sum, Self.largestEstimate)
+    }
+
+    /// Whether the base of an attempt may lack blocks that the payload omits, because it is not the
+    /// payload's base or an extension of that.
+    private func lacksOmittedLayers(_ upload: UploadID) async throws -> Bool {
+        guard !edit.omittedLayers.isEmpty else { return false }
+        let listed = try await editor.peer.driver.read { $0.upload(upload)?.baseLayers ?? [] }
+        return !Set(listed).isSuperset(of: edit.omittedLayers)
     }
 
     private func hasUnusableShard() async throws -> Bool {

@@ -1,6 +1,7 @@
 import DatasetEditing
 import Multiformats
 import NIOCore
+import ShardPlanner
 import ShardReading
 
 /// A change to the newest version of a dataset. It can be applied to any version, repeatedly.
@@ -22,6 +23,8 @@ struct TreeEdit: Sendable {
     var payload = Payload.none
     /// The bytes of the payload's blocks that its upload took from its base.
     var reusedByteCount = 0
+    /// The layers of that base, if the payload does not list the blocks that it took from them.
+    var omittedLayers: [UploadID] = []
     /// In a dry run, has the blocks that would be the payload.
     var source: DatasetReader?
 

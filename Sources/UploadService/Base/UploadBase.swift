@@ -120,10 +120,13 @@ package final class UploadBase {
     /// Marks the omitted blocks that the base's root reaches, whose subtrees are therefore complete.
     ///
     /// An index alone proves nothing: a layer can list a dead node whose children are gone.
-    func prove(_ omitted: OmittedBlocks) async throws {
+    ///
+    /// - Parameter start: An entry that the root reaches, to search only below it.
+    func prove(_ omitted: OmittedBlocks, from start: DagPBLink? = nil) async throws {
         guard let index else { return }
         let byteCount = try await driver.read { [layout] in $0.liveByteCount(ofLayout: layout) }
-        try omitted.reach(DagPBLink(cid: root, name: [], tsize: UInt64(clamping: byteCount ?? 0)))
+        try omitted.reach(
+            start ?? DagPBLink(cid: root, name: [], tsize: UInt64(clamping: byteCount ?? 0)))
         while case let cids = try omitted.nextToVisit(limit: 64), !cids.isEmpty {
             let found = try await locate(cids).compactMap { $0 }.filter(\.entry.hasNode)
             var rest = found[...]

@@ -2,6 +2,7 @@ import ClusterCore
 import IngestAPI
 import Multiformats
 import Pinset
+import ShardReading
 import Testing
 
 @testable import ingestd
@@ -25,6 +26,45 @@ import Testing
         }
     }
 
+    @Test(arguments: [true, false])
+    func aTreeThatIsPutAgainAddsOnlyItsNewBlocks(isPartial: Bool) async throws {
+        try await InProcessAPI.run { api in
+            let (team, first) = (try await Team(api), TestTree())
+            let second = first.setting("d3", "f7", to: "changed")
+            let target = "format=car&name=set&target=t/&profile=unixfs-v1-2025"
+            _ = try await team.store(first.archive(), target)
+            let archive = try isPartial ? second.archive(omitting: first) : second.archive()
+            _ = try await team.store(archive, target + "&base=set")
+
+            let version = try await api.newestVersion(of: "set").pin
+            let counts = try await api.layerBlockCounts(of: CID(version.root))
+            #expect(counts.count == 3 && counts.dropFirst().allSatisfy { $0 <= 3 })
+            #expect(version.files == 1100)
+            #expect(try await api.fileCountOfWalk(in: "set") == 1100)
+            #expect(try await api.send(.get, "/ipfs/set/t/d3/f7").text == "changed")
+        }
+    }
+
+    /// The version that replaces the payload's base is large enough for a stack, or else flat.
+    @Test(arguments: [23, 1])
+    func aPutOutlivesTheVersionWhoseBlocksItOmits(folderCount: Int) async throws {
+        try await InProcessAPI.run { api in
+            let (team, first) = (try await Team(api), TestTree())
+            let second = first.setting("d3", "f7", to: "changed")
+            _ = try await team.store(first.archive(), "format=car&name=set")
+            let path = try await team.open("format=car&name=set&target=/&base=set")
+            var other = TestTree(folderCount: 11 + folderCount)
+            other.folders = other.folders.filter { first.folders[$0.key] == nil }
+            _ = try await team.store(other.archive(), "format=car&name=set")
+            try await api.purge(first.root())
+            let reply = try await team.append(
+                second.archive(omitting: first), to: path, isLast: true)
+            #expect(reply.status == 200, "\(reply.text)")
+            #expect(try await api.layerCount(of: "set") == (folderCount > 1 ? 3 : 0))
+            #expect(try await api.fileCountOfWalk(in: "set") == 1100 + 100 * folderCount)
+        }
+    }
+
     @Test func aFileThatBorrowsItsShardDoesNotMergeWithTheBase() async throws {
         try await InProcessAPI.run { api in
             let files = InProcessAPI.manyFiles.mapValues { $0 + String(repeating: ".", count: 100) }
@@ -43,5 +83,20 @@ import Testing
             #expect(merge?.rewrite.options.sources.contains(layers[0]) != true)
             #expect(layers.dropFirst().allSatisfy { state.listedBlockCount(ofLayer: $0) < 16 })
         }
+    }
+}
+
+extension InProcessAPI {
+    /// The raw blocks of the newest version, which only its own layers may supply.
+    fileprivate func fileCountOfWalk(in name: String) async throws -> Int {
+        let root = try CID(await newestVersion(of: name).pin.root)
+        let layers = try await daemon.peer.driver.read { state in
+            try state.indexedLayers(of: #require(state.root(root)).upload)
+        }
+        var count = 0
+        try await daemon.reader.open(root, layers: layers).walk(root) { block, _ in
+            if block.location.cid.codec == .raw { count += 1 }
+        }
+        return count
     }
 }
