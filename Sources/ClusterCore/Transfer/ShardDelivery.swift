@@ -45,6 +45,7 @@ package final class ShardDelivery: Sendable {
     /// not streamed.
     package func stream(from writer: ShardWriter) async throws {
         guard writer.canAttachTap else { return }
+        if !isResumable { writer.deferSync() }
         let (opened, scheme, storesShards) = try await environment.driver.read { [self] state in
             (
                 makeStreams(in: state), state.upload(upload)?.options.policy.erasure,
