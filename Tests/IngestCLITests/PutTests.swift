@@ -80,6 +80,12 @@ struct PutTests {
         #expect(try PutSource.sample(of: input).first?.last == Array("large".utf8))
     }
 
+    @Test func aSourceOfManyTinyFilesIsSampled() throws {
+        let place = try TemporaryDirectory()
+        for number in 0..<4096 { try place.write("f\(number)", "x") }
+        #expect(try !PutSource.sample(of: FileTree(place.path).makeInput()).isEmpty)
+    }
+
     @Test(arguments: [
         ["a"], ["a", "set", "--draft", ""], ["a", "set", "--draft", "d", "-m", "text"],
         ["-", "a", "set"],

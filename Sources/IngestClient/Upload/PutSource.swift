@@ -11,6 +11,8 @@ enum PutSource: Equatable {
 
     /// Less content is sent again faster than it is compared, and shares shards with other writes.
     static let comparedByteCount = 1 << 20
+    /// About what a file adds to its directory, shard and index.
+    private static let fileOverheadByteCount = 256
     private static let sampleCount = 8
 
     init(_ input: AddInput) throws {
@@ -62,7 +64,7 @@ enum PutSource: Equatable {
         var scan = SourceScan { _ in }
         try scan.walk(input) { entry in
             guard entry.kind == .file, entry.status.byteCount > 0 else { return }
-            byteCount += entry.status.byteCount
+            byteCount += entry.status.byteCount + fileOverheadByteCount
             // Sequential Poisson sampling, with multiples of the golden ratio as random numbers.
             fraction = (fraction + 0.618_033_988_749_895).truncatingRemainder(dividingBy: 1)
             let key = fraction / Double(entry.status.byteCount)
