@@ -1,0 +1,108 @@
+"""The log commands and syncs of each kind of write, against the budgets of RFC 0031."""
+
+import collections
+import time
+
+from catalog import mark
+from cluster import MIB, Cluster, dataset
+from cluster_version import expect_newest_version
+from daemon import eventually, expect
+from datasets.checks_edits import put
+from durability.checks_disk import debug_daemon
+from durability.journal import NO_CHECKPOINTS
+from forms import random_bytes
+from s3_clients import listening
+from s3_requests import S3Client
+
+# Too few for a merge.
+WRITE_COUNT = 5
+# A write that follows the previous one later than this needs a second command, and may see an abort.
+SERIES_SECONDS = 1.5
+# (commands, syncs on all three peers), without those of etcd and of checkpoints.
+REPLICA_BUDGETS = {'upload': (4, 11), 'edit': (4, 7), 'put': (1, 6), 'part': (1, 10)}
+CODED_BUDGETS = {'upload': (6, 18), 'edit': (6, 10), 'put': (1, 6), 'part': (1, 13)}
+
+
+class Meter:
+    def __init__(self, bench, redundancy):
+        # A fixed capacity keeps the free space of the machine out of the log.
+        self.cluster = Cluster(bench, capacities=['2GiB'] * 3, environment=NO_CHECKPOINTS | redundancy)
+        self._logs = [bench.directory / f'points-{number}' for number in range(3)]
+        for peer, log in zip(self.cluster.peers, self._logs, strict=True):
+            peer.program = str(debug_daemon(bench))
+            peer.environment |= {
+                'INGESTD_PEER_HOST': log.name,
+                'INGESTD_DISK_ROOT': str(peer.directory),
+                'INGESTD_DISK_POINTS': str(log),
+            }
+        self.coordinator = self.cluster.peers[0]
+        environment, api = listening()
+        self.coordinator.environment |= environment
+        self.s3 = S3Client(api)
+
+    def measure(self, write):
+        """The commands of the cheapest write of a series, whether it was a series, and the syncs by file."""
+        before, commands, seconds = self._settled_syncs(), [], []
+        for number in range(WRITE_COUNT):
+            start, index = time.monotonic(), self._applied_index()
+            write(number)
+            commands.append(self._applied_index() - index)
+            seconds.append(time.monotonic() - start)
+        return min(commands), max(seconds) < SERIES_SECONDS, self._settled_syncs() - before
+
+    def _applied_index(self):
+        return int(self.coordinator.api.get_json('/state/digest')['applied_index'])
+
+    def _settled_syncs(self):
+        peers = self.cluster.peers
+        eventually(lambda: all(peer.names('roots') == peers[0].names('roots') for peer in peers), 'records differ')
+        eventually(lambda: not any(peer.leftovers() for peer in peers), 'an upload is still open')
+        points = [line.rpartition(' ')[0] for log in self._logs for line in log.read_text().splitlines()]
+        # The clock's reading is saved periodically, in the top folder.
+        periodic = ('synchronize /clock.new', 'synchronize ')
+        return collections.Counter(
+            point for point in points if point.startswith('synchronize') and point not in periodic
+        )
+
+
+def expect_budgets(bench, redundancy, budgets):
+    meter = Meter(bench, redundancy)
+    with meter.cluster as cluster:
+        s3, api = meter.s3, meter.coordinator.api
+        for peer in cluster.peers:
+            expect_newest_version(peer)
+        s3.request('PUT', 'bucket')
+        upload = s3.begin_upload('bucket/parts', {})
+        put(api, {'first': b'first'}, name='edited', target='/')
+        writes = {
+            'upload': lambda number: cluster.add(dataset(f'upload {number}', 3 * MIB), shard_size=8 * MIB),
+            'edit': lambda number: put(
+                api, {f'{number}': random_bytes(f'edit {number}', 16_000)}, name='edited', target='/'
+            ),
+            'put': lambda number: s3.request('PUT', f'bucket/{number}', body=random_bytes(f'put {number}', 16_000)),
+            'part': lambda number: s3.put_part(
+                'bucket/parts', upload, number + 1, random_bytes(f'part {number}', 3 * MIB)
+            ),
+        }
+        notes, excesses = [], []
+        for kind, write in writes.items():
+            commands, is_series, syncs = meter.measure(write)
+            notes.append(f'{kind}: {commands} commands, {syncs.total() / WRITE_COUNT:g} syncs')
+            command_budget, sync_budget = budgets[kind]
+            if commands > command_budget + (0 if is_series else 2) or syncs.total() > sync_budget * WRITE_COUNT:
+                excesses.append(f'{notes[-1]}, {dict(syncs)}')
+        bench.note = '; '.join(notes)
+        expect(not excesses, 'over budget: %s', excesses)
+
+
+@mark('ci')
+def writes_with_two_replicas_keep_their_budgets(bench):
+    expect_budgets(bench, {'INGESTD_CLUSTER_COPIES': '2'}, REPLICA_BUDGETS)
+
+
+@mark('ci')
+def coded_writes_keep_their_budgets(bench):
+    expect_budgets(bench, {'INGESTD_CLUSTER_ERASURE': '2+1'}, CODED_BUDGETS)
+
+
+CHECKS = [writes_with_two_replicas_keep_their_budgets, coded_writes_keep_their_budgets]
