@@ -8,6 +8,8 @@ from cluster import SHARD_BYTES, VotingCluster, VotingPeer, entries, expect_in_t
 from daemon import Daemon, expect, is_index
 from forms import add
 
+JOURNALED_BYTES = 1 << 20
+
 
 class Disk:
     def __init__(self, path):
@@ -28,8 +30,13 @@ class Disk:
         return sorted(path for path in self.path.glob('shards/*') if not is_index(path))
 
     def shard_stamps(self):
-        """{name: (inode, time of the last write)}, which differ once a file has been rewritten."""
-        return {path.name: (path.stat().st_ino, path.stat().st_mtime_ns) for path in self.shard_paths}
+        """{name: (inode, time of the last write)}, which differ once a file has been copied or rewritten.
+
+        The replay of a journal writes its files again in place, so those that it can hold have no time.
+        """
+        found = {path.name: path.stat() for path in self.shard_paths}
+        return {name: (status.st_ino, status.st_mtime_ns if status.st_size > JOURNALED_BYTES else None)
+                for name, status in found.items()}
 
     def unmount(self):
         """Leaves an empty mount point."""

@@ -56,6 +56,8 @@ def a_recovery_names_newer_s3_attributes_and_multipart_uploads(bench):
     with cluster:
         peer, = cluster.peers
         s3 = s3_client(peer)
+        # A merge after the backup replaces shards that the backup lists.
+        cluster.gives_up_copies = True
 
         def store(content_type):
             s3.request('PUT', 'bucket/key', headers={'content-type': content_type}, body=b'same')

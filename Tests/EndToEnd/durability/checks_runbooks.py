@@ -29,7 +29,8 @@ class Runbook:
             script = script.replace(old, str(new))
         variables = peer.environment | {'INGEST_API': peer.api.url} if peer else {}
         # All peers are on this machine.
-        lines = ['rsync() { cp "$@"; }', *(f'export {name}={value}' for name, value in variables.items()), script]
+        copy = 'rsync() { for path in "${@:2:$#-2}"; do [ ! -e "$path" ] || cp -a "$path" "${@: -1}"; done; }'
+        lines = [copy, *(f'export {name}={value}' for name, value in variables.items()), script]
         output = self._shell.run('\n'.join(lines))
         if starts:
             peer.start()
