@@ -96,8 +96,8 @@ BY_CHANCE = {
     'UnknownFiles makeFolders: makeDirectory', 'UnknownFiles makeFolders: makeDirectory 2',
     'RootRecords setAside: rename', 'RootRecords setAside: removeFile',
     'RootRecords setAside: synchronizeDirectory', 'RootRecords setAside: synchronizeDirectory 2',
-    'ShardStore setAside: rename', 'ShardStore setAside: synchronizeDirectory',
-    'ShardStore setAside: synchronizeDirectory 2'}
+    'ShardStore+Removal setAside: rename', 'ShardStore+Removal setAside: synchronizeDirectory',
+    'ShardStore+Removal setAside: synchronizeDirectory 2'}
 LOGGING = re.compile(r'\blog(?:ger)?\.')
 LABEL = re.compile(r'\s*(\w+)\s*:')
 
