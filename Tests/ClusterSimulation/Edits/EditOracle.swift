@@ -69,7 +69,7 @@ final class EditOracle {
         for write in truth.editedDraft?.writes ?? [] {
             let locations = world.locations(in: write.id)
             let isComplete = world.blocks(ofRoot: write.run).allSatisfy { locations[$0] != nil }
-            expect(isComplete, "a write of a draft lacks a block")
+            expect(isComplete, "a write of a draft lacks a block: \(write.id)")
         }
     }
 

@@ -94,7 +94,8 @@ final class EditedDataset {
 
     private func register(_ codec: Codec, _ changes: FileChanges) -> DAG {
         let ordered = changes.sorted { $0.key < $1.key }
-        var words: [UInt64] = [codec == .dagPB ? 1 : 2]
+        // The values of a `Dataset`'s blocks begin with its family, so these must be larger.
+        var words: [UInt64] = [codec == .dagPB ? 100 : 200]
         for (path, change) in ordered { words += [UInt64(path), change.file?.value ?? 0] }
         let node = Block(value: Content.hash(words), byteCount: Block.smallByteCount)
         let dag = DAG(
