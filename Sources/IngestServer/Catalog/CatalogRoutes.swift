@@ -220,7 +220,7 @@ struct CatalogRoutes: Sendable {
     private func remove(_ call: APICall, _: CatalogParameters) async throws -> Response {
         let end = try await editor.end(ofUndoWindow: call.undoWindow())
         let dataset = try await datasetToRemove(call)
-        let claims = try await allVersions(of: dataset).filter { $0.isLive || end == nil }
+        let claims = try await editor.allVersions(of: dataset).filter { $0.isLive || end == nil }
         let documents = try await documents(of: claims).map { $0.removed(until: end) }
         try await editor.performRemoval(
             [.catalog(.removeDataset(dataset.id, until: end))], of: claims)
@@ -241,28 +241,17 @@ struct CatalogRoutes: Sendable {
 
     private func restore(_ call: APICall, _: CatalogParameters) async throws -> Response {
         let dataset = try await dataset(of: call, requiring: .change)
-        let claims = ClaimEditor.lastRemoved(among: try await allVersions(of: dataset))
+        let claims = ClaimEditor.lastRemoved(among: try await editor.allVersions(of: dataset))
         try await editor.restore(claims, by: call.caller)
         return try .lines(await documents(of: claims))
     }
 
-    /// - Parameter change: What the command adds to each version, for the quota.
     private func perform(
         _ command: CatalogCommand, on dataset: Dataset, growingBy change: PinChange = PinChange(),
         for call: APICall
     ) async throws -> Response {
-        let claims = try await allVersions(of: dataset)
-        try await editor.perform(command, changing: claims, by: call.caller) {
-            $0.charges(ofChanging: dataset, with: change)
-        }
-        try await editor.recorder.recordDrafts(of: dataset.id)
+        try await editor.perform(command, on: dataset, growingBy: change, by: call.caller)
         return try await entry(of: dataset)
-    }
-
-    private func allVersions(of dataset: Dataset) async throws -> [Claim] {
-        try await driver.read {
-            $0.versions(of: dataset.id) + $0.versions(of: dataset.id, removed: true)
-        }
     }
 }
 

@@ -57,6 +57,25 @@ struct ClaimEditor: Sendable {
         try await record(roots(describing: claims))
     }
 
+    /// Performs a command that changes a dataset as a whole.
+    ///
+    /// - Parameter change: What the command adds to each version, for the quota.
+    func perform(
+        _ command: CatalogCommand, on dataset: Dataset, growingBy change: PinChange,
+        by caller: PinCaller
+    ) async throws {
+        try await perform(command, changing: allVersions(of: dataset), by: caller) {
+            $0.charges(ofChanging: dataset, with: change)
+        }
+        try await recorder.recordDrafts(of: dataset.id)
+    }
+
+    func allVersions(of dataset: Dataset) async throws -> [Claim] {
+        try await driver.read {
+            $0.versions(of: dataset.id) + $0.versions(of: dataset.id, removed: true)
+        }
+    }
+
     /// Performs a command that addresses a root as a whole.
     func perform(
         _ command: Command, on root: CID, by caller: PinCaller,
