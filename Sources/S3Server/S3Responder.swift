@@ -10,6 +10,13 @@ import S3Protocol
 package struct S3Responder: HTTPResponder {
     package typealias Context = APIContext
 
+    /// What the metrics and the audit log get, as far as it became known.
+    private struct Record {
+        var operation: S3Operation?
+        var token: TokenRecord?
+        var formPath: String?
+    }
+
     let store: BucketStore
     let settings: S3Settings
 
@@ -18,39 +25,75 @@ package struct S3Responder: HTTPResponder {
     package func respond(to http: Request, context: APIContext) async throws -> Response {
         let start = ContinuousClock.now
         let id = withUnsafeBytes(of: UInt64.random(in: 0 ... .max)) { Hexadecimal.text($0) }
-        var (operation, token): (S3Operation?, TokenRecord?)
+        var record = Record()
         var response: Response
         do {
-            let request = try S3Request(RequestHead(http.head), domains: settings.domains)
-            operation = request.operation
-            let (digest, chain) = try await authenticate(request.head)
-            token = try await services.admit(
-                http, digest: digest, scopes: Self.scopes(for: request.operation),
-                isHostKnown: settings.isOwn(host: http.head.authority ?? ""), context: context)
-            response = try await run(
-                S3Call(
-                    request: request, id: id, token: token, chain: chain, http: http,
-                    context: context, store: store))
+            response =
+                if let preflight = services.preflight(http) { preflight } else {
+                    try await serve(http, context: context, id: id, record: &record)
+                }
         } catch {
             let failure = store.failure(error, requestID: id)
             response = .xml(failure.document(requestID: id), status: failure.code.status)
         }
         response["x-amz-request-id"] = id
         return services.finish(
-            response, to: http, context: context, label: operation.map { "s3:" + $0.name },
-            by: token,
-            id: id, start: start)
+            response, to: http, context: context, label: record.operation.map { "s3:" + $0.name },
+            path: record.formPath, by: record.token, id: id, start: start)
+    }
+
+    private func serve(_ http: Request, context: APIContext, id: String, record: inout Record)
+        async throws -> Response
+    {
+        guard http.method != .options || http.headers[.origin] == nil else {
+            throw S3Error(.accessDenied, "the page's origin is not listed in api.cors-origins")
+        }
+        let addressed = try S3Request(RequestHead(http.head), domains: settings.domains)
+        record.operation = addressed.operation
+        let upload =
+            addressed.operation == .postObject
+            ? try await FormUpload(http, context: context, services: services) : nil
+        let request = try upload?.form.request(in: addressed.bucket) ?? addressed
+        record.formPath = upload.map { _ in addressed.path(of: request.key) }
+        let (digest, chain) = try await authenticate(request, form: upload?.form)
+        let authority = http.head.authority ?? ""
+        record.token = try await services.admit(
+            http, digest: digest, scopes: Self.scopes(for: request.operation),
+            isHostKnown: settings.isOwn(host: authority), context: context)
+        let call = S3Call(
+            request: request, id: id, token: record.token, chain: chain, http: http,
+            context: context, store: store,
+            bucketURL: settings.origin(ofHost: authority) + addressed.path(of: []))
+        return try await run(call, upload: upload)
     }
 
     /// - Returns: The digest of the token whose key signed the request; `nil` without tokens.
-    private func authenticate(_ head: RequestHead) async throws -> ([UInt8]?, SignatureChain?) {
+    private func authenticate(_ request: S3Request, form: PostForm?) async throws
+        -> ([UInt8]?, SignatureChain?)
+    {
         guard services.requiresTokens else { return (nil, nil) }
-        guard let signature = try RequestSignature(of: head) else {
-            throw S3Error(
-                .accessDenied,
-                "the request is not signed; `ingest-cli s3 credentials` prints your keys")
+        if let form {
+            if let signature = try FormSignature(of: form) {
+                let (digest, secret) = try await credentials(of: signature.accessKey)
+                try signature.verify(secret: secret)
+                return (digest, nil)
+            }
+        } else if let link = try Version2Link(request) {
+            let (digest, secret) = try await credentials(of: link.accessKey)
+            try link.verify(secret: secret, now: .now)
+            return (digest, nil)
+        } else if let signature = try RequestSignature(of: request.head) {
+            let (digest, secret) = try await credentials(of: signature.accessKey)
+            return (digest, try signature.verify(request.head, secret: secret, now: .now))
         }
-        guard let id = KeyPair.tokenID(ofAccessKey: signature.accessKey),
+        throw S3Error(
+            .accessDenied, "the request is not signed; `ingest-cli s3 credentials` prints your keys"
+        )
+    }
+
+    private func credentials(of accessKey: String) async throws -> (digest: [UInt8], secret: String)
+    {
+        guard let id = KeyPair.tokenID(ofAccessKey: accessKey),
             let digest = try await services.digest(ofToken: id)
         else {
             throw S3Error(
@@ -58,8 +101,7 @@ package struct S3Responder: HTTPResponder {
                 "the access key is unknown or revoked; `ingest-cli s3 credentials` prints your keys"
             )
         }
-        let secret = settings.keys(tokenID: id, digest: digest).secret
-        return (digest, try signature.verify(head, secret: secret, now: .now))
+        return (digest, settings.keys(tokenID: id, digest: digest).secret)
     }
 
     /// A writer may list its owner's buckets, as sync tools must, but not download from them.
@@ -67,8 +109,8 @@ package struct S3Responder: HTTPResponder {
         operation == .getObject ? [.read] : operation.isRead ? [.read, .ingest] : [.ingest]
     }
 
-    private func run(_ call: S3Call) async throws -> Response {
-        try await call.checkExpectedOwner()
+    private func run(_ call: S3Call, upload: FormUpload?) async throws -> Response {
+        try await call.checkOwner(of: call.request.bucket, against: "x-amz-expected-bucket-owner")
         return switch call.request.operation {
         case .listBuckets: try await call.listBuckets()
         case .createBucket: try await call.createBucket()
@@ -77,8 +119,15 @@ package struct S3Responder: HTTPResponder {
         case .listObjects, .listObjectsV2, .listObjectVersions: try await call.listObjects()
         case .headObject, .getObject: try await call.getObject()
         case .getObjectAttributes: try await call.getObjectAttributes()
+        case .listObjectAnnotations: try await call.listObjectAnnotations()
         case .getObjectTagging: try await call.getObjectTagging()
-        case .putObject: try await call.putObject()
+        case .putObjectTagging, .deleteObjectTagging: try await call.setObjectTags()
+        case .getBucketTagging: try await call.getBucketTagging()
+        case .putBucketTagging, .deleteBucketTagging: try await call.setBucketTags()
+        case .getObjectAcl, .getBucketAcl: try await call.getACL()
+        case .putObjectAcl, .putBucketAcl: try await call.putACL()
+        case .putObject, .postObject:
+            if let upload { try await call.postObject(upload) } else { try await call.putObject() }
         case .copyObject: try await call.copyObject()
         case .deleteObject: try await call.deleteObject()
         case .deleteObjects: try await call.deleteObjects()

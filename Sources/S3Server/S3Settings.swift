@@ -45,6 +45,12 @@ package final class S3Settings: Sendable {
         KeyPair(tokenID: tokenID, tokenDigest: digest, clusterKey: clusterKey)
     }
 
+    /// The scheme, host and port at which a client has reached the listener.
+    func origin(ofHost authority: String) -> String {
+        if let url, url.hasSuffix("//" + authority.lowercased()) { return url }
+        return "\(usesTLS ? "https" : "http")://\(authority)"
+    }
+
     func isOwn(host authority: String) -> Bool {
         let host = authority.lowercased().prefix { $0 != ":" }
         return domains.contains { host == $0 || host.hasSuffix("." + $0) }

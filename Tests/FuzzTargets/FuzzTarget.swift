@@ -34,6 +34,7 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
     case runNode = "run-node"
     case s3Chunks = "s3-chunks"
     case s3Document = "s3-document"
+    case s3Form = "s3-form"
     case s3Request = "s3-request"
     case savedState = "saved-state"
     case sectionHead = "section-head"
@@ -71,6 +72,7 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
         case .runNode: Self.runNode(bytes)
         case .s3Chunks: S3Fuzzing.chunkedBody(bytes)
         case .s3Document: S3Fuzzing.document(bytes)
+        case .s3Form: S3Fuzzing.form(bytes, pieces: Self.pieces(bytes))
         case .s3Request: S3Fuzzing.request(bytes)
         case .savedState: Self.savedState(bytes)
         case .sectionHead: Self.sectionHead(bytes)

@@ -28,6 +28,8 @@ enum S3Fuzzing {
             precondition(ObjectAttributes(stored: attributes.stored) == attributes)
         }
         guard let request = try? S3Request(head, domains: ["localhost"]) else { return }
+        let link: Void? = try? Version2Link(request)?.verify(secret: "unknown", now: now)
+        precondition(link == nil, "the corpus has no signature with this secret")
         _ = try? ObjectKey(request.key)
         _ = BucketName.versionReadings(of: request.bucket)
         guard let query = try? ListingQuery(request) else { return }
@@ -51,6 +53,40 @@ enum S3Fuzzing {
         let written = XMLWriter.document("A") { $0.append(bytes.lossyText) }
         precondition(
             (try? XMLTree(parsing: written, root: "A"))?.content == Array(bytes.lossyText.utf8))
+    }
+
+    /// The input is a form, which is the same in pieces, and also a policy, tags and an ACL.
+    static func form(_ bytes: [UInt8], pieces: [ArraySlice<UInt8>]) {
+        _ = try? PostPolicy(json: bytes)
+        if let tags = try? TagSet(document: bytes, limit: 10) {
+            precondition((try? TagSet(query: tags.stored ?? "", limit: 10)) == tags)
+            precondition((try? TagSet(document: tags.document, limit: 10)) == tags)
+        }
+        if let head = try? RequestHead(method: "PUT", target: "/", headers: []) {
+            try? PrivateACL(owner: "o").check(head, document: bytes)
+        }
+        let (whole, cut) = (try? decode(form: [bytes[...]]), try? decode(form: pieces))
+        precondition(whole?.form == cut?.form && whole?.content == cut?.content)
+        guard let form = whole?.form else { return }
+        let signature: Void? = try? FormSignature(of: form)?.verify(secret: "unknown")
+        precondition(signature == nil, "the corpus has no signature with this secret")
+        _ = try? form.checkPolicy(bucket: "photos", now: WallTime(seconds: 1_700_000_000))
+        guard let request = try? form.request(in: "photos") else { return }
+        _ = try? ObjectAttributes(of: request.head)
+        let redirect = form.redirect(for: request, etag: "e") ?? ""
+        precondition(redirect.utf8.allSatisfy { (33..<127).contains($0) })
+    }
+
+    private static func decode(form pieces: [ArraySlice<UInt8>]) throws
+        -> (form: PostForm?, content: [UInt8])
+    {
+        var decoder = try FormDecoder(contentType: "multipart/form-data; boundary=b")
+        var content: [UInt8] = []
+        for piece in pieces {
+            try piece.withUnsafeBytes { bytes in try decoder.decode(bytes) { content += $0 } }
+        }
+        try decoder.finish()
+        return (decoder.form, content)
     }
 
     private static func decode(_ pieces: [[UInt8]]) -> Result<[UInt8], S3Error> {

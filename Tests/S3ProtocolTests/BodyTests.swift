@@ -45,6 +45,37 @@ struct BodyTests {
         #expect(failure { try finish("AAAA") } == .invalidDigest)
     }
 
+    /// The checksums are those of Python's hashlib.
+    @Test(arguments: [
+        ("md5", "XUFAKrxLKna5cZ2REBfFkg=="),
+        (
+            "sha512",
+            "m3HSJL1i83hdltRq0+o9czGb+8KJDKra4t/3JRlnPKcjI8PZm6XBHXx6zG4UuMXaDEZjR1wuXDre9G9zvN7AQw=="
+        ),
+    ])
+    func md5AndSHA512ChecksumsAreVerified(name: String, checksum: String) throws {
+        let headers = ["x-amz-checksum-" + name: checksum]
+        #expect(try receive("hello", "/b/k", headers).checksum?.text == checksum)
+        #expect(failure { try receive("jello", "/b/k", headers) } == .badDigest)
+    }
+
+    @Test func onlyTheChecksumOfAnEmptyBodyInAQueryIsIgnored() throws {
+        let link = "/b/k?x-amz-sdk-checksum-algorithm=CRC32&x-amz-checksum-crc32="
+        #expect(try receive("hello", link + "AAAAAA%3D%3D").checksum == nil)
+        #expect(failure { try receive("hello", link + "AAAAAQ%3D%3D") } == .badDigest)
+        let header = ["x-amz-checksum-crc32": "AAAAAA=="]
+        #expect(failure { try receive("hello", "/b/k", header) } == .badDigest)
+    }
+
+    private func receive(_ text: String, _ target: String, _ headers: [String: String] = [:]) throws
+        -> BodySummary
+    {
+        let request = try head("PUT", target, headers.merging(["content-length": "5"]) { $1 })
+        var decoder = BodyDecoder(try BodyDescription(request, chain: nil, byteLimit: 5))
+        _ = try Array(text.utf8).withUnsafeBytes { try decoder.decode($0) }
+        return try decoder.finish()
+    }
+
     @Test func anOversizedBodyIsRefusedBeforeItIsRead() throws {
         let request = try head("PUT", "/b/k", ["Content-Length": "\(S3Limits.bodyByteCount + 1)"])
         let code = failure {

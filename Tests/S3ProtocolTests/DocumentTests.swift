@@ -39,6 +39,11 @@ struct DocumentTests {
         #expect(tree.children.map(\.content.lossyText) == [text])
     }
 
+    @Test func anErrorHasOnlyCharactersThatXMLAllows() throws {
+        let document = S3Error(.noSuchKey, "ü\u{FFFE}\u{FFFF}\u{1}").document(requestID: "1")
+        #expect(try XMLTree(parsing: document, root: "Error")["Message"] == "ü???")
+    }
+
     @Test func commentsPrefixesAndCDATAAreRead() throws {
         let text =
             "<!-- c --><s:A xmlns:s = 'x>' ><B/><C><![CDATA[<]]>&#x41;<!-- c -->z</C ></s:A>\n"

@@ -14,8 +14,9 @@ struct RequestTests {
     }
 
     @Test(arguments: [
-        "PUT /b?acl", "PUT /b?versioning", "DELETE /b?policy", "DELETE /b/k?tagging",
-        "PUT /b/k?retention", "GET /b?lifecycle", "POST /b", "POST /b/k?select",
+        "PUT /b?cors", "PUT /b?versioning", "DELETE /b?policy", "DELETE /b/k?annotation",
+        "GET /b/k?annotation&annotationName=a", "DELETE /b?acl",
+        "PUT /b/k?retention", "GET /b?lifecycle", "POST /b?metadataTable", "POST /b/k?select",
         "PUT /b/k?partNumber=1", "PUT /b/k?x-amz-acl=public-read",
     ])
     func unsupportedCallsAreNotTakenForOthers(line: String) {
@@ -25,11 +26,22 @@ struct RequestTests {
 
     @Test(arguments: [
         "x-amz-server-side-encryption", "x-amz-acl", "x-amz-grant-read", "x-amz-object-lock-mode",
-        "x-amz-tagging", "x-amz-write-offset-bytes", "x-amz-checksum-xxhash3", "content-range",
+        "x-amz-storage-class", "x-amz-if-match-size", "x-amz-write-offset-bytes",
+        "x-amz-checksum-xxhash3", "content-range",
     ])
     func headersThatChangeTheMeaningAreRefused(name: String) {
         let code = failure { try S3Request(head("PUT", "/b/k", [name: "1"]), domains: []) }
         #expect(code == .notImplemented)
+    }
+
+    @Test(arguments: [
+        ("object-annotation-directive", "EXCLUDE"), ("storage-class", "REDUCED_REDUNDANCY"),
+        ("object-lock-legal-hold", "OFF"), ("server-side-encryption-bucket-key-enabled", "false"),
+        ("bucket-namespace", "global"), ("grant-read", ""), ("mfa", "device 1"),
+    ])
+    func headersThatChangeNothingAreAccepted(name: String, value: String) throws {
+        let request = try S3Request(head("PUT", "/b/k", ["x-amz-" + name: value]), domains: [])
+        #expect(request.operation == .putObject)
     }
 
     @Test(arguments: ["a//b", "/a", "a/../b", ".", "a/\0", "/"])

@@ -49,14 +49,9 @@ struct SignatureTests {
         #expect(Set(target.split(separator: "&")) == Set(request.target.split(separator: "&")))
     }
 
-    @Test func signatureVersion2IsRefusedWithAdvice() throws {
-        let requests = [
-            try head("GET", "/", ["Authorization": "AWS key:signature"]),
-            try head("GET", "/b/k?AWSAccessKeyId=k&Signature=s&Expires=1"),
-        ]
-        for request in requests {
-            #expect(failure { try RequestSignature(of: request) as Any } == .invalidRequest)
-        }
+    @Test func aHeaderWithSignatureVersion2IsRefusedWithAdvice() throws {
+        let request = try head("GET", "/", ["Authorization": "AWS key:signature"])
+        #expect(failure { try RequestSignature(of: request) as Any } == .invalidRequest)
     }
 
     @Test func aKeyPairDependsOnTheTokenAndTheCluster() {
@@ -72,5 +67,14 @@ struct SignatureTests {
         #expect(time.httpDate == "Thu, 29 Feb 2024 23:59:07 GMT")
         #expect(time.documentText == "2024-02-29T23:59:07.000Z")
         #expect(WallTime(httpDate: time.httpDate)?.signingText == "20240229T235907Z")
+    }
+
+    @Test(arguments: [
+        ("Sunday, 06-Nov-94 08:49:37 GMT", "19941106T084937Z"),
+        ("Thursday, 29-Feb-24 23:59:07 GMT", "20240229T235907Z"),
+        ("Sun Nov  6 08:49:37 1994", "19941106T084937Z"),
+    ])
+    func obsoleteDatesAreRead(text: String, expected: String) {
+        #expect(WallTime(httpDate: text)?.signingText == expected)
     }
 }

@@ -64,15 +64,17 @@ package struct APIService: Sendable {
             certificateExpiry: settings.certificateExpiry)
         let content = Self.reportingDamage(reader, to: metrics, log: log)
         let rates = settings.requestRate.map(RequestRates.init)
-        listenerServices = ListenerServices(
-            maker: maker, reader: content, slots: slots, slabs: slabs, access: access, rates: rates,
-            hostNames: settings.hostNames, phase: { peer.phase }, metrics: metrics)
         let resolver = RootResolver(driver: driver, reader: content) {
             try await peer.makeReadable()
         }
         let editor = ClaimEditor(
             driver: driver, clock: peer.clock, versions: peer.versions,
             recorder: peer.reconciler.recorder, owners: owners, log: log)
+        listenerServices = ListenerServices(
+            maker: maker, reader: content, slots: slots, slabs: slabs, access: access, rates: rates,
+            pages: PageGuard(
+                names: settings.hostNames, cors: CORSPolicy(origins: settings.corsOrigins)),
+            editor: editor, phase: { peer.phase }, metrics: metrics)
         retention = RetentionWorker(
             peer: peer.id, editor: editor, interval: peer.settings.timers.housekeeping
         ) { try await monitor.offlinePeers() }

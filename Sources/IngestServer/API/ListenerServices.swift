@@ -20,11 +20,16 @@ package struct ListenerServices: Sendable {
     /// `nil` without tokens.
     let access: AccessControl?
     let rates: RequestRates?
-    let hostNames: Set<String>
+    /// Applies only without tokens, except for its CORS policy.
+    let pages: PageGuard
+    let editor: ClaimEditor
     let phase: @Sendable () -> PeerPhase
     let metrics: DaemonMetrics
 
     package var requiresTokens: Bool { access != nil }
+
+    /// The response to a preflight from an allowed origin; `nil` for any other request.
+    package func preflight(_ request: Request) -> Response? { pages.cors.preflight(request.head) }
 
     /// The digest of the token with this ID. `admit` checks whether the token is valid.
     package func digest(ofToken id: String) async throws -> [UInt8]? {
@@ -51,25 +56,35 @@ package struct ListenerServices: Sendable {
             }
             token = checked
         } else {
-            try PageGuard(names: isHostKnown ? nil : hostNames).check(request.head)
+            try pages.check(request.head, isHostKnown: isHostKnown)
         }
         try rates?.take(from: Self.caller(token, context))
         try route.checkAvailability(in: phase())
         return token
     }
 
-    /// Asks for a request's body and passes on its pieces.
-    ///
-    /// - Throws: If the connection closes before the end of the body.
-    package func receive(
-        _ request: Request, context: APIContext, _ take: (ByteBuffer) async throws -> Void
-    ) async throws {
+    /// Asks for a request's body.
+    package func body(of request: Request, context: APIContext) -> BodyPieces {
         context.acceptBody()
-        for try await piece in request.body {
-            metrics.received(piece.readableBytes)
-            try await take(piece)
+        return BodyPieces(
+            iterator: request.body.makeAsyncIterator(), context: context, metrics: metrics)
+    }
+
+    /// Changes a dataset's metadata as `dataset set` does. The caller checks permissions.
+    ///
+    /// - Parameter value: `nil` removes the entry.
+    package func setMetadata(
+        _ key: String, to value: String?, of dataset: Dataset, by token: TokenRecord?
+    ) async throws {
+        var change = DatasetChange()
+        if let value {
+            change.pin.metadata = PinMetadata([key: value])
+        } else {
+            change.pin.removedMetadataKeys = [key]
         }
-        guard await context.bodyWasWhole() else { throw ChannelError.inputClosed }
+        try await editor.perform(
+            .changeDataset(dataset.id, change), on: dataset, growingBy: change.pin,
+            by: PinCaller(token: token?.owner, isAdmin: token?.isAdmin ?? true))
     }
 
     /// A range of a file, from verified blocks. A missing top block throws; a block that is
@@ -83,23 +98,26 @@ package struct ListenerServices: Sendable {
 
     /// Prepares a response for the connection, and records it in the metrics and the audit log.
     ///
-    /// - Parameter label: The call's name in the metrics; `nil` if the request was not understood.
+    /// - Parameters:
+    ///   - label: The call's name in the metrics; `nil` if the request was not understood.
+    ///   - path: What the request has written, if its own path does not name that.
     package func finish(
         _ response: Response, to request: Request, context: APIContext, label: String?,
-        by token: TokenRecord?, id: String, start: ContinuousClock.Instant
+        path: String?, by token: TokenRecord?, id: String, start: ContinuousClock.Instant
     ) -> Response {
         var response = response
         if ClientConnection.current?.isCancelled == true {
             response = Response(status: .clientClosedRequest)
         }
-        let (status, isRead) = (response.status.code, [.get, .head].contains(request.method))
+        pages.cors.addHeaders(to: &response.headers, for: request.head)
+        let status = response.status.code
         if request.method == .head { APIResponder.removeBody(of: &response) }
         if request.method == .get, response.body.contentLength ?? 0 > 256 << 10 {
             response = response.paced(on: context.channel)
         }
-        if !isRead {
+        if ![.get, .head, .options].contains(request.method) {
             // The query can hold a signature. Rejected requests could flood the log.
-            let path = (request.head.path ?? "").prefix { $0 != "?" }.prefix(4096)
+            let path = (path ?? request.head.path ?? "").prefix { $0 != "?" }.prefix(4096)
             maker.log.log(
                 level: status < 400 ? .notice : .debug, "audit: write request",
                 metadata: [
@@ -125,5 +143,23 @@ package struct ListenerServices: Sendable {
 
     private static func caller(_ token: TokenRecord?, _ context: APIContext) -> String {
         token.map { "token \($0.id)" } ?? context.channel.remoteAddress?.ipAddress ?? "unknown"
+    }
+}
+
+/// A request's body, as it arrives.
+package struct BodyPieces {
+    fileprivate var iterator: RequestBody.AsyncIterator
+    fileprivate let context: APIContext
+    fileprivate let metrics: DaemonMetrics
+
+    /// - Returns: `nil` at the end of the body.
+    /// - Throws: If the connection closes before that.
+    package mutating func next() async throws -> ByteBuffer? {
+        guard let piece = try await iterator.next() else {
+            guard await context.bodyWasWhole() else { throw ChannelError.inputClosed }
+            return nil
+        }
+        metrics.received(piece.readableBytes)
+        return piece
     }
 }

@@ -23,7 +23,8 @@ package struct CORSPolicy: Sendable {
             allowsAnyOrigin || trusts(request)
         else { return nil }
         var response = Response(status: .noContent)
-        response.headers[.accessControlAllowMethods] = "GET, HEAD, OPTIONS, POST, PATCH, DELETE"
+        response.headers[.accessControlAllowMethods] =
+            "GET, HEAD, OPTIONS, POST, PUT, PATCH, DELETE"
         response.headers[.accessControlAllowHeaders] = fields[.accessControlRequestHeaders]
         response.headers[.accessControlMaxAge] = "600"
         return response

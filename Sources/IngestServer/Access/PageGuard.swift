@@ -12,10 +12,11 @@ struct PageGuard: Sendable {
     let names: Set<String>?
     var cors = CORSPolicy(origins: [])
 
+    /// - Parameter isHostKnown: The listener's own settings allow the request's host name.
     /// - Throws: A `Problem` for what another site's page seems to have sent.
-    func check(_ head: HTTPRequest) throws {
+    func check(_ head: HTTPRequest, isHostKnown: Bool = false) throws {
         let authority = head.authority ?? ""
-        if let names, !Self.isAddress(authority) {
+        if let names, !isHostKnown, !Self.isAddress(authority) {
             let name = Self.host(of: authority)
             guard name == "localhost" || name.hasSuffix(".localhost") || names.contains(name) else {
                 throw Problem(

@@ -51,14 +51,16 @@ package final class BodyBudget: Sendable {
     }
 
     /// Runs `receive`, in which reading the body throws `Overdue` once it must yield its memory.
+    ///
+    /// - Parameter isStrict: The deadline applies even if no other request is waiting.
     package func withDeadline<Value>(
-        for context: APIContext, _ receive: () async throws -> Value
+        for context: APIContext, isStrict: Bool = false, _ receive: () async throws -> Value
     ) async rethrows -> Value {
         let channel = context.channel
         let timer = channel.eventLoop.scheduleRepeatedTask(
             initialDelay: .seconds(Int64(deadlineSeconds)), delay: .seconds(1)
         ) { timer in
-            guard self.memory.hasWaiters else { return }
+            guard isStrict || self.memory.hasWaiters else { return }
             timer.cancel()
             channel.pipeline.fireErrorCaught(Overdue(seconds: self.deadlineSeconds))
         }

@@ -1,11 +1,12 @@
 import CLibcrypto
 
-/// A running SHA-1 or SHA-256.
+/// A running SHA-1 or SHA-2.
 final class Digest {
     /// An implementation, looked up once because the lookup costs more than hashing a request.
     /// libcrypto's are immutable and may be shared between threads.
     struct Function: @unchecked Sendable {
         static let sha1 = Function("SHA1"), sha256 = Function("SHA2-256")
+        static let sha512 = Function("SHA2-512")
 
         fileprivate let implementation: OpaquePointer?
 
@@ -23,7 +24,7 @@ final class Digest {
 
     init(_ function: Function) {
         let result = EVP_DigestInit_ex2(context, function.implementation, nil)
-        precondition(result == 1, "libcrypto lacks SHA-1 or SHA-256")
+        precondition(result == 1, "libcrypto lacks SHA-1 or SHA-2")
     }
 
     deinit { EVP_MD_CTX_free(context) }
@@ -43,11 +44,13 @@ final class Digest {
         return Array(digest.prefix(Int(count)))
     }
 
-    /// HMAC-SHA256 (RFC 2104).
-    static func authenticate(_ message: some Sequence<UInt8>, key: [UInt8]) -> [UInt8] {
-        let short = key.count > 64 ? Function.sha256.hash(key) : key
+    /// HMAC (RFC 2104), for a function with blocks of 64 bytes.
+    static func authenticate(
+        _ message: some Sequence<UInt8>, key: [UInt8], with function: Function = .sha256
+    ) -> [UInt8] {
+        let short = key.count > 64 ? function.hash(key) : key
         let padded = short + [UInt8](repeating: 0, count: 64 - short.count)
-        let inner = Function.sha256.hash(padded.map { $0 ^ 0x36 } + message)
-        return Function.sha256.hash(padded.map { $0 ^ 0x5C } + inner)
+        let inner = function.hash(padded.map { $0 ^ 0x36 } + message)
+        return function.hash(padded.map { $0 ^ 0x5C } + inner)
     }
 }

@@ -40,10 +40,13 @@ package struct RequestHead: Sendable {
         parameters.first { $0.name == name }?.value
     }
 
-    /// A header. Presigned URLs may carry `x-amz-` headers in their query.
+    /// The standard headers that a presigned URL may carry in its query.
+    static let linkHeaders = ["content-md5", "content-type"]
+
+    /// A header. Presigned URLs may carry `linkHeaders` and `x-amz-` headers in their query.
     package subscript(name: String) -> String? {
         if let value = headers[name] { return value }
-        guard name.hasPrefix("x-amz-") else { return nil }
+        guard name.hasPrefix("x-amz-") || Self.linkHeaders.contains(name) else { return nil }
         return parameters.first { $0.name.lowercased() == name }?.value.lossyText
     }
 

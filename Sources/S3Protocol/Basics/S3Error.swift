@@ -20,18 +20,23 @@ package struct S3Error: Error, Equatable, Sendable, CustomStringConvertible {
         case invalidPart = "InvalidPart"
         case invalidPartNumber = "InvalidPartNumber"
         case invalidPartOrder = "InvalidPartOrder"
+        case invalidPolicyDocument = "InvalidPolicyDocument"
         case invalidRange = "InvalidRange"
         case invalidRequest = "InvalidRequest"
+        case invalidTag = "InvalidTag"
         case invalidURI = "InvalidURI"
         case keyTooLong = "KeyTooLongError"
+        case malformedPOSTRequest = "MalformedPOSTRequest"
         case malformedTrailer = "MalformedTrailerError"
         case malformedXML = "MalformedXML"
         case maxMessageLengthExceeded = "MaxMessageLengthExceeded"
+        case maxPostPreDataLengthExceeded = "MaxPostPreDataLengthExceededError"
         case metadataTooLarge = "MetadataTooLarge"
         case methodNotAllowed = "MethodNotAllowed"
         case missingContentLength = "MissingContentLength"
         case noSuchBucket = "NoSuchBucket"
         case noSuchKey = "NoSuchKey"
+        case noSuchTagSet = "NoSuchTagSet"
         case noSuchUpload = "NoSuchUpload"
         case noSuchVersion = "NoSuchVersion"
         case notImplemented = "NotImplemented"
@@ -52,7 +57,7 @@ package struct S3Error: Error, Equatable, Sendable, CustomStringConvertible {
             case .accessDenied, .invalidAccessKeyID, .quotaExceeded, .requestTimeTooSkewed,
                 .signatureDoesNotMatch:
                 403
-            case .noSuchBucket, .noSuchKey, .noSuchUpload, .noSuchVersion: 404
+            case .noSuchBucket, .noSuchKey, .noSuchTagSet, .noSuchUpload, .noSuchVersion: 404
             case .methodNotAllowed: 405
             case .bucketAlreadyExists, .bucketAlreadyOwnedByYou, .bucketNotEmpty, .operationAborted:
                 409

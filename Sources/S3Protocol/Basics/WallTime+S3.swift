@@ -17,14 +17,21 @@ extension WallTime {
         self.init(bytes.lossyText)
     }
 
-    /// Reads `Fri, 24 May 2013 00:00:00 GMT` (RFC 9110, 5.6.7).
+    /// Reads `Fri, 24 May 2013 00:00:00 GMT`, and the obsolete `Friday, 24-May-13 00:00:00 GMT` and
+    /// `Fri May 24 00:00:00 2013` (RFC 9110, 5.6.7).
     package init?(httpDate text: String) {
-        let words = text.fields(separatedBy: " ")
+        var words = text.fields(separatedBy: " ")
+        if words.count == 5 {
+            words = [words[0], words[2], words[1], words[4], words[3], "GMT"]
+        } else if words.count == 4 {
+            words[1...1] = words[1].fields(separatedBy: "-")[...]
+        }
         guard words.count == 6, ["GMT", "UTC", "+0000", "-0000"].contains(words[5]),
             let month = Self.months.firstIndex(of: words[2])
         else { return nil }
         let day = words[1].utf8.count == 1 ? "0" + words[1] : words[1]
-        self.init("\(words[3])-\(month < 9 ? "0" : "")\(month + 1)-\(day)T\(words[4])Z")
+        let century = words[3].utf8.count != 2 ? "" : words[3] < "70" ? "20" : "19"
+        self.init("\(century)\(words[3])-\(month < 9 ? "0" : "")\(month + 1)-\(day)T\(words[4])Z")
     }
 
     package var signingText: String {

@@ -4,6 +4,8 @@ import Multiformats
 package struct BodyDescription: Sendable {
     /// Of the content, without framing; `nil` for HTTP's chunked coding without a declared length.
     package let byteCount: Int?
+    /// What the content cannot exceed, if that is known. It differs from `byteCount` for a form.
+    package var byteBound: Int?
     /// The checksum that is computed. A part gets its upload's if the request names none.
     package var algorithm: ChecksumAlgorithm?
     fileprivate let byteLimit: Int
@@ -29,6 +31,7 @@ package struct BodyDescription: Sendable {
         self.byteLimit = byteLimit
         sha256 = isChunked ? nil : try Self.payloadDigest(payload, of: head)
         byteCount = try Self.byteCount(of: head, isChunked: isChunked)
+        byteBound = byteCount
         md5 = try head["content-md5"].map(Self.md5Digest)
         checksum = hasOwnChecksum ? try Checksum(in: head) : nil
         trailer = try head["x-amz-trailer"].map(Self.trailerAlgorithm)
@@ -37,7 +40,8 @@ package struct BodyDescription: Sendable {
                 .invalidRequest, "x-amz-trailer requires an aws-chunked body and no other checksum")
         }
         let named = try head["x-amz-sdk-checksum-algorithm"].map(ChecksumAlgorithm.init(named:))
-        algorithm = checksum?.algorithm ?? trailer ?? named
+        algorithm =
+            checksum?.algorithm ?? trailer ?? (named?.isPlaceholder(in: head) == true ? nil : named)
         try checkLimit(byteCount ?? 0)
     }
 
@@ -166,9 +170,10 @@ package struct ContentHasher {
 
     /// - Parameter md5: If given, the caller updates it.
     package init(_ algorithm: ChecksumAlgorithm?, md5: MD5? = nil) {
-        self.md5 = md5 ?? MD5()
+        let shared = md5 ?? MD5()
+        self.md5 = shared
         updatesMD5 = md5 == nil
-        checksum = algorithm.map(ChecksumHasher.init)
+        checksum = algorithm.map { ChecksumHasher($0, md5: shared) }
     }
 
     package mutating func update(_ bytes: UnsafeRawBufferPointer) {

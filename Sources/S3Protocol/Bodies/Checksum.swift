@@ -4,8 +4,10 @@ package enum ChecksumAlgorithm: String, CaseIterable, Sendable {
     case crc32 = "CRC32"
     case crc32c = "CRC32C"
     case crc64nvme = "CRC64NVME"
+    case md5 = "MD5"
     case sha1 = "SHA1"
     case sha256 = "SHA256"
+    case sha512 = "SHA512"
 
     package init(named name: String) throws(S3Error) {
         guard let algorithm = Self(rawValue: name.uppercased()) else {
@@ -25,8 +27,15 @@ package enum ChecksumAlgorithm: String, CaseIterable, Sendable {
         case .crc32: .crc32
         case .crc32c: .crc32c
         case .crc64nvme: .crc64nvme
-        case .sha1, .sha256: nil
+        case .md5, .sha1, .sha256, .sha512: nil
         }
+    }
+
+    /// The JavaScript SDK puts the checksum of an empty body in every upload link. It says nothing
+    /// about the upload.
+    func isPlaceholder(in head: RequestHead) -> Bool {
+        head.headers[headerName] == nil
+            && head[headerName].map { $0 == ContentHasher(self).finish().checksum?.text } == true
     }
 
     fileprivate func bytes(ofCRC value: UInt64) -> [UInt8] {
@@ -55,7 +64,7 @@ package struct Checksum: Equatable, Sendable {
     package init?(in head: RequestHead) throws(S3Error) {
         let given = ChecksumAlgorithm.allCases.compactMap { algorithm in
             head[algorithm.headerName].map { Checksum(algorithm, text: $0) }
-        }
+        }.filter { !$0.algorithm.isPlaceholder(in: head) }
         guard given.count <= 1 else {
             throw S3Error(.invalidRequest, "a request can have only one x-amz-checksum- header")
         }
@@ -88,11 +97,22 @@ package struct Checksum: Equatable, Sendable {
 struct ChecksumHasher {
     let algorithm: ChecksumAlgorithm
     private let digest: Digest?
+    private let md5: MD5?
+    private let updatesMD5: Bool
     private var crc: UInt64 = 0
 
-    init(_ algorithm: ChecksumAlgorithm) {
+    /// - Parameter md5: One of the same content, which the caller updates.
+    init(_ algorithm: ChecksumAlgorithm, md5: MD5? = nil) {
         self.algorithm = algorithm
-        digest = algorithm == .sha1 ? Digest(.sha1) : algorithm == .sha256 ? Digest(.sha256) : nil
+        self.md5 = algorithm == .md5 ? md5 ?? MD5() : nil
+        updatesMD5 = md5 == nil
+        digest =
+            switch algorithm {
+            case .sha1: Digest(.sha1)
+            case .sha256: Digest(.sha256)
+            case .sha512: Digest(.sha512)
+            case .crc32, .crc32c, .crc64nvme, .md5: nil
+            }
     }
 
     mutating func update(_ bytes: UnsafeRawBufferPointer) {
@@ -105,9 +125,11 @@ struct ChecksumHasher {
             crc = function.extend(crc, by: bytes)
         }
         digest?.update(bytes)
+        if updatesMD5 { md5?.update(bytes) }
     }
 
     func finish() -> Checksum {
-        Checksum(algorithm, text: Base64.text(digest?.finish() ?? algorithm.bytes(ofCRC: crc)))
+        let bytes = digest?.finish() ?? md5?.digest ?? algorithm.bytes(ofCRC: crc)
+        return Checksum(algorithm, text: Base64.text(bytes))
     }
 }

@@ -22,6 +22,14 @@ package struct XMLWriter {
         tag(name, isClosing: true)
     }
 
+    /// An element with an `xsi:type`, which is not escaped.
+    mutating func group(_ name: String, type: String, _ content: (inout XMLWriter) -> Void) {
+        let namespace = "http://www.w3.org/2001/XMLSchema-instance"
+        tag(#"\#(name) xmlns:xsi="\#(namespace)" xsi:type="\#(type)""#, isClosing: false)
+        content(&self)
+        tag(name, isClosing: true)
+    }
+
     /// Omits the element if `text` is `nil`.
     package mutating func add(_ name: String, _ text: String?) {
         guard let text else { return }
@@ -79,13 +87,18 @@ package struct XMLWriter {
     }
 }
 
+extension Unicode.Scalar {
+    /// XML 1.0 forbids U+FFFE, U+FFFF and most control characters.
+    var isPrintableInXML: Bool { value >= 32 && value != 0xFFFE && value != 0xFFFF }
+}
+
 extension S3Error {
     package func document(requestID: String) -> [UInt8] {
         // A message may quote a key, and must stay readable whatever that contains.
-        let printable = message.utf8.map { $0 < 32 ? UInt8(ascii: "?") : $0 }.lossyText
+        let printable = message.unicodeScalars.map { $0.isPrintableInXML ? String($0) : "?" }
         return XMLWriter.document("Error") {
             $0.add("Code", code.rawValue)
-            $0.add("Message", printable)
+            $0.add("Message", printable.joined())
             $0.add("RequestId", requestID)
         }
     }

@@ -17,6 +17,12 @@ package struct Conditions: Sendable {
         unmodifiedSince = head[prefix + "if-unmodified-since"].flatMap(WallTime.init(httpDate:))
     }
 
+    /// The condition of one key of a `DeleteObjects`.
+    init(etag: String?) {
+        match = etag.map { [Self.unquoted($0)] }
+        (noneMatch, modifiedSince, unmodifiedSince) = (nil, nil, nil)
+    }
+
     package var isEmpty: Bool { match == nil && noneMatch == nil && unmodifiedSince == nil }
 
     /// - Returns: `false` if the client's copy is current.

@@ -4,9 +4,12 @@ import IngestAPI
 package struct CopySource: Sendable {
     package let bucket: String
     package let key: [UInt8]
+    /// The key with a space for each `+` that was not encoded, which is what s5cmd means.
+    package let keyWithSpaces: [UInt8]
     package let conditions: Conditions
     /// The copy gets the request's metadata instead of the source's.
     package let replacesMetadata: Bool
+    package let replacesTags: Bool
     private let range: String?
 
     package init(_ head: RequestHead) throws(S3Error) {
@@ -17,17 +20,15 @@ package struct CopySource: Sendable {
         }
         let name = path.prefix { $0 != ObjectKey.slash }
         (bucket, key) = (name.lossyText, Array(path.dropFirst(name.count + 1)))
+        keyWithSpaces = try URIText.decode(encoded.utf8, plusIsSpace: true).suffix(key.count)
         guard !key.isEmpty, let (parameter, version) = query.halves(at: "="),
             parameter == "versionId"
         else {
             throw S3Error(.invalidArgument, "x-amz-copy-source must be BUCKET/KEY, percent-encoded")
         }
         try S3Request.checkVersion(version)
-        let directive = head["x-amz-metadata-directive"] ?? "COPY"
-        guard ["COPY", "REPLACE"].contains(directive) else {
-            throw S3Error(.invalidArgument, "x-amz-metadata-directive must be COPY or REPLACE")
-        }
-        replacesMetadata = directive == "REPLACE"
+        replacesMetadata = try Self.isReplace("x-amz-metadata-directive", in: head)
+        replacesTags = try Self.isReplace("x-amz-tagging-directive", in: head)
         conditions = Conditions(head, prefix: "x-amz-copy-source-")
         range = head["x-amz-copy-source-range"]
     }
@@ -44,5 +45,12 @@ package struct CopySource: Sendable {
             throw S3Error(.invalidRange, "the range exceeds the source's \(byteCount) bytes")
         }
         return first..<last + 1
+    }
+
+    private static func isReplace(_ name: String, in head: RequestHead) throws(S3Error) -> Bool {
+        guard ["COPY", "REPLACE"].contains(head[name] ?? "COPY") else {
+            throw S3Error(.invalidArgument, "\(name) must be COPY or REPLACE")
+        }
+        return head[name] == "REPLACE"
     }
 }

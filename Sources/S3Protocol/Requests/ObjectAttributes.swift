@@ -14,13 +14,14 @@ package struct ObjectAttributes: Equatable, Sendable {
     package var checksum: Checksum?
     /// Stored headers and user metadata, by lower-case name.
     package var headers: [String: String] = [:]
+    package var tags = TagSet()
     /// The multipart upload that created the object, so that completing it can be repeated.
     package var uploadID: String?
     package var parts: PartTable?
 
     package init() {}
 
-    /// The headers and metadata of a write.
+    /// The headers, metadata and tags of a write.
     package init(of head: RequestHead) throws(S3Error) {
         let metadata = head.amazonFields.filter {
             $0.key.hasPrefix(Self.metadataPrefix) && $0.key != Self.cidHeader
@@ -34,6 +35,7 @@ package struct ObjectAttributes: Equatable, Sendable {
                 "the metadata has \(metadataByteCount) bytes; the limit is \(S3Limits.metadataByteCount)"
             )
         }
+        tags = try TagSet(query: head["x-amz-tagging"] ?? "", limit: S3Limits.objectTagCount)
         for name in Self.storedHeaders { headers[name] = head[name] }
         if let codings = headers["content-encoding"]?.fields(separatedBy: ",") {
             let rest = codings.filter { $0.lowercased() != "aws-chunked" }
@@ -59,6 +61,8 @@ package struct ObjectAttributes: Equatable, Sendable {
     package init(stored: [String: String]) {
         etag = stored["e"]
         uploadID = stored["u"]
+        // They were checked when they were written.
+        tags = stored["t"].flatMap { try? TagSet(query: $0, limit: .max) } ?? TagSet()
         parts = stored["p"].flatMap(PartTable.init(stored:))
         if let (name, text) = stored["c"]?.halves(at: ":") {
             checksum = ChecksumAlgorithm(rawValue: name).map { Checksum($0, text: text) }
@@ -78,6 +82,7 @@ package struct ObjectAttributes: Equatable, Sendable {
         }
         stored["e"] = etag
         stored["u"] = uploadID
+        stored["t"] = tags.stored
         stored["p"] = parts?.stored
         stored["c"] = checksum.map { "\($0.algorithm.rawValue):\($0.text)" }
         return stored

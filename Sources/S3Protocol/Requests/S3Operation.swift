@@ -2,8 +2,11 @@
 package enum S3Operation: String, CaseIterable, Sendable {
     case listBuckets, createBucket, headBucket, deleteBucket, getBucketLocation, getBucketVersioning
     case listObjects, listObjectsV2, listObjectVersions
-    case headObject, getObject, getObjectAttributes, getObjectTagging
-    case putObject, copyObject, deleteObject, deleteObjects
+    case headObject, getObject, getObjectAttributes, listObjectAnnotations
+    case putObject, postObject, copyObject, deleteObject, deleteObjects
+    case getObjectTagging, putObjectTagging, deleteObjectTagging
+    case getBucketTagging, putBucketTagging, deleteBucketTagging
+    case getObjectAcl, putObjectAcl, getBucketAcl, putBucketAcl
     case createMultipartUpload, uploadPart, uploadPartCopy, completeMultipartUpload
     case abortMultipartUpload, listParts, listMultipartUploads
 
@@ -26,6 +29,10 @@ package enum S3Operation: String, CaseIterable, Sendable {
 
     package var isRead: Bool { ["list", "head", "get"].contains(where: rawValue.hasPrefix) }
 
+    var createsKey: Bool {
+        [.putObject, .postObject, .copyObject, .createMultipartUpload].contains(self)
+    }
+
     /// The query parameters that the call understands.
     var parameters: [String] {
         let listing = ["prefix", "delimiter", "encoding-type"]
@@ -43,14 +50,22 @@ package enum S3Operation: String, CaseIterable, Sendable {
         case .headObject, .getObject:
             ["versionId", "partNumber"] + ObjectAttributes.storedHeaders.map { "response-" + $0 }
         case .getObjectAttributes: ["attributes", "versionId"]
-        case .getObjectTagging: ["tagging", "versionId"]
+        case .listObjectAnnotations:
+            [
+                "annotation", "annotation-prefix", "continuation-token", "max-annotation-results",
+                "versionId",
+            ]
+        case .getObjectTagging, .putObjectTagging, .deleteObjectTagging: ["tagging", "versionId"]
+        case .getBucketTagging, .putBucketTagging, .deleteBucketTagging: ["tagging"]
+        case .getObjectAcl, .putObjectAcl: ["acl", "versionId"]
+        case .getBucketAcl, .putBucketAcl: ["acl"]
         case .deleteObject: ["versionId"]
         case .deleteObjects: ["delete"]
         case .createMultipartUpload: ["uploads"]
         case .uploadPart, .uploadPartCopy: ["uploadId", "partNumber"]
         case .completeMultipartUpload, .abortMultipartUpload: ["uploadId"]
         case .listParts: ["uploadId", "max-parts", "part-number-marker"]
-        case .createBucket, .headBucket, .deleteBucket, .putObject, .copyObject: []
+        case .createBucket, .headBucket, .deleteBucket, .putObject, .postObject, .copyObject: []
         }
     }
 
@@ -61,11 +76,15 @@ package enum S3Operation: String, CaseIterable, Sendable {
         case "GET" where has("versioning"): .getBucketVersioning
         case "GET" where has("versions"): .listObjectVersions
         case "GET" where has("uploads"): .listMultipartUploads
+        case "GET" where has("tagging"): .getBucketTagging
+        case "GET" where has("acl"): .getBucketAcl
         case "GET": head.parameter("list-type")?.lossyText == "2" ? .listObjectsV2 : .listObjects
         case "HEAD": .headBucket
+        case "PUT" where has("tagging"): .putBucketTagging
+        case "PUT" where has("acl"): .putBucketAcl
         case "PUT": .createBucket
-        case "DELETE": .deleteBucket
-        case "POST" where has("delete"): .deleteObjects
+        case "DELETE": has("tagging") ? .deleteBucketTagging : .deleteBucket
+        case "POST": has("delete") ? .deleteObjects : .postObject
         default: nil
         }
     }
@@ -77,12 +96,17 @@ package enum S3Operation: String, CaseIterable, Sendable {
         case "GET" where has("uploadId"): .listParts
         case "GET" where has("attributes"): .getObjectAttributes
         case "GET" where has("tagging"): .getObjectTagging
+        case "GET" where has("acl"): .getObjectAcl
+        case "GET" where has("annotation"): .listObjectAnnotations
         case "GET": .getObject
         case "HEAD": .headObject
         case "PUT" where has("uploadId"): isCopy ? .uploadPartCopy : .uploadPart
+        case "PUT" where has("tagging"): .putObjectTagging
+        case "PUT" where has("acl"): .putObjectAcl
         case "PUT": isCopy ? .copyObject : .putObject
         case "POST" where has("uploads"): .createMultipartUpload
         case "POST" where has("uploadId"): .completeMultipartUpload
+        case "DELETE" where has("tagging"): .deleteObjectTagging
         case "DELETE": has("uploadId") ? .abortMultipartUpload : .deleteObject
         default: nil
         }

@@ -6,30 +6,42 @@ package struct S3Request: Sendable {
     package let bucket: String
     /// Empty for a call on a bucket.
     package let key: [UInt8]
+    /// The bucket is in the host name instead of the path.
+    let isVirtualHosted: Bool
 
     /// - Parameter domains: Lower-case names whose subdomains are buckets.
     /// - Throws: `NotImplemented` for a call, parameter or header whose meaning would be lost.
     package init(_ head: RequestHead, domains: [String]) throws(S3Error) {
         self.head = head
         let path = head.path.dropFirst()
-        if let hosted = Self.bucket(inHost: head["host"] ?? "", domains: domains) {
+        let hosted = Self.bucket(inHost: head["host"] ?? "", domains: domains)
+        isVirtualHosted = hosted != nil
+        if let hosted {
             (bucket, key) = (hosted, Array(path))
         } else {
             let name = path.prefix { $0 != UInt8(ascii: "/") }
             (bucket, key) = (name.lossyText, Array(path.dropFirst(name.count + 1)))
         }
-        guard key.count <= S3Limits.keyByteCount else {
-            throw S3Error(
-                .keyTooLong, "the key has \(key.count) bytes; the limit is \(S3Limits.keyByteCount)"
-            )
-        }
         guard !bucket.isEmpty || key.isEmpty else {
             throw S3Error(.invalidBucketName, "the bucket name is empty")
         }
         operation = try S3Operation(head, hasBucket: !bucket.isEmpty, hasKey: !key.isEmpty)
-        try checkParameters()
-        try checkHeaders()
-        try Self.checkVersion(head.parameter("versionId")?.lossyText)
+        try check()
+    }
+
+    /// - Parameter head: Has the fields of a form as its headers.
+    init(posting key: [UInt8], to bucket: String, head: RequestHead) throws(S3Error) {
+        self.head = head
+        self.bucket = bucket
+        self.key = key
+        (operation, isVirtualHosted) = (.postObject, false)
+        try check()
+    }
+
+    /// The percent-encoded path of a key of this bucket, in the request's style of address.
+    package func path(of key: [UInt8]) -> String {
+        let start = isVirtualHosted ? "/" : "/\(bucket)/"
+        return URIText.encode(start.utf8 + key, keepingSlashes: true)
     }
 
     /// - Returns: `nil` if the request has none.
@@ -51,6 +63,11 @@ package struct S3Request: Sendable {
             .noSuchVersion, "objects have no version IDs; read the bucket NAME--VERSION instead")
     }
 
+    static func checkKey(byteCount: Int, limit: Int = S3Limits.keyByteCount) throws(S3Error) {
+        guard byteCount > limit else { return }
+        throw S3Error(.keyTooLong, "the key has \(byteCount) bytes; the limit is \(limit)")
+    }
+
     private static func bucket(inHost host: String, domains: [String]) -> String? {
         let name = host.lowercased().prefix { $0 != ":" }
         guard !domains.contains(String(name)) else { return nil }
@@ -58,50 +75,30 @@ package struct S3Request: Sendable {
         return longest.map { String(name.dropLast($0 + 1)) }
     }
 
+    private func check() throws(S3Error) {
+        try Self.checkKey(
+            byteCount: key.count,
+            limit: operation.createsKey ? S3Limits.keyByteCount : S3Limits.pathByteCount)
+        try checkParameters()
+        try HeaderRules.check(head)
+        if !operation.isRead, head["range"] != nil || head["content-range"] != nil {
+            throw S3Error(.notImplemented, "a write cannot have a range")
+        }
+        try Self.checkVersion(head.parameter("versionId")?.lossyText)
+    }
+
     private func checkParameters() throws(S3Error) {
-        // These are signatures, headers, or labels that SDKs add.
-        let ignored = ["AWSAccessKeyId", "Signature", "Expires"]
         for name in head.parameters.map(\.name) where !operation.parameters.contains(name) {
-            if name.lowercased().hasPrefix("x-") || ignored.contains(name) { continue }
+            // These are signatures, headers, or labels that SDKs add.
+            if name.lowercased().hasPrefix("x-") || Version2Link.parameters.contains(name)
+                || RequestHead.linkHeaders.contains(name.lowercased())
+            {
+                continue
+            }
             throw S3Error(
                 .notImplemented,
                 "the subresource or parameter '\(name.prefix(80))' is not supported with \(head.method)"
             )
         }
     }
-
-    private func checkHeaders() throws(S3Error) {
-        for (name, value) in head.amazonFields.sorted(by: <) {
-            let field = String(name.dropFirst("x-amz-".count))
-            if field.hasPrefix("meta-") || Self.knownFields.contains(field) { continue }
-            if Self.neutralValues[field]?.contains(value.lowercased()) == true { continue }
-            throw S3Error(.notImplemented, "the header \(name.prefix(80)) is not supported")
-        }
-        if !operation.isRead, head["range"] != nil || head["content-range"] != nil {
-            throw S3Error(.notImplemented, "a write cannot have a range")
-        }
-    }
-
-    /// After `x-amz-`: fields that are implemented, or that change nothing.
-    private static let knownFields = Set(
-        [
-            "algorithm", "api-version", "bypass-governance-retention", "checksum-algorithm",
-            "checksum-mode", "checksum-type", "content-sha256", "copy-source",
-            "copy-source-if-match", "copy-source-if-modified-since", "copy-source-if-none-match",
-            "copy-source-if-unmodified-since", "copy-source-range", "credential", "date",
-            "decoded-content-length", "expected-bucket-owner", "expires",
-            "max-parts", "metadata-directive",
-            "mp-object-size",
-            "object-attributes", "optional-object-attributes", "part-number-marker",
-            "request-payer",
-            "sdk-checksum-algorithm", "security-token", "signature", "signedheaders",
-            "tagging-directive", "te", "trailer", "user-agent",
-        ] + ChecksumAlgorithm.allCases.map { "checksum-" + $0.rawValue.lowercased() })
-
-    /// Values that ask for what happens anyway.
-    private static let neutralValues = [
-        "acl": ["", "private", "bucket-owner-full-control"], "storage-class": ["", "standard"],
-        "bucket-object-lock-enabled": ["false"], "object-ownership": ["bucketownerenforced"],
-        "tagging": [""],
-    ]
 }

@@ -1,6 +1,6 @@
 import IngestAPI
 
-/// The signature that a request carries in its `Authorization` header or its query.
+/// The Version 4 signature that a request carries in its `Authorization` header or its query.
 package struct RequestSignature: Sendable {
     package let accessKey: String
     private let region: String
@@ -28,10 +28,7 @@ package struct RequestSignature: Sendable {
             let time = head["x-amz-date"].flatMap(WallTime.init(signingText:))
                 ?? head["date"].flatMap(WallTime.init(httpDate:))
         else { throw S3Error(.accessDenied, "a valid X-Amz-Date or Date is required") }
-        let scope = credential.split(separator: "/", omittingEmptySubsequences: false)
-        guard scope.count == 5, scope[1] == time.signingText.prefix(8), scope[3] == "s3",
-            scope[4] == "aws4_request"
-        else {
+        guard let scope = Signer.parse(credential: credential, at: time) else {
             throw malformed(
                 "Credential must be KEY/DATE/REGION/s3/aws4_request, with the request's date")
         }
@@ -39,7 +36,7 @@ package struct RequestSignature: Sendable {
         guard !isPresigned || (1...S3Limits.presignedSeconds).contains(validSeconds ?? 0) else {
             throw malformed("X-Amz-Expires must be 1 to \(S3Limits.presignedSeconds) seconds")
         }
-        (accessKey, region) = (String(scope[0]), String(scope[2]))
+        (accessKey, region) = scope
         headers = names.fields(separatedBy: ";")
         self.time = time
         self.signature = signature
@@ -109,7 +106,6 @@ package struct RequestSignature: Sendable {
     }
 
     private static func headerFields(_ head: RequestHead) throws(S3Error) -> [String: String]? {
-        guard head.parameter("AWSAccessKeyId") == nil else { throw unsupportedAlgorithm }
         guard let header = head["authorization"] else { return nil }
         guard let (algorithm, rest) = header.halves(at: " "), algorithm == Signer.algorithm else {
             throw unsupportedAlgorithm

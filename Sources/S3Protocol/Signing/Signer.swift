@@ -49,6 +49,23 @@ package struct Signer: Sendable {
         sign(Self.algorithm + "-TRAILER", [previous, Self.hash(trailer)])
     }
 
+    func signature(ofText text: String) -> String {
+        Hexadecimal.text(Digest.authenticate(text.utf8, key: key))
+    }
+
+    static func version2Signature(of text: String, secret: String) -> String {
+        Base64.text(Digest.authenticate(text.utf8, key: Array(secret.utf8), with: .sha1))
+    }
+
+    /// Reads `KEY/DATE/REGION/s3/aws4_request`; `nil` also if the date is not that of `time`.
+    static func parse(credential: String, at time: WallTime) -> (key: String, region: String)? {
+        let scope = credential.split(separator: "/", omittingEmptySubsequences: false)
+        guard scope.count == 5, scope[1] == time.signingText.prefix(8), scope[3] == "s3",
+            scope[4] == "aws4_request"
+        else { return nil }
+        return (String(scope[0]), String(scope[2]))
+    }
+
     /// Compares in constant time.
     static func areEqual(_ left: String, _ right: String) -> Bool {
         left.utf8.count == right.utf8.count
@@ -84,8 +101,7 @@ package struct Signer: Sendable {
     }
 
     private func sign(_ algorithm: String, _ lines: [String]) -> String {
-        let text = ([algorithm, time, scope] + lines).joined(separator: "\n")
-        return Hexadecimal.text(Digest.authenticate(text.utf8, key: key))
+        signature(ofText: ([algorithm, time, scope] + lines).joined(separator: "\n"))
     }
 }
 

@@ -48,11 +48,17 @@ extension S3Call {
         let name = request.bucket
         let existing = try await store.find(name, for: token)
         let document = try await receiveDocument()
+        var tags = TagSet()
         if !document.isEmpty {
             let root = try XMLTree(parsing: document, root: "CreateBucketConfiguration")
-            if let other = root.children.first(where: { $0.name != "LocationConstraint" }) {
+            if let other = root.children.first(where: {
+                !["LocationConstraint", "Tags"].contains($0.name)
+            }) {
                 throw S3Error(
                     .notImplemented, "'\(other.name.prefix(40))' is not supported in CreateBucket")
+            }
+            if let list = root.children(named: "Tags").first {
+                tags = try TagSet(in: list, limit: S3Limits.bucketTagCount)
             }
         }
         switch existing {
@@ -78,6 +84,7 @@ extension S3Call {
             try await store.driver.perform(
                 .catalog(.createDataset(name: name, owner: token?.owner)))
         }
+        if !tags.tags.isEmpty { try await setTags(tags, of: writableDataset()) }
         var response = Response(status: .ok)
         response["location"] = "/" + URIText.encode(name.utf8, keepingSlashes: false)
         return response

@@ -96,9 +96,7 @@ extension S3Call {
 
     private func result(_ attributes: ObjectAttributes) -> [UInt8] {
         XMLWriter.document("CompleteMultipartUploadResult") {
-            $0.add(
-                "Location",
-                "/\(request.bucket)/" + URIText.encode(request.key, keepingSlashes: true))
+            $0.add("Location", objectURL)
             $0.add("Bucket", request.bucket)
             $0.add("Key", key: request.key)
             $0.add(etag: attributes.etag)

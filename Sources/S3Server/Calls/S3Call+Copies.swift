@@ -9,6 +9,8 @@ import S3Protocol
 extension S3Call {
     /// Reading and hashing more than this can outlast a client's timeout.
     static let longWorkByteCount = 64 << 20
+    static let objectChanged = S3Error(
+        .operationAborted, "the object changed during the request; retry")
 
     /// A large file keeps its blocks if both datasets have the same CID options. Anything else is
     /// imported again, so that the copy has the CID that an upload would give it.
@@ -17,17 +19,18 @@ extension S3Call {
         let algorithm = try head["x-amz-checksum-algorithm"].map(ChecksumAlgorithm.init(named:))
         let dataset = try await writableDataset()
         let write = try ObjectWrite(request, in: dataset, store: store)
-        let (object, view) = try await open(source)
+        let (object, view, key) = try await open(source)
         guard
-            source.replacesMetadata || algorithm != nil
-                || (source.bucket, source.key) != (request.bucket, request.key)
+            source.replacesMetadata || source.replacesTags || algorithm != nil
+                || (source.bucket, key) != (request.bucket, request.key)
         else {
             throw S3Error(
-                .invalidRequest, "a copy of an object to itself must replace its metadata")
+                .invalidRequest, "a copy of an object to itself must replace its metadata or tags")
         }
         try write.checkKey(forContentOf: object.byteCount)
         var attributes = object.attributes
         if source.replacesMetadata { attributes.headers = try ObjectAttributes(of: head).headers }
+        if source.replacesTags { attributes.tags = try ObjectAttributes(of: head).tags }
         let importer = try await importer(for: dataset)
         let keepsBlocks =
             object.byteCount > SmallFile.byteLimit && view.cidOptions == importer.cidOptions
@@ -43,7 +46,7 @@ extension S3Call {
                     DraftRequest(write.changes(setting: nil, copied, time: time)),
                     to: importer.destination)
             } else if keepsBlocks {
-                file = try await borrow(object, from: source, view, importer) {
+                file = try await borrow(object, at: key, in: source.bucket, view, importer) {
                     write.changes(setting: $0, attributes, time: time)
                 }
             } else {
@@ -71,7 +74,7 @@ extension S3Call {
     func uploadPartCopy() async throws -> Response {
         let source = try S3Protocol.CopySource(head)
         let (upload, number, importer) = try await openPart()
-        let (object, view) = try await open(source)
+        let (object, view, _) = try await open(source)
         let range = try source.range(inObjectOf: object.byteCount)
         guard range.count <= S3Limits.bodyByteCount else {
             throw S3Error(.entityTooLarge, "a part has at most \(S3Limits.bodyByteCount) bytes")
@@ -91,18 +94,27 @@ extension S3Call {
         }
     }
 
-    private func open(_ source: S3Protocol.CopySource) async throws -> (StoredObject, BucketView) {
+    private func open(_ source: S3Protocol.CopySource) async throws -> (
+        StoredObject, BucketView, key: [UInt8]
+    ) {
         // The ETags of short ranges would reveal the content to a token that may only write.
         guard token?.scopes.isDisjoint(with: [.read, .admin]) != true else {
             throw S3Error(.accessDenied, "a copy requires the read scope")
         }
+        try await checkOwner(of: source.bucket, against: "x-amz-source-expected-bucket-owner")
         return try await store.read(store.bucket(source.bucket, for: token)) { view in
-            let object = try await view.object(at: source.key)
+            var key = source.key
+            if key != source.keyWithSpaces, try await view.objects.object(at: key) == nil,
+                try await view.objects.object(at: source.keyWithSpaces) != nil
+            {
+                key = source.keyWithSpaces
+            }
+            let object = try await view.object(at: key)
             guard try source.conditions.allowRead(etag: object.etag, modified: object.modified)
             else {
                 throw S3Error(.preconditionFailed, "the source of the copy has not been modified")
             }
-            return (object, view)
+            return (object, view, key)
         }
     }
 
@@ -128,8 +140,9 @@ extension S3Call {
             }, changes: changes)
     }
 
-    private func borrow(
-        _ object: StoredObject, from source: S3Protocol.CopySource, _ view: BucketView,
+    /// Writes an object's file with the blocks that it has in `view`.
+    func borrow(
+        _ object: StoredObject, at key: [UInt8], in bucket: String, _ view: BucketView,
         _ importer: FileImporter, changes: (TreeEntry) -> DraftRequest.Changes
     ) async throws -> TreeEntry? {
         guard let file = object.file else { return nil }
@@ -138,11 +151,12 @@ extension S3Call {
             try await importer.concatenate(
                 [file], reusableCount: 1, holders: holders, changes: changes)
         } refresh: {
-            let (current, view) = try await open(source)
-            guard current.file?.cid == file.cid else {
-                throw S3Error(.operationAborted, "the source changed during the copy; retry")
+            holders = try await store.read(store.bucket(bucket, for: token)) { view in
+                guard try await view.object(at: key).file?.cid == file.cid else {
+                    throw Self.objectChanged
+                }
+                return view.holders
             }
-            holders = view.holders
         }
     }
 }

@@ -43,7 +43,7 @@ extension S3Call {
             expected.algorithm = algorithm
         }
         let summary = try await importer.importFile(byteCount: expected.byteCount) {
-            try await receive(expected, into: $0)
+            try await receive(expected, from: readBody, into: $0)
         } changes: {
             upload.changes(
                 settingPart: number, to: $0, $1, cidOptions: importer.cidOptions, time: now)
@@ -64,7 +64,7 @@ extension S3Call {
     func listParts() async throws -> Response {
         let marker = try head.number("part-number-marker") ?? 0
         let limit = min(try head.number("max-parts") ?? .max, S3Limits.pageSize)
-        let dataset = try await writableDataset()
+        let dataset = try await datasetWithUploads()
         return try await readUpload(of: dataset) { upload, snapshot in
             let parts = try await MultipartUpload.parts(
                 in: snapshot.view, after: marker, limit: limit + 1)
@@ -89,7 +89,7 @@ extension S3Call {
     }
 
     func listMultipartUploads() async throws -> Response {
-        let (query, dataset) = (try ListingQuery(request), try await writableDataset())
+        let (query, dataset) = (try ListingQuery(request), try await datasetWithUploads())
         let afterID = head.parameter("upload-id-marker")?.lossyText ?? ""
         var items: [(key: [UInt8], upload: OpenUploadIndex.Upload?)] = []
         let start = query.prefix.lexicographicallyPrecedes(query.after) ? query.after : query.prefix
@@ -151,6 +151,16 @@ extension S3Call {
         } catch let refused as CommandRefused where refused.refusal == .catalog(.draftChanged) {
             // Another request has removed them.
         }
+    }
+
+    /// A token that may list a bucket's objects may also list its uploads.
+    private func datasetWithUploads() async throws -> Dataset {
+        guard case .current(let dataset) = try await bucket() else {
+            throw S3Error(
+                .accessDenied,
+                "the bucket '\(request.bucket)' is a fixed version, which has no uploads")
+        }
+        return dataset
     }
 
     /// By key, and then by age.

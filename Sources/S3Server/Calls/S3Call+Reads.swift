@@ -19,6 +19,10 @@ extension S3Call {
             response.set(etag: object.etag, checksum: nil)
             guard try Conditions(head).allowRead(etag: object.etag, modified: object.modified)
             else {
+                // RFC 9110, 15.4.5.
+                for name in ["cache-control", "expires"] {
+                    response[name] = header(name, of: object)
+                }
                 response.status = .notModified
                 return response
             }
@@ -45,7 +49,7 @@ extension S3Call {
     }
 
     func getObjectAttributes() async throws -> Response {
-        let object = try await store.read(bucket()) { try await $0.object(at: request.key) }
+        let object = try await object()
         let wanted = (head["x-amz-object-attributes"] ?? "").split { ", ".contains($0) }
         guard !wanted.isEmpty else {
             throw S3Error(.invalidRequest, "the header x-amz-object-attributes is required")
@@ -66,10 +70,19 @@ extension S3Call {
         return response
     }
 
-    /// Objects cannot have tags, but tools ask for them before a copy.
-    func getObjectTagging() async throws -> Response {
-        _ = try await store.read(bucket()) { try await $0.object(at: request.key) }
-        return .xml("Tagging") { $0.group("TagSet") { _ in } }
+    /// Objects cannot have annotations, but the AWS CLI asks for them before a multipart copy.
+    func listObjectAnnotations() async throws -> Response {
+        _ = try await object()
+        return .xml("ListObjectAnnotationsOutput") {
+            $0.group("Annotations") { _ in }
+            $0.add("Bucket", request.bucket)
+            $0.add("Key", key: request.key)
+            $0.add("AnnotationCount", 0)
+        }
+    }
+
+    func object() async throws -> StoredObject {
+        try await store.read(bucket()) { try await $0.object(at: request.key) }
     }
 
     /// A long download from the draft holds its file, which may be overwritten meanwhile.
@@ -98,13 +111,20 @@ extension S3Call {
             }
         for (name, value) in object.attributes.headers { response[name] = value }
         for name in ObjectAttributes.storedHeaders {
-            if let value = head.parameter("response-" + name) { response[name] = value.lossyText }
+            if let value = header(name, of: object) { response[name] = value }
         }
+        let tagCount = object.attributes.tags.tags.count
+        if tagCount > 0 { response["x-amz-tagging-count"] = "\(tagCount)" }
         response[ObjectAttributes.cidHeader] = object.file?.cid.description
         response.headers[.acceptRanges] = "bytes"
         // A presigned link can open an uploaded page in a browser.
         response["content-security-policy"] = "sandbox"
         response["x-content-type-options"] = "nosniff"
+    }
+
+    /// A stored header, unless the request overrides it.
+    private func header(_ name: String, of object: StoredObject) -> String? {
+        head.parameter("response-" + name)?.lossyText ?? object.attributes.headers[name]
     }
 
     /// Applies `Range` or `partNumber`, and adds the checksum of the selected bytes if it is known.

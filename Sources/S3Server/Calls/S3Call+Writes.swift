@@ -1,12 +1,44 @@
 import DatasetEditing
 import EditService
 import Hummingbird
+import NIOCore
 import Pinset
 import S3Protocol
+import Synchronization
 
 extension S3Call {
     func putObject() async throws -> Response {
         let expected = try BodyDescription(head, chain: chain, byteLimit: S3Limits.bodyByteCount)
+        return try await storeObject(expected, from: readBody).response
+    }
+
+    func postObject(_ upload: FormUpload) async throws -> Response {
+        let allowed = try upload.form.checkPolicy(bucket: request.bucket, now: .now)
+        var expected = try BodyDescription(head, chain: nil, byteLimit: S3Limits.bodyByteCount)
+        expected.byteBound = upload.byteBound.map { min($0, allowed.upperBound) }
+        var (response, etag) = try await storeObject(expected) {
+            try await upload.readFile(ofSizeIn: allowed, into: $0)
+        }
+        let redirect = upload.form.redirect(for: request, etag: etag)
+        response.status = redirect == nil ? .init(code: upload.form.successStatus) : .seeOther
+        response.headers[.location] = redirect ?? objectURL
+        if response.status == .created {
+            let document = XMLWriter.document("PostResponse") {
+                $0.add("Location", objectURL)
+                $0.add("Bucket", request.bucket)
+                $0.add("Key", key: request.key)
+                $0.add(etag: etag)
+            }
+            response.headers[.contentType] = "application/xml"
+            response.body = ResponseBody(byteBuffer: ByteBuffer(bytes: document))
+        }
+        return response
+    }
+
+    private func storeObject(_ expected: BodyDescription, from source: @escaping Source)
+        async throws
+        -> (response: Response, etag: String)
+    {
         var attributes = try ObjectAttributes(of: head)
         let dataset = try await writableDataset()
         let write = try ObjectWrite(request, in: dataset, store: store)
@@ -18,27 +50,29 @@ extension S3Call {
         var response = Response(status: .ok)
         let summary: BodySummary
         if write.isDirectory {
-            summary = try await receive(expected) {
+            summary = try await receive(expected, from: source) {
                 try write.checkKey(forContentOf: $0.readableBytes)
             }
             try await store.drafts.writer.write(
                 DraftRequest(changes(nil, summary)), to: importer.destination)
         } else {
-            if expected.byteCount ?? .max > SmallFile.byteLimit {
+            if expected.byteBound ?? .max > SmallFile.byteLimit {
                 try await write.check(in: importer.destination)
             }
             let imported = try await importer.importFile(
-                byteCount: expected.byteCount, content: { try await receive(expected, into: $0) },
+                byteCount: expected.byteBound,
+                content: { try await receive(expected, from: source, into: $0) },
                 changes: changes)
             summary = imported.summary
             response[ObjectAttributes.cidHeader] = imported.file.cid.description
         }
         response.set(etag: summary.etag, checksum: summary.checksum)
-        return response
+        return (response, summary.etag)
     }
 
     func deleteObject() async throws -> Response {
-        try await delete([request.key], if: Conditions(head), in: writableDataset())
+        let object = Deletion.Target(request)
+        if let failure = try await delete([object], in: writableDataset())[0] { throw failure }
         return Response(status: .noContent)
     }
 
@@ -49,16 +83,7 @@ extension S3Call {
     }
 
     private func perform(_ deletion: Deletion, in dataset: Dataset) async throws -> Response {
-        let failures = deletion.objects.map { object -> S3Error? in
-            do throws(S3Error) {
-                try S3Request.checkVersion(object.version)
-                return nil
-            } catch {
-                return error
-            }
-        }
-        let keys = zip(deletion.objects, failures).filter { $1 == nil }.map(\.0.key)
-        try await delete(keys, if: nil, in: dataset)
+        let failures = try await delete(deletion.objects, in: dataset)
         return .xml("DeleteResult") { xml in
             for (object, failure) in zip(deletion.objects, failures)
             where failure != nil || !deletion.isQuiet {
@@ -79,20 +104,25 @@ extension S3Call {
             token: token)
     }
 
-    private func delete(_ keys: [[UInt8]], if conditions: Conditions?, in dataset: Dataset)
-        async throws
+    /// - Returns: For each object, why it was not deleted.
+    private func delete(_ targets: [Deletion.Target], in dataset: Dataset) async throws
+        -> [S3Error?]
     {
         let time = now
+        // The writer's task runs the plan, possibly several times. Its last run is the stored one.
+        let outcome = Mutex<[S3Error?]>(targets.map { _ in nil })
         let plan = DraftRequest.Changes.planned { [store] view in
             try await store.withObjects(of: view, in: dataset) { objects in
-                var changes: [PathChange] = []
-                for key in keys {
-                    if let conditions, !conditions.isEmpty {
-                        let current = try await objects.object(at: key)
-                        try conditions.checkWrite(over: current.map { ($0.etag, $0.modified) })
-                    }
-                    changes += try await objects.changes(deleting: key, time: time)
+                var (changes, failures): ([PathChange], [S3Error?]) = ([], [])
+                for target in targets {
+                    let current =
+                        target.conditions.isEmpty ? nil : try await objects.object(at: target.key)
+                    let failure = target.failure(over: current.map { ($0.etag, $0.modified) })
+                    failures.append(failure)
+                    guard failure == nil else { continue }
+                    changes += try await objects.changes(deleting: target.key, time: time)
                 }
+                outcome.withLock { [failures] in $0 = failures }
                 return changes
             }
         }
@@ -102,5 +132,6 @@ extension S3Call {
         // An owner who is over the quota must be able to free space.
         destination.quotaByteCount = nil
         try await store.drafts.writer.write(request, to: destination)
+        return outcome.withLock { $0 }
     }
 }

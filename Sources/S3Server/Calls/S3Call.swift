@@ -8,6 +8,9 @@ import S3Protocol
 
 /// An authenticated request. Its extensions are the calls.
 struct S3Call: Sendable {
+    /// Passes the pieces of a body to its argument.
+    typealias Source = (FileImporter.Sink) async throws -> Void
+
     /// Clients time out after about a minute without a byte.
     private static let keepAliveInterval = Duration.seconds(5)
 
@@ -19,9 +22,13 @@ struct S3Call: Sendable {
     let http: Request
     let context: APIContext
     let store: BucketStore
+    /// As the client has addressed the bucket, with a final slash.
+    let bucketURL: String
 
     var head: RequestHead { request.head }
     var now: Int64 { LogTime.wallClock().milliseconds }
+
+    var objectURL: String { bucketURL + URIText.encode(request.key, keepingSlashes: true) }
 
     func bucket() async throws -> Bucket { try await store.bucket(request.bucket, for: token) }
 
@@ -29,30 +36,37 @@ struct S3Call: Sendable {
         try await store.writableDataset(request.bucket, for: token)
     }
 
-    /// Applies `x-amz-expected-bucket-owner`, which is the ID or the name of an owner.
-    func checkExpectedOwner() async throws {
-        guard let expected = head["x-amz-expected-bucket-owner"],
-            let owner = try await store.find(request.bucket, for: token)?.owner, owner != expected,
+    /// Applies a header that has the ID or the name of an owner.
+    func checkOwner(of bucket: String, against header: String) async throws {
+        guard let expected = head[header], !expected.isEmpty,
+            let owner = try await store.find(bucket, for: token)?.owner, owner != expected,
             try await !store.driver.read({ $0.ownerIDs(matching: expected).contains(owner) })
         else { return }
-        throw S3Error(
-            .accessDenied, "the bucket's owner is not the one in x-amz-expected-bucket-owner")
+        throw S3Error(.accessDenied, "the bucket's owner is not the one in \(header)")
+    }
+
+    /// The `Source` of every request but a form.
+    func readBody(into take: FileImporter.Sink) async throws {
+        var pieces = store.services.body(of: http, context: context)
+        while let piece = try await pieces.next() { try await take(piece) }
     }
 
     /// Passes on the content of the body, which is verified only when this returns.
-    func receive(_ expected: BodyDescription, into take: FileImporter.Sink) async throws
-        -> BodySummary
+    func receive(
+        _ expected: BodyDescription, from source: @escaping Source, into take: FileImporter.Sink
+    )
+        async throws -> BodySummary
     {
         // Only these bodies hold an upload slot, which bounds the number of rings.
-        guard [.putObject, .uploadPart].contains(request.operation),
-            request.key.last != ObjectKey.slash, expected.byteCount ?? .max > SmallFile.byteLimit
+        guard [.putObject, .postObject, .uploadPart].contains(request.operation),
+            request.key.last != ObjectKey.slash, expected.byteBound ?? .max > SmallFile.byteLimit
         else {
-            return try await receiveWithDeadline(expected, into: take)
+            return try await receiveWithDeadline(expected, from: source, into: take)
         }
         let lanes = store.md5Lanes
         return try await lanes.withBody { body in
             var decoder = BodyDecoder(expected, md5: body.md5)
-            try await receive(through: &decoder) {
+            try await receive(from: source, through: &decoder) {
                 try await take($0)
                 await lanes.append($0, to: body)
             }
@@ -61,13 +75,13 @@ struct S3Call: Sendable {
         }
     }
 
-    private func receiveWithDeadline(_ expected: BodyDescription, into take: FileImporter.Sink)
-        async throws -> BodySummary
-    {
+    private func receiveWithDeadline(
+        _ expected: BodyDescription, from source: @escaping Source, into take: FileImporter.Sink
+    ) async throws -> BodySummary {
         var decoder = BodyDecoder(expected)
         do {
             try await BodyBudget.shared.withDeadline(for: context) {
-                try await receive(through: &decoder, into: take)
+                try await receive(from: source, through: &decoder, into: take)
             }
         } catch let overdue as BodyBudget.Overdue {
             throw S3Error(.requestTimeout, overdue.description)
@@ -75,10 +89,11 @@ struct S3Call: Sendable {
         return try decoder.finish()
     }
 
-    private func receive(through decoder: inout BodyDecoder, into take: FileImporter.Sink)
-        async throws
-    {
-        try await store.services.receive(http, context: context) { piece in
+    private func receive(
+        from source: @escaping Source, through decoder: inout BodyDecoder,
+        into take: FileImporter.Sink
+    ) async throws {
+        try await source { piece in
             for range in try piece.withUnsafeReadableBytes({ try decoder.decode($0) }) {
                 var content = piece
                 content.moveWriterIndex(to: piece.readerIndex + range.upperBound)
@@ -97,7 +112,7 @@ struct S3Call: Sendable {
         return try await BodyBudget.shared.withMemory(byteCount: byteCount, for: token?.owner) {
             var bytes: [UInt8] = []
             bytes.reserveCapacity(expected.byteCount ?? 0)
-            _ = try await receive(expected) { bytes += $0.readableBytesView }
+            _ = try await receive(expected, from: readBody) { bytes += $0.readableBytesView }
             return try await use(bytes)
         }
     }

@@ -11,8 +11,8 @@ extension Setting {
     static let corsOrigins = Setting(
         name: "api.cors-origins", defaultValue: "",
         help: """
-            Comma-separated origins whose web pages may call the API, e.g. https://app.example.org,
-            or * for all.
+            Comma-separated origins whose web pages may call the API and the S3 listener, e.g.
+            https://app.example.org, or * for all.
             """)
     static let pinSources = Setting(
         name: "pin.sources", defaultValue: "",

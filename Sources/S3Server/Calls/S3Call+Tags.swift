@@ -1,0 +1,88 @@
+import DatasetEditing
+import EditService
+import Hummingbird
+import IngestAPI
+import Pinset
+import S3Protocol
+
+extension S3Call {
+    /// The entry of a dataset's metadata that has the tags of its bucket.
+    private static let bucketTagsKey = "s3-tags"
+
+    func getObjectTagging() async throws -> Response {
+        .xml(try await object().attributes.tags.document)
+    }
+
+    /// `PutObjectTagging` and `DeleteObjectTagging`. The object keeps its CID, ETag and time.
+    func setObjectTags() async throws -> Response {
+        let dataset = try await writableDataset()
+        let tags = try await receiveTags(limit: S3Limits.objectTagCount)
+        let (object, view) = try await store.read(.current(dataset)) { view in
+            let object = try await view.object(at: request.key)
+            return (object, view)
+        }
+        let done = Response(status: request.operation == .putObjectTagging ? .ok : .noContent)
+        guard object.attributes.tags != tags
+        else { return done }
+        let changes = retagging(object, with: tags, in: dataset)
+        let importer = try await importer(for: dataset)
+        if object.file == nil {
+            try await store.drafts.writer.write(DraftRequest(changes), to: importer.destination)
+        } else {
+            _ = try await borrow(object, at: request.key, in: request.bucket, view, importer) { _ in
+                changes
+            }
+        }
+        return done
+    }
+
+    func getBucketTagging() async throws -> Response {
+        guard let stored = try await bucket().dataset?.policy.metadata[Self.bucketTagsKey] else {
+            throw S3Error(.noSuchTagSet, "the bucket has no tags")
+        }
+        return .xml(try TagSet(query: stored, limit: .max).document)
+    }
+
+    /// `PutBucketTagging` and `DeleteBucketTagging`.
+    func setBucketTags() async throws -> Response {
+        let dataset = try await writableDataset()
+        try await setTags(receiveTags(limit: S3Limits.bucketTagCount), of: dataset)
+        return Response(status: .noContent)
+    }
+
+    func setTags(_ tags: TagSet, of dataset: Dataset) async throws {
+        try await store.services.setMetadata(
+            Self.bucketTagsKey, to: tags.stored, of: dataset, by: token)
+    }
+
+    private func receiveTags(limit: Int) async throws -> TagSet {
+        guard head.method == "PUT" else { return TagSet() }
+        return try await withDocument { try TagSet(document: $0, limit: limit) }
+    }
+
+    /// Reads the object again within the write, so that it cannot undo a concurrent one.
+    private func retagging(_ object: StoredObject, with tags: TagSet, in dataset: Dataset)
+        -> DraftRequest.Changes
+    {
+        .planned { [store, key = request.key] view in
+            let current = try await store.withObjects(of: view, in: dataset) {
+                try await $0.object(at: key)
+            }
+            guard let current, current.file?.cid == object.file?.cid else {
+                throw Self.objectChanged
+            }
+            var attributes = current.attributes
+            attributes.tags = tags
+            // A directory is an object only while it has attributes.
+            if current.file == nil { attributes.etag = current.etag }
+            let time = current.modified
+            return [
+                PathChange(
+                    try EditPath.of(key: key).path,
+                    current.file.map { .put($0) } ?? .directory(nil),
+                    time: time.seconds * 1000 + Int64(time.nanoseconds / 1_000_000),
+                    attributes: attributes.stored)
+            ]
+        }
+    }
+}
