@@ -14,23 +14,7 @@ import Testing
     private static func compact(
         on host: StandalonePeer, before interleave: (CompactionMachine.Action) async throws -> Void
     ) async throws -> CompactionMachine.Totals {
-        var machine = CompactionMachine(coordinator: host.peer.id)
-        var event = CompactionMachine.Event.start(.init(purgesAll: true))
-        var round: CompactionRound?
-        while let action = machine.step(event, in: try await host.state()).first {
-            if case .measure(let shards, _, _) = action {
-                round = CompactionRound(
-                    shards: shards, reachable: nil, in: host.peer.commits, reader: host.reader,
-                    budget: RepairBudget(bytesPerSecond: nil))
-            }
-            try await interleave(action)
-            do {
-                event = try await #require(round).perform(action)
-            } catch CompactionError.outdated {
-                event = .failed
-            }
-        }
-        return machine.totals
+        try await host.runCompaction(.init(purgesAll: true), before: interleave).totals
     }
 
     /// A dataset whose only version does not need the file `a`.

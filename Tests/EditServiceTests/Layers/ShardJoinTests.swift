@@ -194,23 +194,7 @@ import Testing
         before interleave: (CompactionMachine.Action) async throws -> Void = { _ in }
     ) async throws -> CompactionMachine {
         let state = try await host.state()
-        var machine = CompactionMachine(coordinator: host.peer.id)
-        var event = CompactionMachine.Event.start(
-            .init(joining: state.allLayers + state.allRoots.map(\.upload)))
-        var round: CompactionRound?
-        while let action = machine.step(event, in: try await host.state()).first {
-            if case .measure(let shards, _, _) = action {
-                round = CompactionRound(
-                    shards: shards, reachable: nil, in: host.peer.commits, reader: host.reader,
-                    budget: RepairBudget(bytesPerSecond: nil))
-            }
-            try await interleave(action)
-            do {
-                event = try await #require(round).perform(action)
-            } catch CompactionError.outdated {
-                event = .failed
-            }
-        }
-        return machine
+        return try await host.runCompaction(
+            .init(joining: state.allLayers + state.allRoots.map(\.upload)), before: interleave)
     }
 }
