@@ -21,10 +21,22 @@ extension ReplicatedState {
                 guard case .uploadEnded = error.refusal else { throw error }
             }
         }
-        _ = try await withTimeout(SpareUploads.lifetime * 3) {
-            try await Backoff(limit: .milliseconds(100)).wait {
-                try await self.read { $0.spareUploads(on: holders).isEmpty }
+        try await awaitExpiry { $0.spareUploads(on: holders).isEmpty }
+    }
+
+    /// Waits for the idle spare uploads of these peers to expire. Only the peer knows whether a write
+    /// is using one, but one that remains afterwards is in use or follows a write.
+    package func awaitSpareUploads(of peers: Set<PeerID>) async throws {
+        try await awaitExpiry { state in
+            !state.allOpenUploads.contains {
+                $0.options.isSpare && peers.contains($0.options.coordinator)
             }
+        }
+    }
+
+    private func awaitExpiry(_ hasExpired: @escaping @Sendable (PinsetState) -> Bool) async throws {
+        _ = try await withTimeout(SpareUploads.lifetime * 3) {
+            try await Backoff(limit: .milliseconds(100)).wait { try await self.read(hasExpired) }
         }
     }
 }

@@ -1,3 +1,4 @@
+import ClusterCore
 import Hummingbird
 import IngestAPI
 import Multiformats
@@ -19,6 +20,7 @@ struct SafeToStopRoute: Sendable {
     private func assess(_ stopped: Set<PeerID>) async throws -> SafeToStop {
         async let listed = monitor.voters(refresh: true)
         let offline = try await monitor.reachability(refresh: true).offline
+        try await driver.awaitSpareUploads(of: stopped.subtracting(offline))
         let policy = try monitor.defaultPolicy()
         var result = try await driver.read {
             Self.effects(of: stopped, offline: offline, defaultPolicy: policy, in: $0)
@@ -43,7 +45,7 @@ struct SafeToStopRoute: Sendable {
         // Background jobs start again by themselves.
         let uploads = state.allOpenUploads.map(\.options).count {
             stopped.contains($0.coordinator) && $0.purpose != .index && $0.purpose != .compaction
-                && !$0.isSpare
+                && !($0.isSpare && offline.contains($0.coordinator))
         }
         let refused = state.uploads(
             refusedWithout: stopped, offline: offline, default: defaultPolicy)

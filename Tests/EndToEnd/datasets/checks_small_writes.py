@@ -1,10 +1,15 @@
 """Small writes store no index, and the space that they reserve in advance holds up no operator."""
+import contextlib
+import http.client
+
 from catalog import mark
 from client import Client
-from cluster import Cluster, copies
+from cluster import MIB, Cluster, copies
 from daemon import expect
 from datasets.checks_edits import edit, put
 from forms import random_bytes
+from s3_clients import listening
+from s3_requests import S3Client
 
 # Fewer writes than a merge takes, each large enough for fragments.
 FILES = {str(number): random_bytes(number, 200_000) for number in range(6)}
@@ -42,7 +47,24 @@ def the_spare_upload_of_a_killed_peer_does_not_prevent_a_removal(bench):
         operator.expect_states({writer.id: 'down', operator.id: 'up'})
 
 
+@mark('ci')
+def safe_to_stop_counts_a_write_in_a_spare_upload(bench):
+    environment, api = listening()
+    with bench.daemon(environment=environment) as daemon:
+        s3, content = S3Client(api), random_bytes('slow', 2 * MIB)
+        s3.request('PUT', 'bucket')
+        for number in range(3):
+            s3.request('PUT', f'bucket/{number}', body=random_bytes(number, len(content)))
+        with contextlib.closing(http.client.HTTPConnection(api.host, api.port, timeout=60)) as slow:
+            slow.request('PUT', '/bucket/slow', content[:MIB], {'Content-Length': str(len(content))})
+            report = daemon.api.get_json(f'/peers/{daemon.id}/safe-to-stop')
+            slow.send(content[MIB:])
+            expect(slow.getresponse().status == 200, 'the write failed')
+        expect(report['open_uploads'] >= 1, 'safe-to-stop omits the write: %s', report)
+
+
 CHECKS = [
+    safe_to_stop_counts_a_write_in_a_spare_upload,
     coded_writes_have_no_index_and_are_committed_from_two_fragments,
     the_spare_upload_of_a_killed_peer_does_not_prevent_a_removal,
 ]
