@@ -50,6 +50,18 @@ struct DiskJournalTests {
         #expect(try replayed("removed") == nil)
     }
 
+    @Test func aBatchIsReplayedAndAFailedOneLeavesNoFile() throws {
+        // A directory in the place of the first file makes its rename fail.
+        try FileSystem.makeDirectory(path("a") + "/inside")
+        #expect(throws: IOError.self) { try journal.save([(path("a"), [1]), (path("b"), [2])]) }
+        #expect(try FileSystem.loadNames(ifPresent: fixture.directory + "/roots") == ["a"])
+
+        let large = [UInt8](repeating: 3, count: DiskJournal.fileByteLimit + 1)
+        try journal.save([(path("c"), [1]), (path("large"), large), (path("b"), [2])])
+        for name in ["b", "c"] { try FileSystem.removeFile(path(name)) }
+        #expect(try ["b", "c", "large"].map(replayed) == [[2], [1], large])
+    }
+
     @Test func aTornEntryEndsTheReplay() throws {
         try journal.save([1], as: path("a"))
         try journal.save([UInt8](repeating: 2, count: 5000), as: path("a"))

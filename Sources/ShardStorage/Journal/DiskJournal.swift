@@ -90,6 +90,34 @@ package final class DiskJournal: Sendable {
         }
     }
 
+    /// Saves files with distinct paths. The small ones share one sync.
+    func save(_ batch: [(path: String, contents: [UInt8])]) throws {
+        let small = batch.filter { accepts(byteCount: $0.contents.count) }
+        let isSaved = try small.count > 1 && saveTogether(small.sorted { $0.path < $1.path })
+        let saved = Set(isSaved ? small.map(\.path) : [])
+        for file in batch where !saved.contains(file.path) {
+            try save(file.contents, as: file.path)
+        }
+    }
+
+    /// Locks and stages one more file in each call, and logs them all in the last.
+    private func saveTogether(_ batch: [(path: String, contents: [UInt8])], staged: [String] = [])
+        throws -> Bool
+    {
+        guard staged.count < batch.count else {
+            let entries = batch.map {
+                JournalEntry(name: files.name(of: $0.path), contents: $0.contents)
+            }
+            return try log(entries, waits: true) {
+                try FileSystem.rename(staged[$0], to: batch[$0].path)
+            }
+        }
+        let (path, contents) = batch[staged.count]
+        return try changing.withLock(path) {
+            try files.stage(contents, for: path) { try saveTogether(batch, staged: staged + [$0]) }
+        }
+    }
+
     /// Renames a small file that is not synced, and makes it and all earlier entries durable.
     ///
     /// - Returns: `false` if nothing was changed, because the journal cannot take the file.
@@ -125,22 +153,30 @@ package final class DiskJournal: Sendable {
         return state.withLock { $0.names[name] != nil }
     }
 
-    /// Appends an entry, and then performs its change.
-    ///
-    /// - Returns: `false` if the change was not performed. The entry may exist nevertheless.
     private func log(
         _ contents: [UInt8]?, at path: String, waits: Bool, _ change: () throws -> Void
     ) throws -> Bool {
         let entry = JournalEntry(name: files.name(of: path), contents: contents)
-        let isFull = { !self.file.hasRoom(for: entry.byteCount) }
+        return try log([entry], waits: waits) { _ in try change() }
+    }
+
+    /// Appends entries, and then performs the change of each, given its position.
+    ///
+    /// - Returns: `false` if no change was performed. The entries may exist nevertheless.
+    private func log(_ entries: [JournalEntry], waits: Bool, _ change: (Int) throws -> Void) throws
+        -> Bool
+    {
+        let byteCount = entries.reduce(0) { $0 + $1.byteCount }
+        let isFull = { !self.file.hasRoom(for: byteCount) }
         if isFull() { try checkpoint(if: isFull) }
         do {
             return try using {
-                guard admit(entry), file.append(entry), !waits || file.commit() else {
-                    return false
+                guard entries.allSatisfy({ admit($0) && file.append($0) }), !waits || file.commit()
+                else { return false }
+                for (position, entry) in entries.enumerated() {
+                    try change(position)
+                    noteChange(entry)
                 }
-                try change()
-                noteChange(entry)
                 return true
             }
         } catch {

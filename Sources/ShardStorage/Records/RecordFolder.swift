@@ -53,9 +53,12 @@ struct RecordFolder: Sendable {
         try loadBytes(id).flatMap { try? RootRecordFile(decoding: $0) }
     }
 
-    func save(_ bytes: [UInt8], as id: UploadID) throws {
-        guard let journal else { return try FileSystem.saveFile(path(of: id), bytes) }
-        try journal.save(bytes, as: path(of: id))
+    func save(_ bytes: [UInt8], as id: UploadID) throws { try save([(id, bytes)]) }
+
+    func save(_ records: [(id: UploadID, bytes: [UInt8])]) throws {
+        let files = records.map { (path: path(of: $0.id), contents: $0.bytes) }
+        if let journal { return try journal.save(files) }
+        for file in files { try FileSystem.saveFile(file.path, file.contents) }
     }
 
     func remove(_ id: UploadID) throws {
