@@ -10,6 +10,8 @@ package struct ChangeSet: Equatable, Sendable {
     package var roots: Set<CID> = []
     package var drafts: Set<DraftID> = []
     package var endedUploads: Set<UploadID> = []
+    /// The root records of single claims that are no longer needed.
+    package var endedClaimRecords: Set<UploadID> = []
     /// Members, their status, labels or capacity.
     package var membership = false
     /// The cluster's modes or version.
@@ -22,6 +24,7 @@ package struct ChangeSet: Equatable, Sendable {
     /// The number of keys.
     package var count: Int {
         shards.count + layouts.count + roots.count + drafts.count + endedUploads.count
+            + endedClaimRecords.count
     }
     package var isEmpty: Bool { count == 0 && !membership && !settings }
 
@@ -32,6 +35,7 @@ package struct ChangeSet: Equatable, Sendable {
         roots.formUnion(other.roots)
         drafts.formUnion(other.drafts)
         endedUploads.formUnion(other.endedUploads)
+        endedClaimRecords.formUnion(other.endedClaimRecords)
         membership = membership || other.membership
         settings = settings || other.settings
     }

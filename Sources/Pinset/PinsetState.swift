@@ -104,6 +104,7 @@ package struct PinsetState: Sendable {
             return (known ?? .refused(.alreadyApplied(logIndex: logIndex)), [])
         }
         appliedIndex = logIndex
+        catalog.logIndex = logIndex
         logTime = max(logTime, proposedTime)
         dirty.header = true
         if let settled = settledAnswer(to: requestID) { return (settled, []) }

@@ -24,6 +24,7 @@ struct SortedSet<Element: Comparable & Sendable>: Sequence, Sendable {
 
     var isEmpty: Bool { runs.isEmpty }
     var first: Element? { runs.first?.first }
+    var last: Element? { runs.last?.last }
 
     func makeIterator() -> Iterator { elements(after: nil) }
 

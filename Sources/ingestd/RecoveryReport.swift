@@ -134,6 +134,8 @@ struct RecoveryReport {
             "lost pin \(root)\(quoted(name)): the root record of its layer \(layer) is gone"
         case .layerMissing(let layer, _, let name, let draft?):
             "lost write of draft\(quoted(draft)) of\(quoted(name)): the root record of its layer \(layer) is gone"
+        case .claimsMissing(let count, let root):
+            "lost \(count) of the versions and pins of \(root): their root records are gone"
         }
     }
 

@@ -292,7 +292,7 @@ class Daemon:
             (cluster_dag,), sections = archives.read_carv1(data)
             record, _ = archives.read_cbor(sections[-1][2])
             root = archives.text_of_cid(record['root'])
-            if 'layer' not in record:
+            if 'layer' not in record and 'claim' not in record:
                 if root in recorded:
                     return 'roots/ has two records of %s' % root
                 # The record of a stack lists no shards.

@@ -4,6 +4,7 @@ import Multiformats
 import PeerRuntime
 import Pinset
 import PosixIO
+import ShardPlanner
 import ShardStorage
 import Synchronization
 
@@ -56,13 +57,22 @@ package final class PendingRecovery: Sendable {
         try await unknown.preserveRecords()
         var missing = Set(updated.missing)
         for id in storage.roots.uploads {
-            guard let file = try await storage.roots.loadIfValid(id) else { continue }
+            guard let file = try await loadWithAllClaims(id) else { continue }
             missing.formUnion(try await driver.read { $0.items(missingFrom: file, as: id) })
         }
         updated.missing = missing.sorted { ($0.name, $0.root ?? "") < ($1.name, $1.root ?? "") }
         updated.isSurveyed = true
         try await storage.workers.run { [path, updated] in try Self.save(updated, to: path) }
         content.withLock { [updated] in $0 = updated }
+    }
+
+    private func loadWithAllClaims(_ id: UploadID) async throws -> RootRecordFile? {
+        guard var file = try await storage.roots.loadIfValid(id) else { return nil }
+        for claim in file.sequenced?.pin.catalog?.otherClaims ?? [] {
+            let other = try await storage.roots.loadIfValid(claim.recordID(on: file.commit.root))
+            file.sequenced?.pin.catalog?.claims += other?.claim?.catalog.claims ?? []
+        }
+        return file
     }
 
     /// Completes the open uploads whose records show that they were committed. Call it before the

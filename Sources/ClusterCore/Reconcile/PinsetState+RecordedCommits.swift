@@ -6,9 +6,9 @@ extension PinsetState {
     /// Commands that repeat the commits which root records prove and a recovered state has missed,
     /// the oldest first.
     ///
-    /// Only the record of a flat layout has all that its command needs. The state refuses it if it has
-    /// also missed the seal of a shard. Such uploads, edits and draft writes are reported as
-    /// unrecovered instead.
+    /// This serves the records that `MissedWrites` has not seen, such as those of a peer that joins
+    /// later. Only the record of a flat layout has all that its command needs, and the state refuses
+    /// that if it has also missed the seal of a shard. Other writes are reported as unrecovered.
     func commits(provenBy files: [RootRecordFile]) -> [Command] {
         let proven = files.compactMap { file -> (time: LogTime, command: Command)? in
             guard let upload = upload(file.upload), upload.isOpen,

@@ -15,6 +15,8 @@ extension PinsetState {
         // The state has seen the upload end, and has deleted its result since.
         default: return []
         }
+        // The record of its root decides whether the claim still existed.
+        if file.claim != nil { return [] }
         if let layer = file.layer {
             guard !needsRecord(id), let saved = layer.write else { return [] }
             return [.init(name: "\(saved.draft.id.name) of \(saved.dataset.name)", root: nil)]

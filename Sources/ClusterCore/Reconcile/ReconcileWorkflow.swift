@@ -106,6 +106,7 @@ package struct ReconcileWorkflow: Sendable {
         dirtyShards.formUnion(changes.shards)
         dirtyRecords.formUnion(changes.layouts)
         dirtyRecords.formUnion(changes.endedUploads)
+        dirtyRecords.formUnion(changes.endedClaimRecords)
         if changes.membership { dirtyShards.formUnion(kept.keys) }
     }
 

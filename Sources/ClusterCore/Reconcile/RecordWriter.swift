@@ -1,4 +1,3 @@
-import AsyncSupport
 import Multiformats
 import PeerRuntime
 import Pinset
@@ -8,21 +7,29 @@ import Synchronization
 
 /// Writes and deletes root records in an order that keeps the directory sufficient for a rebuild.
 ///
-/// - A layer's record is written before any record that names the layer, and deleted after them.
+/// - The record of a layer or a claim is written before any record that names it, and deleted after
+///   them.
 /// - A pin or a draft write is erased only after whatever has replaced it is recorded.
 final class RecordWriter: Sendable {
+    private enum Goal {
+        case current
+        /// A layer's shards are recorded. The rest of that record may be outdated.
+        case shards
+    }
+
     private enum Attempt {
         /// `nil` if nothing uses the record.
         case finished(RecordedUse?)
         case needsLayers([UploadID])
+        case needsClaims(of: CID)
         case needsSuccessors(RecordedUse)
+        case needsWrite(WantedRecord)
         /// The state has changed meanwhile.
         case outdated
     }
 
-    /// Shards examined in one read of the state.
+    /// Shards examined in one read of the state. Records with more are not written together.
     private static let sliceCount = 1024
-    private static let concurrentLayerCount = 8
 
     private let peer: PeerID
     private let driver: any ReplicatedState
@@ -34,9 +41,9 @@ final class RecordWriter: Sendable {
     private let failed = Mutex<Set<UploadID>>([])
     private let references = Mutex(LayerReferences())
     private let hasReadStacks = Atomic(false)
-    /// Serializes changes to one file, while most changes to different files run concurrently.
-    /// A task holds one at a time.
-    private let stripes = (0..<32).map { _ in AsyncLock() }
+    /// For each root with many claims, the position in the log at which their records were current.
+    private let claimsSavedAt = Mutex<[CID: LogIndex]>([:])
+    private let locks = RecordLocks()
 
     init(peer: PeerID, driver: any ReplicatedState, roots: RootRecords, monitor: WorkerMonitor) {
         self.peer = peer
@@ -51,12 +58,12 @@ final class RecordWriter: Sendable {
     /// Whether a record is needed that this process has not seen in its current form.
     func isOutdated(_ id: UploadID, in state: PinsetState) -> Bool {
         guard let wanted = WantedRecord(id, in: state) else { return false }
-        return known(id).map(wanted.isSatisfied) != true
+        return known(id).map(wanted.isSatisfied) != true || hasOutdatedClaims(wanted, in: state)
     }
 
     /// Makes the next `save` read the file, which another program may have deleted.
-    func forget(_ id: UploadID) async throws {
-        try await stripe(of: id).withLock {
+    func forget(_ id: UploadID) async {
+        await locks.withLocks([id]) {
             self.recorded.withLock { if case .some(.some) = $0[id] { $0[id] = nil } }
         }
     }
@@ -67,18 +74,39 @@ final class RecordWriter: Sendable {
     ///
     /// - Returns: What is durable; `nil` if nothing uses the record.
     @discardableResult
-    func save(_ id: UploadID) async throws -> RecordedUse? {
-        var hasSuccessors = false
-        while true {
-            switch try await locking(id, { try await attempt(id, hasSuccessors: hasSuccessors) }) {
-            case .finished(let use): return use
-            case .needsLayers(let layers): try await provide(layers)
-            case .needsSuccessors(let ended):
-                try await saveSuccessors(of: ended)
-                hasSuccessors = true
-            case .outdated: break
+    func save(_ id: UploadID) async throws -> RecordedUse? { try await save([id], .current)[id] }
+
+    /// Saves distinct records with few syncs.
+    func save(_ ids: [UploadID]) async throws { _ = try await save(ids, .current) }
+
+    private func save(_ ids: [UploadID], _ goal: Goal) async throws -> [UploadID: RecordedUse] {
+        var pending = ids[...]
+        var durable: [UploadID: RecordedUse] = [:]
+        var withSuccessors: Set<UploadID> = []
+        while !pending.isEmpty {
+            let batch = Array(pending.prefix(RootRecords.batchCount))
+            pending = pending.dropFirst(batch.count)
+            let attempts = try await locks.withLocks(batch) {
+                try await attempt(batch, goal, withSuccessors: withSuccessors)
             }
+            var layers: Set<UploadID> = []
+            for (id, attempt) in attempts {
+                switch attempt {
+                case .finished(let use):
+                    durable[id] = use
+                    continue
+                case .needsLayers(let missing): layers.formUnion(missing)
+                case .needsClaims(let root): try await saveClaims(on: root)
+                case .needsSuccessors(let ended):
+                    try await saveSuccessors(of: ended)
+                    withSuccessors.insert(id)
+                case .needsWrite, .outdated: break
+                }
+                pending.append(id)
+            }
+            _ = try await save(layers.sorted(), .shards)
         }
+        return durable
     }
 
     func saveLayouts(of root: CID) async throws {
@@ -115,74 +143,101 @@ final class RecordWriter: Sendable {
     }
 
     private func saveSuccessors(of ended: RecordedUse) async throws {
-        if let root = ended.root { try await saveLayouts(of: root) }
+        if let root = ended.root ?? ended.claim?.claims.first?.root {
+            try await saveLayouts(of: root)
+        }
         if let saved = ended.write {
             try await saveChanges(at: saved.write.sequence, in: saved.draft.id)
         }
     }
 
-    private func attempt(_ id: UploadID, hasSuccessors: Bool) async throws -> Attempt {
-        guard let wanted = try await wanted(id) else {
+    private func saveClaims(on root: CID) async throws {
+        let previous = claimsSavedAt.withLock { $0[root] }
+        let (ids, index) = try await driver.read {
+            ($0.claimRecords(of: root, changedAfter: previous), $0.appliedIndex)
+        }
+        try await save(ids)
+        claimsSavedAt.withLock { $0[root] = max($0[root] ?? index, index) }
+    }
+
+    private func hasOutdatedClaims(_ wanted: WantedRecord, in state: PinsetState) -> Bool {
+        guard let root = wanted.use.root else { return false }
+        return !state.claimRecords(of: root, changedAfter: claimsSavedAt.withLock { $0[root] })
+            .isEmpty
+    }
+
+    /// Writes the records that need nothing else first. The caller holds their locks.
+    private func attempt(_ ids: [UploadID], _ goal: Goal, withSuccessors: Set<UploadID>)
+        async throws -> [UploadID: Attempt]
+    {
+        var attempts: [UploadID: Attempt] = [:]
+        var small: [RootRecordFile] = []
+        for id in ids {
+            attempts[id] = try await examine(id, goal, hasSuccessors: withSuccessors.contains(id))
+            guard case .needsWrite(let wanted) = attempts[id],
+                let file = try await file(id, with: wanted.content)
+            else { continue }
+            if file.shards.count < Self.sliceCount {
+                small.append(file)
+            } else {
+                attempts.merge(try await write([file])) { $1 }
+            }
+        }
+        return attempts.merging(try await write(small)) { $1 }
+    }
+
+    private func examine(_ id: UploadID, _ goal: Goal, hasSuccessors: Bool) async throws -> Attempt
+    {
+        guard let (wanted, needsClaims) = try await wanted(id) else {
             failed.withLock { _ = $0.remove(id) }
             return .finished(nil)
         }
         let missing = wanted.use.layers.filter { $0 != id && known($0)?.isSequenced != true }
-        guard missing.isEmpty else { return .needsLayers(missing) }
-        if let stored = await stored(id, asOf: wanted.content.sequence) {
-            if wanted.isSatisfied(by: stored) {
-                note(stored, in: id)
-                return .finished(stored)
-            }
-            if wanted.ends(stored), !hasSuccessors { return .needsSuccessors(stored) }
+        guard missing.isEmpty || goal == .shards else { return .needsLayers(missing) }
+        let stored = await stored(id, asOf: wanted.content.sequence)
+        if goal == .shards, stored?.isSequenced == true { return .finished(stored) }
+        if needsClaims, let root = wanted.use.root { return .needsClaims(of: root) }
+        guard let stored, goal == .current else { return .needsWrite(wanted) }
+        if wanted.isSatisfied(by: stored) {
+            note(stored, in: id)
+            return .finished(stored)
         }
-        return try await write(wanted, as: id)
+        return wanted.ends(stored) && !hasSuccessors
+            ? .needsSuccessors(stored) : .needsWrite(wanted)
     }
 
-    /// Writes concurrently, because the file system then joins the flushes.
-    private func provide(_ layers: [UploadID]) async throws {
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            for (number, layer) in layers.enumerated() {
-                if number >= Self.concurrentLayerCount { try await group.next() }
-                group.addTask { try await self.provide(layer) }
-            }
-            try await group.waitForAll()
-        }
-    }
-
-    /// Makes sure that a layer's shards are recorded. The rest of that record may be outdated.
-    private func provide(_ layer: UploadID) async throws {
-        try await locking(layer) {
-            guard let wanted = try await wanted(layer),
-                await stored(layer, asOf: wanted.content.sequence)?.isSequenced != true
-            else { return }
-            _ = try await write(wanted, as: layer)
-        }
-    }
-
-    private func wanted(_ id: UploadID) async throws -> WantedRecord? {
+    private func wanted(_ id: UploadID) async throws -> (WantedRecord, needsClaims: Bool)? {
         try await driver.read { state in
-            let wanted = WantedRecord(id, in: state)
+            guard let wanted = WantedRecord(id, in: state) else { return nil }
             // While the state is held, so that the deletion of one of these layers waits for us.
-            self.references.withLock { $0.add(wanted?.use.layers ?? [], to: id) }
-            return wanted
+            self.references.withLock { $0.add(wanted.use.layers, to: id) }
+            return (wanted, self.hasOutdatedClaims(wanted, in: state))
         }
     }
 
-    private func write(_ wanted: WantedRecord, as id: UploadID) async throws -> Attempt {
-        let isNew = !roots.contains(id)
-        guard let shards = try await shards(of: id, in: wanted.content) else { return .outdated }
-        recorded.withLock { $0[id] = .some(nil) }
+    private func write(_ files: [RootRecordFile]) async throws -> [UploadID: Attempt] {
+        if files.isEmpty { return [:] }
+        let ids = files.map(\.upload)
+        let new = ids.filter { !roots.contains($0) }
+        recorded.withLock { recorded in for id in ids { recorded[id] = .some(nil) } }
         do {
-            try await roots.write(RootRecordFile(id, wanted.content, shards: shards, on: peer))
+            try await roots.write(files)
         } catch {
-            failed.withLock { _ = $0.insert(id) }
+            failed.withLock { $0.formUnion(ids) }
             throw error
         }
-        monitor.recordSuccess()
-        let use = wanted.use
-        note(use, in: id)
-        guard isNew else { return .finished(use) }
-        // A change that precedes a record's first file may have been skipped for that reason.
+        monitor.recordSuccess(count: files.count)
+        var attempts: [UploadID: Attempt] = [:]
+        for file in files {
+            let (id, use) = (file.upload, RecordedUse(file))
+            note(use, in: id)
+            attempts[id] = new.contains(id) ? try await recheck(id, use) : .finished(use)
+        }
+        return attempts
+    }
+
+    /// A change that precedes a record's first file may have been skipped for that reason.
+    private func recheck(_ id: UploadID, _ use: RecordedUse) async throws -> Attempt {
         guard let current = try await driver.read({ WantedRecord(id, in: $0) }) else {
             try await delete(id)
             return .finished(nil)
@@ -191,23 +246,27 @@ final class RecordWriter: Sendable {
     }
 
     /// Reads a layer in slices; `nil` if it is released meanwhile.
-    private func shards(of id: UploadID, in content: RootRecordFile.Content) async throws
-        -> [RootRecordFile.Shard]?
+    private func file(_ id: UploadID, with content: RootRecordFile.Content) async throws
+        -> RootRecordFile?
     {
-        guard content.listsShards(of: id) else { return [] }
         var shards: [RootRecordFile.Shard] = []
-        while true {
+        var lastFiles: [ShardFiles]? = content.listsShards(of: id) ? nil : []
+        while lastFiles == nil {
             let slice = try await driver.read {
-                [peer, start = shards.count] state -> [RootRecordFile.Shard]? in
+                [peer, start = shards.count] state -> ([RootRecordFile.Shard], [ShardFiles]?)? in
                 guard state.hasContent(of: id) || state.keepsLayer(id) else { return nil }
-                return state.shards(ofUpload: id, from: start, limit: Self.sliceCount).map {
+                let slice = state.shards(ofUpload: id, from: start, limit: Self.sliceCount).map {
                     RootRecordFile.Shard($0, on: peer)
                 }
+                return (slice, slice.count < Self.sliceCount ? state.lastShardFiles(of: id) : nil)
             }
             guard let slice else { return nil }
-            shards += slice
-            if slice.count < Self.sliceCount { return shards }
+            shards += slice.0
+            lastFiles = slice.1
         }
+        var file = try RootRecordFile(id, content, shards: shards, on: peer)
+        file.lastFiles = lastFiles ?? []
+        return file
     }
 
     // MARK: Deleting
@@ -224,12 +283,18 @@ final class RecordWriter: Sendable {
         // After a merge, a compaction or a commit, this may be the only record of its data.
         if let file = try await roots.loadIfValid(id) {
             try await saveSuccessors(of: RecordedUse(file))
+            if file.claim != nil { try await forgetClaimsIfFew(on: file.commit.root) }
         }
         references.withLock { $0.replace(with: [], in: id) }
         while let user = references.withLock({ $0.anyRecord(naming: id) }) {
             if try await save(user) == nil { try await remove(user) }
         }
-        try await locking(id) { try await delete(id) }
+        try await locks.withLocks([id]) { try await delete(id) }
+    }
+
+    private func forgetClaimsIfFew(on root: CID) async throws {
+        guard try await driver.read({ !$0.hasClaimRecords(on: root) }) else { return }
+        claimsSavedAt.withLock { $0[root] = nil }
     }
 
     private func delete(_ id: UploadID) async throws {
@@ -243,7 +308,7 @@ final class RecordWriter: Sendable {
         if hasReadStacks.load(ordering: .acquiring) { return }
         let (stacks, index) = try await driver.read { ($0.stackRecordIDs, $0.appliedIndex) }
         for id in stacks.isEmpty ? [] : stacks + unused {
-            try await locking(id) { _ = await stored(id, asOf: index) }
+            await locks.withLocks([id]) { _ = await stored(id, asOf: index) }
         }
         hasReadStacks.store(true, ordering: .releasing)
     }
@@ -270,15 +335,4 @@ final class RecordWriter: Sendable {
         recorded.withLock { $0[id] = use }
         return use
     }
-
-    /// Ignores cancellation, because a cancelled request has still changed the state.
-    private func locking<Value>(_ id: UploadID, _ body: () async throws -> Value) async throws
-        -> Value
-    {
-        await stripe(of: id).lockIgnoringCancellation()
-        defer { stripe(of: id).unlock() }
-        return try await body()
-    }
-
-    private func stripe(of id: UploadID) -> AsyncLock { stripes[abs(id.hashValue % stripes.count)] }
 }

@@ -74,7 +74,7 @@ package final class RootRecorder: BackgroundWorker {
     /// Makes a change to a dataset durable in the records of its drafts.
     package func recordDrafts(of dataset: DatasetID) async throws {
         let ids = try await driver.read { $0.drafts(of: dataset).flatMap(\.writes).map(\.recordID) }
-        for id in ids { try await writer.save(id) }
+        try await writer.save(ids)
     }
 
     /// Writes missing and outdated records: those from version 1, those of pins that were added or
@@ -132,7 +132,7 @@ package final class RootRecorder: BackgroundWorker {
     func noteDeletedFiles() async throws {
         let deleted = try await roots.findDeleted()
         // The next pass then reads the file, which may just have been written after all.
-        for upload in deleted { try await writer.forget(upload) }
+        for upload in deleted { await writer.forget(upload) }
         updateBacklog { $0.dirty.formUnion(deleted) }
     }
 
@@ -141,17 +141,24 @@ package final class RootRecorder: BackgroundWorker {
         defer { backlog.withLock { $0.passStart = nil } }
         try await listLayoutsIfNeeded()
         try await listChangedDrafts()
-        let uploads = writer.failedRecords.union(backlog.withLock { $0.dirty })
-        try await Array(uploads).forEachDespiteFailures { upload in
-            try Task.checkCancellation()
-            monitor.setProgress("checking the record of upload \(upload)")
-            updateBacklog { _ = $0.dirty.remove(upload) }
-            do {
-                try await writer.save(upload)
-            } catch {
-                updateBacklog { _ = $0.dirty.insert(upload) }
-                throw error
-            }
+        let ids = Array(writer.failedRecords.union(backlog.withLock { $0.dirty }))
+        try await stride(from: 0, to: ids.count, by: RootRecords.batchCount).forEachDespiteFailures
+        {
+            try await refresh(Array(ids[$0...].prefix(RootRecords.batchCount)))
+        }
+    }
+
+    private func refresh(_ ids: [UploadID]) async throws {
+        try Task.checkCancellation()
+        monitor.setProgress("checking the record of upload \(ids[0])")
+        updateBacklog { $0.dirty.subtract(ids) }
+        do {
+            try await writer.save(ids)
+        } catch {
+            updateBacklog { $0.dirty.formUnion(ids) }
+            guard ids.count > 1, !error.stopsWorker else { throw error }
+            // One record that cannot be written must not hold up the others.
+            try await ids.forEachDespiteFailures { try await refresh([$0]) }
         }
     }
 

@@ -10,7 +10,10 @@ struct RecordedUse {
     /// `nil` for a record that precedes its commit, and for one without a root.
     var pin: SavedPin?
     var write: SavedWrite?
+    /// Set in the record of a single claim.
+    var claim: SavedCatalog?
 
+    var catalog: SavedCatalog? { pin?.catalog ?? claim }
     var isSequenced: Bool { pin != nil || root == nil }
 
     /// The layers whose records a rebuild needs together with this one.
@@ -22,12 +25,12 @@ struct RecordedUse {
 extension RecordedUse {
     init(_ file: RootRecordFile) {
         self.init(
-            root: file.layer == nil ? file.commit.root : nil, pin: file.sequenced?.pin,
-            write: file.layer?.write)
+            root: file.layer == nil && file.claim == nil ? file.commit.root : nil,
+            pin: file.sequenced?.pin, write: file.layer?.write, claim: file.claim?.catalog)
     }
 }
 
-/// What the root record of a layout or a layer must contain.
+/// What the root record of a layout, a layer or a claim must contain.
 ///
 /// Every record describes its datasets and owners as they were when it was written. Only that of a
 /// dataset's newest version is kept current, so an add rewrites no other record. Without a version,
@@ -37,7 +40,7 @@ struct WantedRecord {
     /// The datasets that this record must describe as they are now.
     private let currentDatasets: [Dataset]
 
-    /// `nil` if nothing uses the layout or layer, and before cluster version 2.
+    /// `nil` if nothing uses the record, and before cluster version 2.
     init?(_ id: UploadID, in state: PinsetState) {
         guard let content = RootRecordFile.Content(id, in: state), state.clusterVersion >= 2 else {
             return nil
@@ -45,9 +48,8 @@ struct WantedRecord {
         self.content = content
         switch content {
         case .pin(let sequenced):
-            let newest = Set(sequenced.draftBounds.map(\.dataset))
-            currentDatasets =
-                sequenced.pin.catalog?.datasets.filter { newest.contains($0.id) } ?? []
+            currentDatasets = SequencedClaims(sequenced)?.datasetsOfNewestVersions ?? []
+        case .claim(let sequenced): currentDatasets = sequenced.datasetsOfNewestVersions
         case .layer(let layer):
             guard let saved = layer.write,
                 state.draft(saved.draft.id)?.writes.last == saved.write,
@@ -64,14 +66,17 @@ struct WantedRecord {
         switch content {
         case .pin(let sequenced): RecordedUse(root: sequenced.pin.record.root, pin: sequenced.pin)
         case .layer(let layer): RecordedUse(write: layer.write)
+        case .claim(let sequenced): RecordedUse(claim: sequenced.catalog)
         }
     }
 
     func isSatisfied(by stored: RecordedUse) -> Bool {
         let wanted = use
-        let datasets = stored.pin?.catalog?.datasets ?? stored.write.map { [$0.dataset] } ?? []
+        let datasets = stored.catalog?.datasets ?? stored.write.map { [$0.dataset] } ?? []
         let saved = Dictionary(datasets.map { ($0.id, $0) }) { first, _ in first }
-        return stored.root == wanted.root && Self.isSame(stored.pin, wanted.pin)
+        return stored.root == wanted.root && stored.pin?.record == wanted.pin?.record
+            && stored.pin?.removedUntil == wanted.pin?.removedUntil
+            && Self.isSame(stored.catalog, wanted.catalog)
             && Self.isSame(stored.write, wanted.write)
             && currentDatasets.allSatisfy { saved[$0.id] == $0 }
     }
@@ -83,15 +88,20 @@ struct WantedRecord {
             || stored.write != nil && wanted.write == nil
     }
 
-    private static func isSame(_ left: SavedPin?, _ right: SavedPin?) -> Bool {
-        left?.record == right?.record && left?.removedUntil == right?.removedUntil
-            && left?.catalog?.claims == right?.catalog?.claims
-            && left?.catalog?.owners.map(\.name) == right?.catalog?.owners.map(\.name)
+    private static func isSame(_ left: SavedCatalog?, _ right: SavedCatalog?) -> Bool {
+        left?.claims == right?.claims && left?.otherClaims == right?.otherClaims
+            && left?.owners.map(\.name) == right?.owners.map(\.name)
     }
 
     private static func isSame(_ left: SavedWrite?, _ right: SavedWrite?) -> Bool {
         left?.write == right?.write && left?.dataset.name == right?.dataset.name
             && left?.dataset.owner == right?.dataset.owner
             && left?.owner?.name == right?.owner?.name
+    }
+}
+
+extension SequencedClaims {
+    fileprivate var datasetsOfNewestVersions: [Dataset] {
+        catalog.datasets.filter { dataset in draftBounds.contains { $0.dataset == dataset.id } }
     }
 }

@@ -1,5 +1,6 @@
 import Multiformats
 import Pinset
+import ShardPlanner
 
 /// Reconstructs claims, datasets, drafts and owners from pins and writes that were saved at different times.
 struct CatalogRecovery {
@@ -10,7 +11,10 @@ struct CatalogRecovery {
         /// `nil` for a record that precedes its commit, or is from cluster version 1.
         var sequence: LogIndex?
         var request: ClaimRequest?
-        var draftBounds: [DraftBounds] = []
+        /// From the root's record and from their own. Empty before cluster version 3.
+        var claims: [SequencedClaims] = []
+        /// Those whose own record is gone.
+        var missingClaims: [ClaimID] = []
     }
 
     /// The sources' pins with the IDs of the recovered claims in their layouts.
@@ -44,18 +48,21 @@ struct CatalogRecovery {
 
     /// - Parameter sources: No two have a claim or a layout in common.
     init(_ sources: [Source], writes: [DraftRecovery.Source], backup: PinsetState?) {
-        let pending = DraftRecovery(writes, versions: sources).drafts
-        let written = pending.joined().sorted { $0.saved.write.id < $1.saved.write.id }
-        // Compared by time, because a recovery can lower the log index.
-        let claimed = sources.filter { $0.pin.catalog != nil }.sorted {
+        let claimed = sources.filter { !$0.claims.isEmpty }.sorted {
             ($0.time, $0.sequence ?? .beforeFirst) > ($1.time, $1.sequence ?? .beforeFirst)
         }
-        let catalogs = claimed.compactMap(\.pin.catalog)
+        // Compared by time, because a recovery can lower the log index.
+        let parts = claimed.enumerated().flatMap { number, source in
+            source.claims.map { (pin: number, saved: $0) }
+        }.sorted { ($0.saved.time, $0.saved.sequence) > ($1.saved.time, $1.saved.sequence) }
+        let pending = DraftRecovery(writes, versions: parts.map(\.saved)).drafts
+        let written = pending.joined().sorted { $0.saved.write.id < $1.saved.write.id }
+        let catalogs = parts.map(\.saved.catalog)
         let backedUp = backup?.datasets(limit: .max) ?? []
         let claimIDs = catalogs.flatMap(\.claims).map { max($0.id.rawValue, $0.rank) }
         let described =
-            claimed.flatMap { source in
-                (source.pin.catalog?.datasets ?? []).map { (dataset: $0, time: source.time) }
+            parts.flatMap { part in
+                part.saved.catalog.datasets.map { (dataset: $0, time: part.saved.time) }
             } + written.map { (dataset: $0.saved.dataset, time: $0.time) }
         let datasetIDs = (described.map(\.dataset) + backedUp).map(\.id.rawValue)
         datasets = DatasetRecovery(lastID: (claimIDs + datasetIDs).max() ?? 0)
@@ -66,8 +73,15 @@ struct CatalogRecovery {
             owners.add(owner)
         }
         addDatasets(described, and: backedUp, savedAt: backup?.logTime ?? .zero)
-        for source in claimed { addClaims(of: source.pin) }
-        for source in sources.filter({ $0.pin.catalog == nil }).sorted(by: Self.wasAddedEarlier) {
+        pins = claimed.map(\.pin)
+        let newest = Dictionary(zip(pins.map(\.record.root), pins.indices)) { first, _ in first }
+        // A root's later sources may repeat the plain pins of its newest one.
+        let isFirst = { (pin: Int) in newest[claimed[pin].pin.record.root] == pin }
+        for part in parts.filter({ isFirst($0.pin) }) + parts.filter({ !isFirst($0.pin) }) {
+            addClaims(of: part.saved.catalog, toPin: part.pin, isKnownRoot: !isFirst(part.pin))
+        }
+        for (number, source) in claimed.enumerated() { updateLineages(ofPin: number, from: source) }
+        for source in sources.filter(\.claims.isEmpty).sorted(by: Self.wasAddedEarlier) {
             addClaim(for: source)
         }
         drafts = pending.compactMap { draft(of: $0.map(\.saved)) }.sorted { $0.id < $1.id }
@@ -116,33 +130,31 @@ struct CatalogRecovery {
         }
     }
 
-    private mutating func addClaims(of saved: SavedPin) {
-        var pin = saved
-        let isKnownRoot = claims[saved.record.root] != nil
-        for var claim in saved.catalog?.claims ?? [] {
+    private mutating func addClaims(of saved: SavedCatalog, toPin pin: Int, isKnownRoot: Bool) {
+        for var claim in saved.claims {
             let savedID = claim.id
             claim.options.owner = owners.current(claim.owner)
             if isKnownRoot, claim.version == nil, let existing = extendEquivalent(of: claim) {
-                pin.replaceKeeper(savedID, with: existing)
+                pins[pin].replaceKeeper(savedID, with: existing)
                 continue
             }
             if !usedIDs.insert(savedID).inserted {
                 claim.id = ClaimID(rawValue: datasets.makeID())
-                pin.replaceKeeper(savedID, with: claim.id)
+                pins[pin].replaceKeeper(savedID, with: claim.id)
             }
             claims[claim.root, default: []].append(claim)
-            if let dataset = saved.catalog?.datasets.first(where: {
-                $0.id == claim.version?.dataset
-            }) {
+            if let dataset = saved.datasets.first(where: { $0.id == claim.version?.dataset }) {
                 datasets.add(claim, of: DatasetRecovery.Origin(dataset))
             }
         }
-        // Layers must not be shared with another dataset that gets the same ID.
-        pin.updateLayouts { layout in
-            let lineage = saved.catalog?.datasets.first { $0.id == layout.lineage }
-            layout.lineage = lineage.flatMap(datasets.id(of:))
+    }
+
+    /// Layers must not be shared with another dataset that gets the same ID.
+    private mutating func updateLineages(ofPin pin: Int, from source: Source) {
+        let saved = source.claims.flatMap(\.catalog.datasets)
+        pins[pin].updateLayouts { [datasets] layout in
+            layout.lineage = saved.first { $0.id == layout.lineage }.flatMap(datasets.id(of:))
         }
-        pins.append(pin)
     }
 
     private mutating func addClaim(for source: Source) {
@@ -169,6 +181,25 @@ struct CatalogRecovery {
         let later = current.flatMap { end in claim.options.expireAt.map { max(end, $0) } }
         lifetimes.updateValue(later, forKey: existing.id)
         return existing.id
+    }
+}
+
+extension CatalogRecovery.Source {
+    /// Joins a root's record with those of its claims.
+    ///
+    /// Only the root's record decides which claims exist, so a leftover record revives none.
+    init(_ saved: SequencedPin, claimRecord: (UploadID) -> SequencedClaims?) {
+        self.init(pin: saved.pin, time: saved.time, sequence: saved.sequence)
+        claims = SequencedClaims(saved).map { [$0] } ?? []
+        let root = saved.pin.record.root
+        for id in saved.pin.catalog?.otherClaims ?? [] {
+            guard let part = claimRecord(id.recordID(on: root)), part.catalog.claims[0].root == root
+            else {
+                missingClaims.append(id)
+                continue
+            }
+            claims.append(part)
+        }
     }
 }
 

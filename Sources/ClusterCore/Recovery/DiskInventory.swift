@@ -93,13 +93,9 @@ package struct DiskInventory {
         _ found: [Int: CID], of shard: ShardDescription, _ scheme: ErasureScheme,
         in workspace: String, _ workers: WorkerPool
     ) async throws -> [ShardDescription]? {
-        let layout = scheme.layout(shardByteCount: shard.fileByteCount)
         if found.count == scheme.fragmentCount {
             return found.sorted { $0.key < $1.key }.map {
-                ShardDescription(
-                    cid: $0.value, blockCount: layout.blockCount,
-                    payloadByteCount: layout.payloadByteCount, fileByteCount: layout.fileByteCount,
-                    depth: layout.depth)
+                ShardDescription(fragment: $0.value, of: shard, scheme)
             }
         }
         try ErasureCodec.checkAvailable()

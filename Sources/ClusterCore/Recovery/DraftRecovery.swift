@@ -19,11 +19,11 @@ struct DraftRecovery {
     /// The writes of each draft, oldest first.
     let drafts: [[Source]]
 
-    /// - Parameter versions: The pins that are recovered.
-    init(_ sources: [Source], versions: [CatalogRecovery.Source]) {
-        var bounds: [DatasetRecovery.Origin: [(DraftBounds, CatalogRecovery.Source)]] = [:]
+    /// - Parameter versions: The claims that are recovered.
+    init(_ sources: [Source], versions: [SequencedClaims]) {
+        var bounds: [DatasetRecovery.Origin: [(DraftBounds, SequencedClaims)]] = [:]
         for version in versions {
-            for dataset in version.pin.catalog?.datasets ?? [] {
+            for dataset in version.catalog.datasets {
                 bounds[DatasetRecovery.Origin(dataset), default: []] += version.draftBounds
                     .filter { $0.dataset == dataset.id }.map { ($0, version) }
             }
@@ -33,7 +33,7 @@ struct DraftRecovery {
                 bounds, version in
                 // The time matters too, because a recovery can lower the log index.
                 version.time < source.time || bounds.includes(source.saved)
-                    || (version.sequence?.rawValue ?? 0) < source.saved.write.sequence
+                    || version.sequence.rawValue < source.saved.write.sequence
             }
         }
         drafts = Dictionary(grouping: pending) {

@@ -17,6 +17,8 @@ struct PinRecovery {
     private var removed: [SavedPin] = []
     private var usedUploads: Set<UploadID> = []
     private let present: Set<CID>
+    /// Those that need no record, because the state that is being completed has them.
+    private var storedLayers: Set<UploadID> = []
 
     /// Without a catalog, removed roots come first.
     var pins: [SavedPin] { removed + pinned.values.sorted { $0.record.root < $1.record.root } }
@@ -38,7 +40,7 @@ struct PinRecovery {
             // The backup can show that a record was waiting to be deleted.
             let isUnused =
                 backup?.upload(upload)?.isOpen == false && backup?.hasContent(of: upload) == false
-            return record.file.sequenced == nil && record.file.layer == nil && !isUnused
+            return record.file.time == nil && !isUnused
         }.map { record in
             let written = min(record.writtenAt, time)
             return CatalogRecovery.Source(
@@ -50,11 +52,8 @@ struct PinRecovery {
             || unsequenced.contains(where: { $0.request != nil })
             || records.contains(where: { $0.file.layer != nil })
         {
-            let sources = sequenced.map {
-                CatalogRecovery.Source(
-                    pin: $0.pin, time: $0.time, sequence: $0.sequence, draftBounds: $0.draftBounds)
-            }
-            addWithClaims(sources + unsequenced, backup: backup)
+            let sources = sequenced.map { source(for: $0, backup: backup) }
+            addWithClaims(sources + unsequenced, writes: recordedWrites(), backup: backup)
             preferCompleteLayouts()
             reportMissingLayers(of: sequenced.map(\.pin.record))
         } else {
@@ -64,6 +63,38 @@ struct PinRecovery {
             }
             preferCompleteLayouts()
             discardDeadlines(elapsedAt: time)
+        }
+    }
+
+    /// The roots and datasets that sequenced records describe, for a state that is older than they are.
+    ///
+    /// - Parameter records: Of distinct IDs. The state has or can install their shards.
+    init(_ records: [RootRecordFile], completing state: PinsetState) {
+        present = Set(records.flatMap(\.shards).map(\.description.cid))
+        for file in records { files[file.upload] = file }
+        let sources = records.compactMap(\.sequenced).sorted { $0.sequence > $1.sequence }
+            .map { source(for: $0, backup: nil) }
+        let saved = records.compactMap(\.layer?.write)
+        let named =
+            sources.flatMap(\.pin.record.layouts).flatMap(\.shardLists)
+            + saved.flatMap(\.write.layers)
+        storedLayers = Set(named.filter(state.hasCommittedLayer))
+        // The state's own writes stay, unless a record shows what has replaced them.
+        let datasets = sources.flatMap(\.claims).flatMap(\.catalog.datasets) + saved.map(\.dataset)
+        let existing = Set(datasets.map(\.id)).sorted().flatMap(state.drafts(of:))
+            .flatMap(\.writes).compactMap { SequencedLayer($0.recordID, in: state)?.write }
+            .map { DraftRecovery.Source(saved: $0, time: state.logTime) }
+        addWithClaims(sources, writes: recordedWrites() + existing, backup: nil)
+    }
+
+    private func source(for pin: SequencedPin, backup: PinsetState?) -> CatalogRecovery.Source {
+        CatalogRecovery.Source(pin) { id in
+            let (recorded, backedUp) = (
+                files[id]?.claim, backup.flatMap { SequencedClaims(id, in: $0) }
+            )
+            guard let recorded, let backedUp else { return recorded ?? backedUp }
+            return (recorded.time, recorded.sequence) > (backedUp.time, backedUp.sequence)
+                ? recorded : backedUp
         }
     }
 
@@ -101,21 +132,27 @@ struct PinRecovery {
     /// claim or layout with a newer one: an add that was not acknowledged, or another cluster.
     ///
     /// - Parameter sources: Newest first.
-    private mutating func addWithClaims(_ sources: [CatalogRecovery.Source], backup: PinsetState?) {
+    private mutating func addWithClaims(
+        _ sources: [CatalogRecovery.Source], writes: [DraftRecovery.Source], backup: PinsetState?
+    ) {
         var accepted: [CatalogRecovery.Source] = []
-        var known: [CID: [Claim]] = [:]
+        var known: [CID: [ClaimID: Set<LogTime>]] = [:]
         for var source in sources {
-            let (root, claims) = (source.pin.record.root, source.pin.catalog?.claims ?? [])
-            let isSuperseded = claims.contains { claim in
-                known[root]?.contains { $0.id == claim.id && $0.recordedAt == claim.recordedAt }
-                    ?? false
-            }
+            let (root, claims) = (source.pin.record.root, source.claims.flatMap(\.catalog.claims))
+            let isSuperseded =
+                claims.contains { known[root]?[$0.id]?.contains($0.recordedAt) == true }
+                || source.missingClaims.contains { known[root]?[$0] != nil }
             guard !isSuperseded, let pin = takeLayouts(of: source.pin) else { continue }
             source.pin = pin
-            known[root, default: []] += claims
+            for claim in claims {
+                known[root, default: [:]][claim.id, default: []].insert(claim.recordedAt)
+            }
+            if !source.missingClaims.isEmpty {
+                conflicts.append(.claimsMissing(count: source.missingClaims.count, root: root))
+            }
             accepted.append(source)
         }
-        let recovery = CatalogRecovery(accepted, writes: recordedWrites(), backup: backup)
+        let recovery = CatalogRecovery(accepted, writes: writes, backup: backup)
         (catalog, drafts) = (recovery.catalog, recovery.drafts)
         conflicts += recovery.conflicts
         for var pin in recovery.pins {
@@ -134,7 +171,7 @@ struct PinRecovery {
         var sources: [DraftRecovery.Source] = []
         for (_, file) in files.sorted(by: { $0.key < $1.key }) {
             guard let layer = file.layer, let saved = layer.write else { continue }
-            if let missing = saved.write.layers.first(where: { files[$0] == nil }) {
+            if let missing = saved.write.layers.first(where: { !hasShardList($0) }) {
                 conflicts.append(
                     .layerMissing(
                         missing, root: saved.write.run, name: saved.dataset.name,
@@ -168,7 +205,7 @@ struct PinRecovery {
     /// The pin with the layouts whose shards are known; `nil` without any, or if one is in use.
     private mutating func takeLayouts(of saved: SavedPin) -> SavedPin? {
         var pin = saved
-        let layouts = pin.record.layouts.filter { $0.shardLists.allSatisfy { files[$0] != nil } }
+        let layouts = pin.record.layouts.filter { $0.shardLists.allSatisfy(hasShardList) }
         guard let current = layouts.first, usedUploads.isDisjoint(with: pin.record.uploads) else {
             return nil
         }
@@ -219,6 +256,10 @@ struct PinRecovery {
         }
         let (allPinned, allRemoved) = (pinned.mapValues(repaired), removed.map(repaired))
         (pinned, removed) = (allPinned, allRemoved)
+    }
+
+    private func hasShardList(_ id: UploadID) -> Bool {
+        files[id] != nil || storedLayers.contains(id)
     }
 
     private func isComplete(_ layout: ShardLayout) -> Bool {

@@ -15,4 +15,6 @@ package enum RecoveryConflict: Hashable, Sendable {
     case ownerJoined(String, with: String)
     /// A root, or a write of a draft, is omitted because one of its layers has no record.
     case layerMissing(UploadID, root: CID, name: String, draft: String?)
+    /// So many versions and plain pins of a root are omitted because their own records are gone.
+    case claimsMissing(count: Int, root: CID)
 }

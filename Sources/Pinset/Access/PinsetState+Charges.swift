@@ -167,12 +167,16 @@ extension PinsetState {
     }
 
     private func overheads(of root: RootRecord) -> [PinOverheads.Item] {
+        let layouts: [PinOverheads.Item] = chargedLayouts(of: root).map {
+            ($0, overhead(ofLayout: $1))
+        }
+        if let crowd = catalog.crowdedRoots[root.root] { return crowd.overheads + layouts }
         let records: [(owner: String?, charge: Charge)] =
             hasClaims
             ? claims(on: root.root).filter(\.isLive).map { ($0.owner, Charge(recordOf: $0)) }
             : [(root.owner, Charge(recordOf: root.options))]
         return records.compactMap { item in item.owner.map { ($0, item.charge.overheadByteCount) } }
-            + chargedLayouts(of: root).map { ($0, overhead(ofLayout: $1)) }
+            + layouts
     }
 
     private func chargedLayouts(of root: RootRecord) -> [(owner: String, layout: UploadID)] {

@@ -114,6 +114,7 @@ extension PinsetState {
         add(token: token, to: record)
         // Root records name their owners.
         for key in catalog.liveByOwner[record.id] ?? SortedSet() {
+            catalog.noteChange(of: key.id)
             if let root = claim(key.id).flatMap({ roots[$0.root] }) { effects.changes.add(root) }
         }
     }

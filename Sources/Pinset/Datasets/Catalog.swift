@@ -13,7 +13,13 @@ struct Catalog: Sendable {
     var dirtyDrafts: Set<DraftID> = []
 
     // Derived from the tables, never saved.
+    /// The command that is being applied.
+    var logIndex = LogIndex.beforeFirst
+    /// Changes up to here are not dated in `crowdedRoots`.
+    var loadedIndex = LogIndex.beforeFirst
+    /// Ascending.
     private(set) var claimsOfRoot: [CID: [ClaimID]] = [:]
+    private(set) var crowdedRoots: [CID: CrowdedRoot] = [:]
     private(set) var liveVersions: [DatasetID: SortedSet<ClaimKey>] = [:]
     private(set) var removedVersions: [DatasetID: SortedSet<ClaimKey>] = [:]
     private(set) var liveByOwner: [String: SortedSet<ClaimKey>] = [:]
@@ -38,7 +44,7 @@ struct Catalog: Sendable {
         let key = ClaimKey(claim)
         claims[claim.id] = claim
         lastID = max(lastID, claim.id.rawValue)
-        claimsOfRoot[claim.root, default: []].append(claim.id)
+        addToRoot(claim)
         if claim.isLive {
             liveByOwner[claim.owner ?? PinsetState.noOwner, default: SortedSet()].insert(key)
         } else {
@@ -59,8 +65,7 @@ struct Catalog: Sendable {
         dirtyClaims.insert(id)
         guard let claim = claims.removeValue(forKey: id) else { return }
         let key = ClaimKey(claim)
-        claimsOfRoot[claim.root]?.removeAll { $0 == id }
-        if claimsOfRoot[claim.root] == [] { claimsOfRoot[claim.root] = nil }
+        removeFromRoot(claim)
         liveByOwner.remove(key, under: claim.owner ?? PinsetState.noOwner)
         removed.remove(key)
         if let time = claim.deadline { deadlines.remove(Deadline(time: time, key: id)) }
@@ -70,6 +75,7 @@ struct Catalog: Sendable {
         for tag in version.tags { tags[version.dataset]?[tag] = nil }
         if tags[version.dataset]?.isEmpty == true { tags[version.dataset] = nil }
         if isEmpty(version.dataset) { setEmpty(version.dataset, true) }
+        noteChange(of: version.dataset)
     }
 
     mutating func save(_ dataset: Dataset) {
@@ -83,6 +89,7 @@ struct Catalog: Sendable {
         metadataByteCounts[key.owner, default: 0] += dataset.policy.metadata.byteCount
         if isEmpty(dataset.id) { setEmpty(dataset.id, true) }
         if !dataset.policy.retention.isEmpty { datasetsWithRetention.insert(dataset.id) }
+        noteChange(of: dataset.id)
     }
 
     mutating func delete(_ id: DatasetID) {
@@ -123,6 +130,38 @@ struct Catalog: Sendable {
     /// Whether a dataset is empty and has no open multipart upload either.
     func holdsNoData(_ id: DatasetID) -> Bool {
         isEmpty(id) && drafts[id]?.values.allSatisfy(\.id.isTable) != false
+    }
+
+    /// Marks a claim's own record as outdated.
+    mutating func noteChange(of id: ClaimID) {
+        guard let root = claims[id]?.root else { return }
+        crowdedRoots[root]?.noteChange(of: id, at: logIndex)
+    }
+
+    /// The record of a dataset's newest version describes the dataset.
+    private mutating func noteChange(of id: DatasetID) {
+        if crowdedRoots.isEmpty { return }
+        for case let key? in [liveVersions[id]?.first, removedVersions[id]?.first] {
+            noteChange(of: key.id)
+        }
+    }
+
+    private mutating func addToRoot(_ claim: Claim) {
+        let position = claimsOfRoot[claim.root]?.partitionPoint { $0 < claim.id } ?? 0
+        claimsOfRoot[claim.root, default: []].insert(claim.id, at: position)
+        guard let ids = claimsOfRoot[claim.root], ids.count > CrowdedRoot.threshold else { return }
+        for added in crowdedRoots[claim.root] == nil ? ids.compactMap({ claims[$0] }) : [claim] {
+            crowdedRoots[claim.root, default: CrowdedRoot()].insert(added, at: logIndex)
+        }
+    }
+
+    private mutating func removeFromRoot(_ claim: Claim) {
+        let position = claimsOfRoot[claim.root]?.partitionPoint { $0 < claim.id } ?? 0
+        claimsOfRoot[claim.root]?.remove(at: position)
+        crowdedRoots[claim.root]?.remove(claim)
+        let count = claimsOfRoot[claim.root]?.count ?? 0
+        if count <= CrowdedRoot.threshold { crowdedRoots[claim.root] = nil }
+        if count == 0 { claimsOfRoot[claim.root] = nil }
     }
 
     private mutating func setEmpty(_ id: DatasetID, _ isEmpty: Bool) {

@@ -14,7 +14,9 @@ extension PinsetState {
     package func repeatedClaim(on root: CID, by options: UploadOptions) -> Claim? {
         let owner = options.owner.map(currentOwner)
         guard !options.name.isEmpty else {
-            return claims(on: root).first { $0.isLive && $0.version == nil && $0.owner == owner }
+            return representativeClaims(on: root).first {
+                $0.isLive && $0.version == nil && $0.owner == owner
+            }
         }
         guard let id = dataset(writtenWith: options)?.id else { return nil }
         let selector = options.request?.number.map(VersionSelector.number) ?? .latest

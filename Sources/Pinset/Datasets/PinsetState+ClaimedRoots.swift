@@ -27,7 +27,7 @@ extension PinsetState {
         _ cid: CID, to changed: RootRecord? = nil, verified: UploadID? = nil
     ) -> RootRecord? {
         guard var record = changed ?? storedRoot(cid) else { return nil }
-        let claims = claims(on: cid)
+        let claims = claims(summarizing: record)
         let wasRemoved = removals(of: cid).compactMap { takeRemoved($0)?.record }
         record.summarize(claims)
         if claims.contains(where: \.isLive) {
@@ -92,7 +92,7 @@ extension PinsetState {
 
     /// What the claim's owner last counted for its root.
     func ownContent(of claim: Claim) -> Claim.Content? {
-        claims(on: claim.root).first { $0.owner == claim.owner }?.content
+        representativeClaims(on: claim.root).first { $0.owner == claim.owner }?.content
     }
 
     /// An owner pays for the layout that it uses, so owners share one only if that costs neither of
@@ -100,17 +100,19 @@ extension PinsetState {
     private func add(
         _ upload: RootRecord, to root: inout RootRecord, for claim: Claim, isAdmin: Bool
     ) {
-        let all = claims(on: root.root)
-        let own = Set(all.filter { $0.owner == claim.owner }.map(\.id))
+        let all = representativeClaims(on: root.root)
+        let isOnlyOwner = all.allSatisfy { $0.owner == claim.owner }
         var added = upload
         let isEquivalent =
             added.clusterDAG == root.clusterDAG
             || added.layout.isExact && root.layout.hasSameBlocks(as: added.layout)
         let asCurrent =
-            own.count == all.count || isAdmin && isEquivalent || leastStrength(of: root.layout) == 0
+            isOnlyOwner || isAdmin && isEquivalent || leastStrength(of: root.layout) == 0
         if added.hasOnlyReachableBlocks {
             for index in root.retained.indices {
-                root.retained[index].claims?.users.removeAll(where: own.contains)
+                root.retained[index].claims?.users.removeAll { id in
+                    catalog.claims[id].map { $0.owner == claim.owner } ?? false
+                }
             }
             if !asCurrent, !isEquivalent { added.layoutClaims?.users = [claim.id] }
         }
@@ -118,7 +120,7 @@ extension PinsetState {
         if !added.layers.isEmpty {
             // A stack adds nothing to a layout with the same shards, or to its dataset's intact one.
             let isOwn =
-                own.count == all.count && all.allSatisfy { $0.version?.dataset == added.lineage }
+                isOnlyOwner && all.allSatisfy { $0.version?.dataset == added.lineage }
             let isIntact = isOwn && unusableShards(ofLayout: root.upload).isEmpty
             twins =
                 isIntact ? [root.layout] : root.layouts.filter { $0.clusterDAG == added.clusterDAG }
@@ -130,7 +132,7 @@ extension PinsetState {
 }
 
 extension RootRecord {
-    /// Sets everything that depends on the claims.
+    /// Sets everything that depends on the claims. `CrowdedRoot` must know what this reads of them.
     mutating func summarize(_ claims: [Claim]) {
         let live = claims.filter(\.isLive)
         guard let shown = Claim.displayed(among: live.isEmpty ? claims : live) else { return }

@@ -103,7 +103,12 @@ extension PinsetState {
 
     @discardableResult
     private mutating func delete(_ claims: [Claim]) -> UnpinnedRoots {
-        for claim in claims { catalog.delete(claim.id) }
+        for claim in claims {
+            if let id = claimRecord(endedByDeleting: claim) {
+                effects.changes.endedClaimRecords.insert(id)
+            }
+            catalog.delete(claim.id)
+        }
         return settle(claims)
     }
 

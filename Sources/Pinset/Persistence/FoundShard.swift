@@ -22,25 +22,28 @@ package struct FoundShard: Sendable {
     package var decision: KeptDecision?
 
     package init() {}
+
+    var receipts: [Receipt] { replicas + codings.flatMap { $0.receipts.joined() } }
 }
 
 extension PinsetState {
     /// Appends a shard to an open upload with its files where they are, without a placement. This
     /// does not go through the log.
+    ///
+    /// - Parameter number: Of an entry that the shard replaces instead.
     package mutating func install(
-        _ shard: ShardDescription, found: FoundShard, in id: UploadID
+        _ shard: ShardDescription, found: FoundShard, in id: UploadID, number: Int? = nil
     ) throws(Refusal) {
         let policy = try openRecord(id).options.policy
-        let use = ShardUse(upload: id, number: manifests[id]?.entries.count ?? 0)
+        let use = ShardUse(upload: id, number: number ?? manifests[id]?.entries.count ?? 0)
         try check(shard, reservedByteCount: .max, in: id)
         if shards[shard.cid] == nil {
-            let receipts = found.replicas + found.codings.flatMap { $0.receipts.joined() }
             let decision =
                 found.decision
                 ?? KeptDecision(
                     logIndex: appliedIndex, logTime: logTime, upload: id, shardNumber: use.number,
                     shardByteCount: shard.fileByteCount, policy: policy, keeping: [], excluding: [],
-                    chosen: Set(receipts.map(\.peer)).sorted(), counts: VerdictCounts(),
+                    chosen: Set(found.receipts.map(\.peer)).sorted(), counts: VerdictCounts(),
                     inputDigest: [], rulesVersion: rulesVersion)
             insertShard(shard, redundancy: policy.redundancy, decision: decision)
             _ = accept(found.replicas, of: shard.cid, keeping: found.replicas, decision: decision)

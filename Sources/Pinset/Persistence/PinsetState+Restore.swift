@@ -87,6 +87,7 @@ extension PinsetState {
         guard appliedIndex.rawValue <= Int64.max else {
             throw .badValue(what: "header row.applied")
         }
+        catalog.loadedIndex = appliedIndex
         logTime = try fields.take("time")
         let rules = try fields.takeCount("rules")
         guard rules <= AllocationRules.sharingHosts else {

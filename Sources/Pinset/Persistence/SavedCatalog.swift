@@ -5,8 +5,17 @@ package struct SavedCatalog: Equatable, Sendable {
     package var claims: [Claim] = []
     package var datasets: [Dataset] = []
     package var owners: [OwnerRecord] = []
+    /// The further claims on the same root, which have records of their own. Ascending.
+    package var otherClaims: [ClaimID] = []
 
     package init() {}
+
+    init(_ claims: [Claim], in state: PinsetState) {
+        self.claims = claims
+        datasets = Set(claims.compactMap(\.version?.dataset)).sorted()
+            .compactMap { state.dataset($0) }
+        owners = Set(claims.compactMap(\.owner)).sorted().compactMap { state.owner($0) }
+    }
 }
 
 extension SavedCatalog: WireValue {
@@ -15,6 +24,9 @@ extension SavedCatalog: WireValue {
         fields.put("claims", claims)
         fields.put("datasets", datasets)
         fields.put("owners", owners)
+        // Differences, most of which take one byte.
+        let numbers = otherClaims.map(\.rawValue)
+        fields.put("others", nonEmpty: zip(numbers, [0] + numbers).map { $0 - $1 })
         return fields.wire
     }
 
@@ -23,6 +35,14 @@ extension SavedCatalog: WireValue {
         claims = try fields.take("claims")
         datasets = try fields.take("datasets")
         owners = try fields.take("owners")
+        var number = 0
+        for step: Int in try fields.takeOptional("others") ?? [Int]() {
+            guard step >= 1, step < (1 << 62) - number else {
+                throw .badValue(what: "saved catalog")
+            }
+            number += step
+            otherClaims.append(ClaimID(rawValue: number))
+        }
         try fields.finish()
     }
 }
@@ -38,19 +58,6 @@ extension SavedCatalog {
                 guard let version = claim.version else { return claim.options.name.isEmpty }
                 return known.contains(version.dataset) && numbers.contains(version.number)
             }
-    }
-}
-
-extension PinsetState {
-    /// The claims on a root; `nil` before cluster version 3.
-    package func savedCatalog(of root: CID) -> SavedCatalog? {
-        guard hasClaims else { return nil }
-        var saved = SavedCatalog()
-        saved.claims = claims(on: root)
-        saved.datasets = Set(saved.claims.compactMap(\.version?.dataset)).sorted()
-            .compactMap { dataset($0) }
-        saved.owners = Set(saved.claims.compactMap(\.owner)).sorted().compactMap { owner($0) }
-        return saved
     }
 }
 

@@ -88,10 +88,13 @@ extension PinsetState {
     /// Whether every peer keeps a root record with this ID.
     package func needsRecord(_ id: UploadID) -> Bool {
         hasContent(of: id) || keepsLayer(id) || stacks[id.stackID]?.draft != nil
+            || claim(recordedAs: id) != nil
     }
 
     /// Whether a root record with this ID stems from this state, as far as that is remembered.
-    package func knowsRecord(_ id: UploadID) -> Bool { knows(id) || knows(id.stackID) }
+    package func knowsRecord(_ id: UploadID) -> Bool {
+        knows(id) || knows(id.stackID) || ClaimID(record: id)?.rawValue ?? .max <= catalog.lastID
+    }
 
     /// Whether only stacks, or open uploads that may become one, keep a layer.
     package func keepsLayer(_ id: UploadID) -> Bool {

@@ -40,17 +40,16 @@ package struct SequencedPin: Equatable, Sendable {
     package var sequence: LogIndex
     /// The cluster time at that position.
     package var time: LogTime
-    /// One for each dataset whose newest version has this root.
+    /// One for each dataset whose newest version is among the claims of `pin`.
     package var draftBounds: [DraftBounds]
 
     package init(_ pin: SavedPin, in state: PinsetState) {
         self.pin = pin
-        self.pin.catalog = state.savedCatalog(of: pin.record.root)
+        let claims = state.hasClaims ? state.recordedClaims(on: pin.record.root) : nil
+        self.pin.catalog = claims?.catalog
         sequence = state.appliedIndex
         time = state.logTime
-        draftBounds = (self.pin.catalog?.datasets ?? []).filter {
-            state.version(.latest, of: $0.id, in: .pinnedOrRemoved)?.root == pin.record.root
-        }.map { DraftBounds(of: $0.id, in: state) }
+        draftBounds = claims?.draftBounds ?? []
     }
 
     package var encoded: [UInt8] {

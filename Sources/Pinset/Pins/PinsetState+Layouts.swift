@@ -41,7 +41,7 @@ extension PinsetState {
     mutating func store(_ record: RootRecord, verified: UploadID? = nil) {
         var pin = settled(record, verified: verified)
         // Charges depend on which layout is the current one.
-        if hasClaims, pin.layouts != record.layouts { pin.summarize(claims(on: pin.root)) }
+        if hasClaims, pin.layouts != record.layouts { pin.summarize(claims(summarizing: pin)) }
         let previous = roots[pin.root]
         setPin(pin)
         let candidates = Set(record.uploads + (previous?.uploads ?? []))

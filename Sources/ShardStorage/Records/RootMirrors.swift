@@ -82,8 +82,8 @@ package final class RootMirrors: Sendable {
     /// Never held across I/O.
     private let state: Mutex<State>
     private let manifestLock = AsyncLock()
-    /// Each serializes the copying of some records.
-    private let stripes = (0..<32).map { _ in AsyncLock() }
+    /// Serializes the copying of each record.
+    private let locks = RecordLocks()
 
     /// - Parameter isKnown: Whether the data directory has a record, or is about to write it.
     init(
@@ -100,23 +100,23 @@ package final class RootMirrors: Sendable {
 
     var isInUse: Bool { state.withLock { !$0.mirrors.isEmpty } }
 
-    /// Applies the data directory's change of a record to all mirrors, even if the task is cancelled.
-    func update(_ id: UploadID, strength: Int = 1) async {
+    /// Applies the data directory's changes of records to all mirrors, even if the task is cancelled.
+    func update(_ ids: [UploadID], strength: Int = 1) async {
         guard !disks().isEmpty || isInUse else { return }
         state.withLock { $0.change { $0.strength = max($0.strength, strength) } }
         // Unstructured, so that the caller's cancellation does not look like a failure of the disks.
         await Task {
-            await locking(stripe(of: id)) {
+            await locks.withLocks(ids) {
                 var done: Set<PeerID> = []
                 while true {
                     let pending = await select().filter { !done.contains($0.key) }
                     if pending.isEmpty { return }
                     done.formUnion(pending.keys)
-                    await copy(id, to: pending)
+                    await copy(ids, to: pending)
                 }
             }
         }.value
-        state.withLock { _ = $0.unfollowed.insert(id) }
+        state.withLock { $0.unfollowed.formUnion(ids) }
     }
 
     /// Replaces offline mirrors, fills new ones, and updates the other disks. It writes nothing if all
@@ -196,12 +196,17 @@ package final class RootMirrors: Sendable {
 
     // MARK: Copying
 
-    private func copy(_ id: UploadID, to targets: [PeerID: Disk]) async {
+    private func copy(_ ids: [UploadID], to targets: [PeerID: Disk]) async {
+        let removed = ids.filter { !isKnown($0) }
         do {
-            if !isKnown(id) {
-                await perform(on: targets) { try $0.remove(id) }
-            } else if let bytes = try await workers.run({ [source] in try source.loadBytes(id) }) {
-                await perform(on: targets) { try $0.save(bytes, as: id) }
+            let saved = try await workers.run { [source] in
+                try ids.filter { !removed.contains($0) }.compactMap { id in
+                    try source.loadBytes(id).map { (id: id, bytes: $0) }
+                }
+            }
+            await perform(on: targets) { folder in
+                try folder.save(saved)
+                for id in removed { try folder.remove(id) }
             }
         } catch {
             for disk in targets.keys { fail(disk, with: error) }
@@ -256,11 +261,14 @@ package final class RootMirrors: Sendable {
         // The manifest tells a rebuild that these records may be outdated.
         let targets = others.filter { followers.contains($0.key) || $0.key == newcomer?.key }
         let informed = await perform(on: targets) { try $0.save(manifest) }
-        for id in changes where !followers.isEmpty {
+        let ordered = Array(changes)
+        for start in stride(from: 0, to: ordered.count, by: RootRecords.batchCount)
+        where !followers.isEmpty {
             try Task.checkCancellation()
+            let ids = Array(ordered[start...].prefix(RootRecords.batchCount))
             let working = state.withLock { $0.followers }
-            await locking(stripe(of: id)) {
-                await copy(id, to: others.filter { working.contains($0.key) })
+            await locks.withLocks(ids) {
+                await copy(ids, to: others.filter { working.contains($0.key) })
             }
         }
         if let (id, disk) = newcomer, informed.contains(id) { try await audit(id, disk) }
@@ -283,7 +291,7 @@ package final class RootMirrors: Sendable {
         let own = try await workers.run { [source] in try source.loadIDs() }
         for record in found.withLock({ $0 }).union(own) {
             try Task.checkCancellation()
-            let done = try await locking(stripe(of: record)) { try await body(record, isOwn) }
+            let done = try await locks.withLocks([record]) { try await body(record, isOwn) }
             if done.isEmpty { return false }
         }
         return state.withLock { $0.failedAt[id] == failedAt }
@@ -330,8 +338,6 @@ package final class RootMirrors: Sendable {
         defer { lock.unlock() }
         return try await body()
     }
-
-    private func stripe(of id: UploadID) -> AsyncLock { stripes[abs(id.hashValue % stripes.count)] }
 }
 
 private struct SlowMirror: Error, CustomStringConvertible {
@@ -343,7 +349,7 @@ private struct SlowMirror: Error, CustomStringConvertible {
 extension RootRecordFile {
     /// The number of disks whose loss may make the record's data unreadable.
     var strength: Int {
-        let claims = sequenced?.pin.catalog?.claims.map(\.options.policy) ?? []
+        let claims = (sequenced?.pin.catalog ?? claim?.catalog)?.claims.map(\.options.policy) ?? []
         let policies = [options.policy, layer?.write?.write.policy].compactMap(\.self) + claims
         // A replica on every peer is one replica here.
         return policies.map { max(1, $0.redundancy.maximumFactor) }.max() ?? 1

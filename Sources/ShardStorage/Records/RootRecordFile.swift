@@ -9,6 +9,7 @@ import ShardPlanner
 /// rewritten with the resulting pin after the commit and after every later change, on every peer.
 ///
 /// The record of a stack lists no shards: its pin names layers, which have records of their own.
+/// Neither does the record of a single claim.
 package struct RootRecordFile: Equatable, Sendable {
     package static let version: UInt64 = 2
     /// The format of a record that includes `sequenced`.
@@ -17,6 +18,8 @@ package struct RootRecordFile: Equatable, Sendable {
     package static let claimsVersion: UInt64 = 4
     /// The format of a record that includes `layer`.
     package static let layerVersion: UInt64 = 5
+    /// The format of a record that includes `claim`, or whose pin names such records.
+    package static let splitVersion: UInt64 = 6
     /// The longest one read.
     package static let byteLimit = 1 << 30
 
@@ -39,6 +42,7 @@ package struct RootRecordFile: Equatable, Sendable {
     package enum Content: Sendable {
         case pin(SequencedPin)
         case layer(SequencedLayer)
+        case claim(SequencedClaims)
 
         /// `nil` if the state needs no record with this ID.
         package init?(_ id: UploadID, in state: PinsetState) {
@@ -46,6 +50,8 @@ package struct RootRecordFile: Equatable, Sendable {
                 self = .pin(SequencedPin(pin, in: state))
             } else if let layer = SequencedLayer(id, in: state) {
                 self = .layer(layer)
+            } else if let claim = SequencedClaims(id, in: state) {
+                self = .claim(claim)
             } else {
                 return nil
             }
@@ -55,15 +61,17 @@ package struct RootRecordFile: Equatable, Sendable {
             switch self {
             case .pin(let pin): pin.sequence
             case .layer(let layer): layer.sequence
+            case .claim(let claim): claim.sequence
             }
         }
 
-        /// False for a stack, and for a draft write whose own layer has been replaced.
+        /// False for a stack, a claim, and a draft write whose own layer has been replaced.
         package func listsShards(of id: UploadID) -> Bool {
             switch self {
             case .pin(let pin):
                 pin.pin.record.layouts.contains { $0.upload == id && $0.layers.isEmpty }
             case .layer(let layer): layer.hasShards
+            case .claim: false
             }
         }
     }
@@ -79,6 +87,10 @@ package struct RootRecordFile: Equatable, Sendable {
     package var sequenced: SequencedPin?
     /// Set instead if the shards are only a layer. `commit.root` is then the root of its index.
     package var layer: SequencedLayer?
+    /// Set instead for one of the many claims on `commit.root`.
+    package var claim: SequencedClaims?
+    /// For the last of `shards`, in a sequenced record from cluster version 4 on.
+    package var lastFiles: [ShardFiles] = []
 
     package init(
         upload: UploadID, options: UploadOptions, commit: UploadCommit,
@@ -96,20 +108,21 @@ package struct RootRecordFile: Equatable, Sendable {
         guard let content = Content(id, in: state) else { return nil }
         let shards = content.listsShards(of: id) ? state.shards(ofUpload: id) : []
         try self.init(id, content, shards: shards.map { Shard($0, on: peer) }, on: peer)
+        if !shards.isEmpty { lastFiles = state.lastShardFiles(of: id) }
     }
 
     /// A sequenced record. This hashes the list of shards.
     package init(_ id: UploadID, _ content: Content, shards: [Shard], on peer: PeerID) throws {
-        let (root, options, byteCount): (CID, UploadOptions, Int)
+        let root: CID
+        var byteCount = 0
+        var options = UploadOptions(
+            name: "", policy: try AllocationPolicy(), shardLimitByteCount: nil, coordinator: peer)
         switch content {
         case .pin(let pin):
             let record = pin.pin.record
             (root, options, byteCount) = (record.root, record.options, record.contentByteCount)
-        case .layer(let layer):
-            (root, byteCount) = (layer.root, 0)
-            options = UploadOptions(
-                name: "", policy: try AllocationPolicy(), shardLimitByteCount: nil,
-                coordinator: peer)
+        case .layer(let layer): root = layer.root
+        case .claim(let claim): root = claim.catalog.claims[0].root
         }
         let nodes = try ListNode.blocks(for: shards.map(\.description.cid))
         guard let clusterDAG = nodes.last?.cid else { preconditionFailure("a list has a top node") }
@@ -122,11 +135,17 @@ package struct RootRecordFile: Equatable, Sendable {
         switch content {
         case .pin(let pin): sequenced = pin
         case .layer(let layer): self.layer = layer
+        case .claim(let claim): self.claim = claim
         }
     }
 
     /// The position in the log that the record describes.
-    package var sequence: LogIndex { sequenced?.sequence ?? layer?.sequence ?? .beforeFirst }
+    package var sequence: LogIndex {
+        sequenced?.sequence ?? layer?.sequence ?? claim?.sequence ?? .beforeFirst
+    }
+
+    /// The cluster time at that position; `nil` for a record without a sequence.
+    package var time: LogTime? { sequenced?.time ?? layer?.time ?? claim?.time }
 
     /// The pin that this upload would create by itself.
     package func initialPin(at time: LogTime) -> SavedPin {
@@ -136,6 +155,9 @@ package struct RootRecordFile: Equatable, Sendable {
     }
 
     private var format: UInt64 {
+        if claim != nil || sequenced?.pin.catalog?.otherClaims.isEmpty == false {
+            return Self.splitVersion
+        }
         guard let sequenced else { return layer == nil ? Self.version : Self.layerVersion }
         return sequenced.pin.catalog == nil ? Self.sequencedVersion : Self.claimsVersion
     }
@@ -155,6 +177,10 @@ package struct RootRecordFile: Equatable, Sendable {
         ]
         if let sequenced { entries.append(CBOR.Entry("pin", .bytes(sequenced.encoded))) }
         if let layer { entries.append(CBOR.Entry("layer", .bytes(layer.encoded))) }
+        if let claim { entries.append(CBOR.Entry("claim", .bytes(claim.encoded))) }
+        if !lastFiles.isEmpty {
+            entries.append(CBOR.Entry("files", .bytes(ShardFiles.encoded(lastFiles))))
+        }
         let record = CBOR.map(entries).encoded
         let cid: CID
         do {
@@ -187,7 +213,7 @@ package struct RootRecordFile: Equatable, Sendable {
         try reader.finish()
         let record = try CBOR(decoding: blocks.popLast()?.bytes ?? [])
         let version = record["version"]?.unsignedValue ?? 0
-        guard (Self.version...Self.layerVersion).contains(version) else {
+        guard (Self.version...Self.splitVersion).contains(version) else {
             throw RootRecordError.version(version)
         }
         guard let root = record["root"]?.cidValue, let clusterDAG = record["clusterDAG"]?.cidValue,
@@ -205,9 +231,15 @@ package struct RootRecordFile: Equatable, Sendable {
         if version == Self.layerVersion {
             guard let bytes = record["layer"]?.bytesValue else { throw RootRecordError.incomplete }
             layer = try SequencedLayer(decoding: bytes, root: root)
+        } else if version == Self.splitVersion, let bytes = record["claim"]?.bytesValue {
+            claim = try SequencedClaims(decoding: bytes, root: root)
         } else if version >= Self.sequencedVersion {
             guard let pin = record["pin"]?.bytesValue else { throw RootRecordError.incomplete }
             sequenced = try SequencedPin(decoding: pin, root: root)
+        }
+        if let bytes = record["files"]?.bytesValue {
+            lastFiles = try ShardFiles.list(decoding: bytes)
+            guard lastFiles.count <= shards.count else { throw RootRecordError.incomplete }
         }
         let nodes = try ListNode.blocks(for: self.shards.map(\.description.cid))
         guard nodes == blocks, nodes.last?.cid == clusterDAG else {

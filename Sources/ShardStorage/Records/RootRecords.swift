@@ -10,7 +10,7 @@ package struct StoredRootRecord: Sendable {
     package var writtenAt: LogTime
 }
 
-/// The directory of root records, one file per layout and layer.
+/// The directory of root records, one file per layout and layer, and for some claims.
 package final class RootRecords: Sendable {
     /// A class, so that the mirrors can share it.
     private final class Names: Sendable {
@@ -19,6 +19,8 @@ package final class RootRecords: Sendable {
         init(_ uploads: Set<UploadID>) { self.uploads = Mutex(uploads) }
     }
 
+    /// The most records that are written together.
+    package static let batchCount = 32
     private static let suffix = RecordFolder.suffix
 
     package let mirrors: RootMirrors
@@ -94,11 +96,15 @@ package final class RootRecords: Sendable {
     }
 
     /// Writes a record and makes it durable.
-    package func write(_ record: RootRecordFile) async throws {
-        let (id, bytes) = (record.upload, record.encoded)
-        known.uploads.withLock { _ = $0.insert(record.upload) }
-        try await workers.run { [ownFolder] in try ownFolder.save(bytes, as: id) }
-        await mirrors.update(record.upload, strength: record.strength)
+    package func write(_ record: RootRecordFile) async throws { try await write([record]) }
+
+    /// Writes records with distinct IDs, and makes the small ones durable with one sync on each disk.
+    package func write(_ records: [RootRecordFile]) async throws {
+        guard let strength = records.map(\.strength).max() else { return }
+        let (ids, files) = (records.map(\.upload), records.map { ($0.upload, $0.encoded) })
+        known.uploads.withLock { $0.formUnion(ids) }
+        try await workers.run { [ownFolder] in try ownFolder.save(files) }
+        await mirrors.update(ids, strength: strength)
     }
 
     /// Reads the record of an upload.
@@ -130,6 +136,16 @@ package final class RootRecords: Sendable {
             } catch {
                 throw RebuildError.badRecord(path: path(of: upload), cause: "\(error)")
             }
+        }
+    }
+
+    /// The intact records of a directory that no daemon uses, from after a position in the log.
+    package static func load(after index: LogIndex, in dataDirectory: String) throws
+        -> [RootRecordFile]
+    {
+        let folder = RecordFolder(in: dataDirectory)
+        return try folder.loadIDs().sorted().compactMap { id in
+            try folder.loadIfValid(id).flatMap { $0.sequence > index ? $0 : nil }
         }
     }
 
@@ -170,7 +186,7 @@ package final class RootRecords: Sendable {
     package func remove(_ upload: UploadID) async throws {
         guard known.uploads.withLock({ $0.remove(upload) }) != nil else { return }
         try await workers.run { [ownFolder] in try ownFolder.remove(upload) }
-        await mirrors.update(upload)
+        await mirrors.update([upload])
     }
 
     /// Links every record into another folder of the same disk, unless that has a newer one.

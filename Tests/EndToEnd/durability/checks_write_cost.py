@@ -42,21 +42,24 @@ class Meter:
 
     def measure(self, write):
         """The commands of the cheapest write of a series, whether it was a series, and the syncs by file."""
-        before, commands, seconds = self._settled_syncs(), [], []
+        before, commands, seconds = self.settled_syncs(), [], []
         for number in range(WRITE_COUNT):
             start, index = time.monotonic(), self._applied_index()
             write(number)
             commands.append(self._applied_index() - index)
             seconds.append(time.monotonic() - start)
-        return min(commands), max(seconds) < SERIES_SECONDS, self._settled_syncs() - before
+        return min(commands), max(seconds) < SERIES_SECONDS, self.settled_syncs() - before
 
     def _applied_index(self):
         return int(self.coordinator.api.get_json('/state/digest')['applied_index'])
 
-    def _settled_syncs(self):
+    def settled_syncs(self):
         peers = self.cluster.peers
         eventually(lambda: all(peer.names('roots') == peers[0].names('roots') for peer in peers), 'records differ')
         eventually(lambda: not any(peer.leftovers() for peer in peers), 'an upload is still open')
+        return self.syncs()
+
+    def syncs(self):
         points = [line.rpartition(' ')[0] for log in self._logs for line in log.read_text().splitlines()]
         # The clock's reading is saved periodically, in the top folder.
         periodic = ('synchronize /clock.new', 'synchronize ')
@@ -105,4 +108,23 @@ def coded_writes_keep_their_budgets(bench):
     expect_budgets(bench, {'INGESTD_CLUSTER_ERASURE': '2+1'}, CODED_BUDGETS)
 
 
-CHECKS = [writes_with_two_replicas_keep_their_budgets, coded_writes_keep_their_budgets]
+@mark('ci')
+def background_records_share_a_sync(bench):
+    meter = Meter(bench, {'INGESTD_CLUSTER_COPIES': '1'})
+    with meter.cluster as cluster:
+        late = cluster.peers[-1]
+        expect_newest_version(late)
+        late.stop()
+        for number in range(12):
+            cluster.add(dataset(f'root {number}', 100), user_allocations=meter.coordinator.id)
+        before = meter.syncs()
+        cluster.start()
+        count = (meter.settled_syncs() - before)['synchronize /journal']
+        expect(count <= 3, '12 records took %d syncs of the journal', count)
+
+
+CHECKS = [
+    writes_with_two_replicas_keep_their_budgets,
+    coded_writes_keep_their_budgets,
+    background_records_share_a_sync,
+]

@@ -26,8 +26,9 @@ from trees import read_tree
 HOLD_BACK = 'INGESTD_CLUSTER_MAX_VERSION'
 # The highest cluster version of each release.
 RELEASES = {'0.1.0': 1, '0.2.0': 2, '0.3.0': 3}
-# The formats of the root records at each cluster version. Format 5 describes a layer or a write to a draft.
-RECORD_FORMATS = {1: {2}, 2: {3}, 3: {4, 5}, 4: {4, 5}}
+# The formats of the root records at each cluster version. Format 5 describes a layer or a write to a draft, and
+# format 6 a root with many claims or one of those.
+RECORD_FORMATS = {1: {2}, 2: {3}, 3: {4, 5}, 4: {4, 5, 6}}
 
 
 def record_formats(daemons):
