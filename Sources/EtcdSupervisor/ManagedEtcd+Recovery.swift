@@ -11,19 +11,23 @@ extension ManagedEtcd {
     /// Makes this peer's member the only one, after the others are gone for good.
     ///
     /// - Parameters:
-    ///   - index: What this peer has applied.
     ///   - startsEmpty: Begins an empty etcd rather than going on from what the member has, which is put
     ///     aside. For a peer that had no vote, or only as a learner, as far as its own member knows: etcd
     ///     3.4 then finds no voter left and ends.
+    ///   - replay: Reads the previous log. With `startsEmpty`, only if that member still starts.
+    ///   - index: Returns the position of the recovered state, after `replay`.
     /// - Throws: `EtcdProcessError` when there is nothing to go on from, or etcd does not start.
     package func recoverAlone(
-        after index: LogIndex, startsEmpty: Bool, log: EtcdLog
+        startsEmpty: Bool, log: EtcdLog, replay: (() async throws -> Void)?,
+        after index: () throws -> LogIndex
     ) async throws -> LogHistory {
         try await checkOthersAreSilent()
         // Either way it gets an ID of its own. The others may come back, and have a quorum without this one: they
         // must neither follow it nor be told by it that they are none.
         let history: LogHistory
         if startsEmpty {
+            if let replay { try await salvageLog(with: replay) }
+            let index = try index()
             try settings.setDataAside()
             var settings = settings
             settings.token += "-\(UInt64.random(in: 0 ... .max))"
@@ -32,10 +36,8 @@ extension ManagedEtcd {
             // Half of this would leave a member alone with the ID that the others know.
             let restorer = try await EtcdProgram.restorer()
             let former = try settings.movedForRecovery()
-            try EtcdLogSegment.commitAllEntries(in: former.walDirectory)
-            // What is committed and not applied yet comes into its file. Some of the others may run unseen: it still has
-            // the ID that they know.
-            try await runAlone(try former.hidden(), .alone) {}
+            try await runFormer(former) { try await replay?() }
+            let index = try index()
             try await settings.beginAnother(from: former, by: restorer)
             history = try await runAlone(settings, .again) { try await log.beginAnew(after: index) }
         }
@@ -45,6 +47,41 @@ extension ManagedEtcd {
         }
         return history
     }
+
+    /// What is committed and not applied yet comes into the member's file. It is hidden, because some of
+    /// the others may run unseen, and it still has the ID that they know.
+    private func runFormer(
+        _ former: EtcdSettings, startingWithin timeout: Duration? = nil,
+        _ body: () async throws -> Void
+    ) async throws {
+        try EtcdLogSegment.commitAllEntries(in: former.walDirectory)
+        try await runAlone(try former.hidden(), .alone, startingWithin: timeout, body)
+    }
+
+    /// Reads a member that may be corrupt or have had no vote, and puts it aside.
+    private func salvageLog(with replay: () async throws -> Void) async throws {
+        let former: EtcdSettings
+        do {
+            former = try settings.movedForRecovery()
+        } catch EtcdProcessError.noData {
+            return
+        }
+        do {
+            try await runFormer(former, startingWithin: Self.salvageTimeout, replay)
+        } catch  where !(error is StateStoreError) && !Task.isCancelled {
+            log.warning(
+                "cannot read this peer's etcd; using its state and root records",
+                metadata: ["cause": "\(Self.cause(of: error))"])
+        }
+        try former.setDataAside()
+    }
+
+    /// Without the advice to use `--from-state`.
+    private static func cause(of error: any Error) -> String {
+        if case EtcdProcessError.didNotStart(let words, _) = error { words } else { "\(error)" }
+    }
+
+    private static let salvageTimeout = Duration.seconds(60)
 
     /// Between two leaders, members that agree look like those that cannot.
     private static let electionPatience = Duration.seconds(5)
@@ -66,13 +103,14 @@ extension ManagedEtcd {
     @discardableResult
     private func runAlone<Result>(
         _ settings: EtcdSettings, _ beginning: EtcdSettings.Beginning,
-        _ body: () async throws -> Result
+        startingWithin timeout: Duration? = nil, _ body: () async throws -> Result
     ) async throws -> Result {
         client.use([settings.clientURL])
         let child = try await settings.start(beginning, by: process)
         defer { child.send(signal: SIGKILL) }
+        let deadline = timeout.map { ContinuousClock.now + $0 }
         try await Backoff().wait {
-            guard !child.hasEnded else {
+            guard !child.hasEnded, deadline.map({ .now < $0 }) ?? true else {
                 let startedEmpty = if case .new = beginning { true } else { false }
                 throw EtcdProcessError.didNotStart(settings.lastWords, startedEmpty: startedEmpty)
             }

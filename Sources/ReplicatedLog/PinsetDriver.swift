@@ -15,7 +15,7 @@ package actor PinsetDriver: ReplicatedState {
     package static let commandByteLimit = 512 << 10
 
     /// The longest time for which only a durable log has an applied command.
-    private static let syncDelay = Duration.seconds(DiskSeam.limit(1, "STATE_SYNC_SECONDS"))
+    private static let syncDelay = Duration.seconds(DiskSeam.limit(5, "STATE_SYNC_SECONDS"))
 
     private static let commitLatency = CoreMetrics.Timer(
         label: "ingestd_log_commit_duration_seconds")
@@ -146,7 +146,9 @@ package actor PinsetDriver: ReplicatedState {
         }
         count(effects)
         try store.save(changes, entries: entries.map(ArchivedEntry.init))
-        if entries.contains(where: \.proposal.command.needsImmediateSync) {
+        if entries.contains(where: \.proposal.command.needsImmediateSync)
+            || state.needsImmediateSync(after: effects)
+        {
             try syncIfDeferred()
         } else if log.isDurable {
             scheduleSync()

@@ -1,3 +1,4 @@
+import AsyncSupport
 import GRDB
 import PeerRuntime
 import Pinset
@@ -20,13 +21,61 @@ extension StateStore {
     }
 }
 
+extension StateStore {
+    /// Applies the commands that a durable log has beyond the saved state. No daemon may use the file.
+    ///
+    /// - Throws: `LogError` if the log does not continue this state. What was applied stays.
+    package func replay(_ log: some ClusterLog) async throws {
+        defer { log.close() }
+        let found = try await log.history()
+        let expected = try claim(found)
+        guard found == expected else {
+            throw LogError.foreignHistory(found: found, expected: expected)
+        }
+        var state = try loadState()
+        if let last = state.request(at: state.appliedIndex) {
+            log.expect(last, at: state.appliedIndex)
+        }
+        let deadline = ContinuousClock.now + .seconds(30)
+        let newest = try await Backoff().retry {
+            try await log.newestIndex()
+        } while: { (error: any Error) in
+            (error as? LogError)?.isPassing == true && .now < deadline
+        }
+        while state.appliedIndex < newest {
+            let entries = try await log.nextEntries(after: state.appliedIndex)
+                .filter { $0.index > state.appliedIndex }
+            for entry in entries { _ = state.apply(entry) }
+            try save(state.drainChanges(), entries: entries.map(ArchivedEntry.init))
+        }
+    }
+}
+
 extension Command {
-    /// Whether a peer must remember the command even if it restarts without quorum. It then checks
-    /// tokens, and decides whether it can read its files, from its saved state alone.
+    /// Whether a peer must remember the command even without the log: after a restart without quorum,
+    /// or in a recovery from its state. The other commands are frequent. Their root records restore
+    /// the writes among them, and background jobs repeat the rest.
     var needsImmediateSync: Bool {
         switch self {
-        case .addToken, .removeToken, .catalog(.rotateToken), .activateVersion: true
+        case .addToken, .removeToken, .activateVersion, .setMode, .unpin, .removeRoot, .restoreRoot,
+            .updatePin, .drainPeer, .undrainPeer, .forgetPeer, .setMaintenance, .setDemoted, .disk:
+            true
+        case .catalog(.writeDraft), .catalog(.mergeDraft), .catalog(.switchLayers),
+            .catalog(.openAndReserve), .catalog(.confirmDrops), .catalog(.sealLastShard):
+            false
+        case .catalog(.discardDraft(let draft, _)): !draft.isInternal
+        case .catalog: true
         default: false
+        }
+    }
+}
+
+extension PinsetState {
+    /// Whether an upload has become a layer that its root record may be unable to restore.
+    func needsImmediateSync(after effects: [Effect]) -> Bool {
+        effects.contains { effect in
+            guard case .uploadEnded(let id) = effect, let layer = layer(id) else { return false }
+            return clusterVersion < 4 || layer.shardCount > ShardFiles.recordedShardCount
         }
     }
 }

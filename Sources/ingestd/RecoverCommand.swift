@@ -19,6 +19,10 @@ struct RecoverCommand: AsyncParsableCommand {
             state check). Commands that only the lost peers had are lost. Shards unknown to the \
             recovered state are moved to the folder 'unknown' in the data directory.
 
+            Versions and draft writes that the state lacks are restored from this peer's root \
+            records. To use those of other survivors too, first copy their roots and journal to \
+            collected/PEER in the data directory.
+
             If no peer has a usable state, add --from-backup with the newest backup of any peer. \
             An elapsed expiry or restore period is discarded, so that its data is not deleted.
 
@@ -42,7 +46,8 @@ struct RecoverCommand: AsyncParsableCommand {
     @Flag(
         help: """
             With --force-new-cluster: start an empty etcd from this peer's applied state. Use it if \
-            the peer was not a voter or its etcd does not start. Unapplied commands are lost.
+            the peer was not a voter or its etcd does not start. Unapplied commands are lost \
+            unless its etcd can still be read.
             """)
     var fromState = false
 
@@ -128,19 +133,64 @@ struct RecoverCommand: AsyncParsableCommand {
         _ etcd: ManagedEtcd, _ cluster: ClusterConnection
     ) async throws -> LogIndex {
         let store = try StateStore(path: settings.data.stateFile)
-        let state = try store.loadState()
         // An etcd that still has the entire log can fill an empty state.
         let keepsLog = try !fromState && FileSystem.loadStatus(etcd.settings.directory) != nil
-        guard !state.members.isEmpty || keepsLog else {
+        guard try !store.loadState().members.isEmpty || keepsLog else {
             try store.close()
             throw RecoverError.emptyState(path: settings.data.stateFile)
         }
-        let history = try await startEtcd(
-            after: state.appliedIndex, isEmpty: fromState, etcd, cluster)
+        var (missed, applied): (MissedWrites?, LogIndex) = (nil, .beforeFirst)
+        let history = try await etcd.recoverAlone(startsEmpty: fromState, log: cluster.makeLog()) {
+            do {
+                try await store.replay(cluster.makeLog())
+            } catch let error as LogError {
+                print("warning: cannot apply the rest of the log: \(error)")
+            }
+        } after: {
+            let state = try store.loadState()
+            missed = findMissedWrites(of: state)
+            applied = (missed?.state ?? state).appliedIndex
+            if fromState { announceNewEtcd(after: applied) }
+            return applied
+        }
+        try store.close()
+        try await install(missed?.state, in: history)
+        for line in missed.map(RecoveryReport.lines(for:)) ?? [] { print(line) }
+        return applied
+    }
+
+    /// Records that do not fit the state must not prevent its recovery.
+    private func findMissedWrites(of state: PinsetState) -> MissedWrites? {
+        let directory = settings.data.directory
+        do {
+            let collected = try FileSystem.loadNames(ifPresent: directory + "/collected").map {
+                "\(directory)/collected/\($0)"
+            }
+            for folder in collected { try DiskJournal.replay(in: folder) }
+            let records = try ([directory] + collected).flatMap {
+                try RootRecords.load(after: state.appliedIndex, in: $0)
+            }
+            return try MissedWrites(of: state, in: records)
+        } catch {
+            print(
+                "warning: cannot restore writes from the root records: \(error); `ingest-cli health` "
+                    + "will list what the state lacks")
+            return nil
+        }
+    }
+
+    /// Ties the state to the new log.
+    ///
+    /// - Parameter state: Replaces the saved one.
+    private func install(_ state: PinsetState?, in history: LogHistory) async throws {
+        let data = settings.data
         try beginRecovery()
+        if let state, let former = try await RebuildCommand.save(state, in: data.directory) {
+            print("moved the previous state to \(former)")
+        }
+        let store = try StateStore(path: data.stateFile)
         try store.setHistory(history)
         try store.close()
-        return state.appliedIndex
     }
 
     private func recover(
@@ -158,13 +208,13 @@ struct RecoverCommand: AsyncParsableCommand {
         let suspended = SuspendedDeletions(in: &state, at: .wallClock())
         let interrupted = try state.forgetOpenUploads()
         // This fails while the cluster has quorum, before the state is replaced.
-        let history = try await startEtcd(after: applied, isEmpty: true, etcd, cluster)
-        try beginRecovery()
-        let former = try await RebuildCommand.save(state, in: data.directory)
-        let store = try StateStore(path: data.stateFile)
-        try store.setHistory(history)
-        try store.close()
-        if let former { print("moved the previous state to \(former)") }
+        let history = try await etcd.recoverAlone(
+            startsEmpty: true, log: cluster.makeLog(), replay: nil
+        ) {
+            announceNewEtcd(after: applied)
+            return applied
+        }
+        try await install(state, in: history)
         for pin in ReportedPin.all(in: state)
         where pin.removedUntil == nil && pin.wasRevived(by: suspended) {
             print(
@@ -188,14 +238,8 @@ struct RecoverCommand: AsyncParsableCommand {
         return applied
     }
 
-    private func startEtcd(
-        after index: LogIndex, isEmpty: Bool, _ etcd: ManagedEtcd, _ cluster: ClusterConnection
-    ) async throws -> LogHistory {
-        if isEmpty {
-            print("advancing the new etcd past log index \(index); this may take a while")
-        }
-        return try await etcd.recoverAlone(
-            after: index, startsEmpty: isEmpty, log: cluster.makeLog())
+    private func announceNewEtcd(after index: LogIndex) {
+        print("advancing the new etcd past log index \(index); this may take a while")
     }
 }
 

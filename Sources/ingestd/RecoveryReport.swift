@@ -139,6 +139,13 @@ struct RecoveryReport {
         }
     }
 
+    static func lines(for missed: MissedWrites) -> [String] {
+        missed.claims.map { "restored\(quoted($0.reference)) from its root record" }
+            + missed.drafts.map {
+                "restored writes of draft\(label($0, in: missed.state)) from their root records"
+            }
+    }
+
     static func retentionLines(_ suspended: SuspendedDeletions) -> [String] {
         suspended.retention.map { dataset in
             let rules = dataset.policy.retention

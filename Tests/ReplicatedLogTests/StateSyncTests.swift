@@ -21,8 +21,11 @@ import Testing
 
     #if DEBUG
         /// The sync fails, which shows that it precedes the result, and stops the peer.
-        @Test(arguments: [false, true])
-        func aRevocationAndATrimWaitForTheSync(trims: Bool) async throws {
+        @Test(arguments: [
+            nil, Command.removeToken(digest: [UInt8](0..<32)), .setMode(.readOnly, isOn: true),
+            .catalog(.removeClaims([], until: nil, keeping: [])),
+        ])
+        func aTrimAndAChangeByAnOperatorWaitForTheSync(change: Command?) async throws {
             let harness = try LogHarness(.simulated, isFaulty: false)
             let driver = try await harness.open()
             let loop = Task { try await driver.run() }
@@ -31,12 +34,12 @@ import Testing
             try await driver.persist()
             InjectedFaults.set(.errors, below: harness.statePath + "-wal")
             defer { InjectedFaults.set(nil, below: harness.statePath + "-wal") }
-            if trims { _ = try await driver.append(Sample.join(2)) }
+            if change == nil { _ = try await driver.append(Sample.join(2)) }
             await #expect(throws: LogError.self) {
-                if trims {
-                    try await driver.trimLog(through: driver.position.applied)
+                if let change {
+                    _ = try await driver.append(change)
                 } else {
-                    _ = try await driver.append(.removeToken(digest: [UInt8](0..<32)))
+                    try await driver.trimLog(through: driver.position.applied)
                 }
             }
             await #expect(throws: (any Error).self) { try await loop.value }

@@ -3,6 +3,7 @@
 import contextlib
 import fcntl
 import os
+import shutil
 import struct
 import subprocess
 
@@ -10,6 +11,8 @@ from catalog import mark
 from cluster import MIB, VotingCluster, dataset, expect_in_time
 from cluster_version import expect_newest_version
 from daemon import expect
+from datasets.checks_edits import edit, put
+from durability.checks_restore import expect_report
 from durability.journal import NO_CHECKPOINTS
 from forms import random_bytes
 from s3_clients import listening
@@ -92,4 +95,71 @@ def a_power_cut_on_all_peers_and_the_loss_of_two_loses_nothing(bench):
         blackout.expect_everything(survivor.start())
 
 
-CHECKS = [a_power_cut_on_all_peers_and_the_loss_of_two_loses_nothing]
+@mark('ci')
+def a_recovery_from_the_state_first_applies_the_log(bench):
+    with contextlib.ExitStack() as stack:
+        blackout = Blackout(bench, stack)
+        blackout.write('last')
+        survivor = blackout.cluster.leader
+        blackout.cut_power()
+        status, output = survivor.command('recover', '--force-new-cluster', '--from-state')
+        expect(status == 0 and 'root record' not in output, 'the log did not supply the writes: %s', output)
+        blackout.expect_everything(survivor.start())
+
+
+@mark('ci')
+def a_lagging_survivor_gets_edits_and_puts_back_from_root_records(bench):
+    cluster, clients = VotingCluster(bench, environment={'INGESTD_CLUSTER_ERASURE': '2+1'}), {}
+    for number, peer in enumerate(cluster.peers):
+        environment, api = listening()
+        peer.environment |= environment | {'INGESTD_PEER_HOST': f'host-{number}'}
+        clients[peer] = S3Client(api)
+    with cluster:
+        survivor, other, _ = cluster.peers
+        cluster.expect_voters(3)
+        expect_newest_version(survivor)
+        # Enough blocks for later versions to share this one's layer.
+        files = {f'small-{number}': b'%d' % number for number in range(1100)}
+        put(survivor.api, files, name='set', target='/')
+        put(survivor.api, {'drafted': b'drafted'}, name='set', target='/', draft='night')
+        clients[survivor].request('PUT', 'bucket')
+        survivor.stop()
+        earlier = shutil.copytree(survivor.directory, bench.directory / 'earlier')
+        cluster.start()
+
+        later = {'edited': random_bytes('edited', 2 * MIB)}
+        put(survivor.api, later, name='set', target='/')
+        root = edit(survivor.api, '/drafts/commit', name='set', draft='night')['root']
+        objects = {f'bucket/{size}': random_bytes(size, size) for size in (16_000, 200_000, 2 * MIB)}
+        for key, content in objects.items():
+            clients[other].request('PUT', key, body=content)
+        for peer in cluster.peers:
+            peer.kill()
+        for path in survivor.directory.glob('state.sqlite*'):
+            path.unlink()
+        shutil.copy(earlier / 'state.sqlite', survivor.directory)
+        shutil.rmtree(survivor.directory / 'etcd')
+        shutil.copytree(earlier / 'etcd', survivor.directory / 'etcd')
+        collected = survivor.directory / 'collected/other'
+        shutil.copytree(other.directory / 'roots', collected / 'roots')
+        shutil.copy(other.directory / 'journal', collected)
+
+        status, output = survivor.command('recover', '--force-new-cluster')
+        expect(status == 0, 'the recovery failed: %s', output)
+        expect_report(output, 'restored "set@2"', 'restored "set@3"', 'restored writes of draft "s3" of "bucket"')
+        survivor.start()
+        status, output = other.command('recover', '--join', survivor.address)
+        expect(status == 0, 'the other survivor cannot join: %s', output)
+        other.start()
+        cluster.expect_reads(root, later | {'drafted': b'drafted', 'small-7': b'7'})
+        for key, content in objects.items():
+            expect(clients[survivor].request('GET', key).body == content, '%s has other content', key)
+        report = survivor.api.get_json('/health/report')
+        expect('unrecovered_data' not in str(report), 'data is still missing: %s', report)
+
+
+CHECKS = [
+    a_power_cut_on_all_peers_and_the_loss_of_two_loses_nothing,
+    a_recovery_from_the_state_first_applies_the_log,
+    a_lagging_survivor_gets_edits_and_puts_back_from_root_records,
+]
