@@ -6,6 +6,8 @@ struct HeapTrimmer {
     private static let (shortInterval, longInterval) = (Duration.seconds(1), Duration.seconds(5))
     /// For the check of the heap, which costs more, and of the pool.
     private static let sweepInterval = Duration.seconds(30)
+    /// A peer may wait for the others between the steps of its startup.
+    private static let startupDuration = Duration.seconds(60)
 
     /// Below this resident size, reusing pages is worth more than returning them.
     private let pressureByteCount: Int
@@ -25,7 +27,8 @@ struct HeapTrimmer {
         var (previous, trimmed) = (0, 0)
         var interval = Self.shortInterval
         var lastSweep = ContinuousClock.now
-        var isStarting = true
+        let startupEnd = lastSweep + Self.startupDuration
+        var wasGrowing = false
         while true {
             try await Task.sleep(for: interval)
             let resident = ProcessFigures.residentByteCount
@@ -34,8 +37,8 @@ struct HeapTrimmer {
             trimmed = min(trimmed, resident)
             previous = resident
             // Loading the state and comparing it with the disks frees much that is not needed again.
-            let hasStarted = isStarting && !isGrowing
-            if hasStarted { isStarting = false }
+            let hasStarted = wasGrowing && !isGrowing && (trimmed == 0 || .now < startupEnd)
+            wasGrowing = isGrowing
             if hasStarted || resident > max(pressureByteCount, trimmed + growthByteCount) {
                 trimmed = try await workers.run { relievePressure() }
             } else if lastSweep.duration(to: .now) >= Self.sweepInterval {
