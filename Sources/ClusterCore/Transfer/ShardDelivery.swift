@@ -158,7 +158,9 @@ package final class ShardDelivery: Sendable {
         _ actions: [DeliveryMachine.Action], _ source: Source, own: inout ShardCopyID?
     ) async throws -> [DeliveryMachine.Event] {
         var events: [DeliveryMachine.Event] = []
-        var sends: [DeliveryMachine.Send] = []
+        let sends = actions.compactMap { if case .send(let send) = $0 { send } else { nil } }
+        // The other holders sync their files while this peer syncs its own.
+        async let transmitted = transmit(sends, source)
         for action in actions {
             switch action {
             case .install:
@@ -171,16 +173,15 @@ package final class ShardDelivery: Sendable {
                     on: old, generation: generation)
                 own = copy
                 events.append(.stored(environment.receipt(for: copy, of: source.staged)))
-            case .send(let send): sends.append(send)
             case .perform(let command):
                 events.append(try await propose(command, untilKnown: false))
             case .settle(let command):
                 events.append(try await propose(command, untilKnown: true))
             case .fail(let failure): throw failure.error
-            case .finish: break
+            case .send, .finish: break
             }
         }
-        return try await events + transmit(sends, source)
+        return try await events + transmitted
     }
 
     private func propose(
