@@ -238,7 +238,8 @@ package struct EtcdSettings: Sendable {
             "--auto-compaction-mode", "revision", "--auto-compaction-retention", "10000",
             "--snapshot-count", "10000", "--client-cert-auth", "--peer-client-cert-auth",
             // Each commit of the backend takes two syncs. The write-ahead log makes commands durable.
-            "--backend-batch-interval", "1s",
+            // The limit bounds the uncommitted changes, which every read copies.
+            "--backend-batch-interval", "10s", "--backend-batch-limit", "256",
             "--logger", "zap", "--log-level", "warn", "--log-outputs", "stderr",
         ]
         for prefix in ["--", "--peer-"] {
