@@ -182,7 +182,7 @@ extension ServiceClient {
         return values
     }
 
-    private static func path(_ dataset: DatasetAddress, _ below: [String]) throws -> String {
+    static func path(_ dataset: DatasetAddress, _ below: [String]) throws -> String {
         // An empty component would address a different route.
         guard !dataset.name.isEmpty, !below.contains("") else {
             let what = dataset.name.isEmpty ? "dataset name" : "tag or version"

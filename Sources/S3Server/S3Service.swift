@@ -14,11 +14,10 @@ package struct S3Service: Sendable {
         interval: Duration
     ) {
         self.settings = settings
-        let store = BucketStore(services: services, firstReads: FirstReads())
+        let store = BucketStore(services: services)
         responder = S3Responder(store: store, settings: settings)
         workers = [
-            BucketMaintenance(store: store, multipartExpiry: multipartExpiry, interval: interval),
-            ChangeTimeRecorder(store: store, interval: interval),
+            BucketMaintenance(store: store, multipartExpiry: multipartExpiry, interval: interval)
         ]
     }
 }

@@ -1,10 +1,12 @@
 import ClusterCore
+import EditService
 import IngestAPI
 import Logging
 import Multiformats
 import PeerRuntime
 import Pinset
 import ShardPlanner
+import ShardReading
 
 /// Adds, changes and removes claims on stored roots without transferring data.
 extension UploadMaker {
@@ -40,14 +42,40 @@ extension UploadMaker {
             change.origins = options.origins.isEmpty ? nil : options.origins
             return state.charges(ofUpdating: [repeated], with: change)
         } perform: {
-            outcome = try await peer.driver.perform(
-                .catalog(.claimRoot(root, options, intent(of: pin, by: token))))
+            outcome = try await claim(root, options, intent(of: pin, by: token), by: token)
         }
         guard case .claimed(let result) = outcome else {
             preconditionFailure("`claimRoot` is either refused or results in a claim")
         }
         await record(root)
         return result
+    }
+
+    /// A new version gets the attributes of an earlier one with the same root.
+    private func claim(
+        _ root: CID, _ options: UploadOptions, _ intent: AddIntent, by token: TokenRecord?
+    ) async throws -> Outcome {
+        let quota = options.owner == token?.owner ? token?.quotaByteCount : nil
+        let destination = EditDestination(options: options, intent: intent, quotaByteCount: quota)
+        return try await editor.drafts.reader.attributes.adding(root, to: destination) { previous in
+            let content = try await bases.reader.open(root) { state in
+                state.root(root).map { state.indexedLayers(of: $0.upload) } ?? []
+            }
+            var version = NewVersion(root: root, in: content, after: previous, to: destination)
+            version.original = try await peer.driver.read { state in
+                let versions = state.claims(on: root).filter { $0.version != nil }
+                let own = versions.first { $0.version?.dataset == previous?.version?.dataset }
+                // A mirror's version is no copy of another dataset here.
+                guard own == nil, options.request?.number == nil else { return own }
+                return versions.first { $0.isLive && token?.maySee($0.options) != false }
+            }
+            return version
+        } commit: { change in
+            try await peer.driver.perform(
+                .catalog(
+                    change.map { .claimVersion(root, options, intent, $0) }
+                        ?? .claimRoot(root, options, intent)))
+        }
     }
 
     /// Changes a claim of the token's owner.

@@ -107,6 +107,7 @@ package struct UploadMaker: Sendable {
             buffers: buffers, totals: parameters.totals, log: log)
         session.mayReadStoredBlocks = token?.mayListAllPins ?? !owners.hasAccessControl
         session.mayCreatePlainPins = token?.isRestricted != true
+        session.attributes = editor.drafts.reader.attributes
         session.edit = parameters.target.map { UploadEdit($0, plan: plan, editor: editor) }
         return session
     }

@@ -34,6 +34,8 @@ final class UploadSession: BlockSink {
     var mayCreatePlainPins = true
     /// Takes the root instead of a pin.
     var edit: UploadEdit?
+    /// Derives the attributes of a new version. Without it, all of its files count as new.
+    var attributes: AttributeStore?
     /// Receives each finished entry, with the peers of the newest shard.
     var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
 
@@ -211,7 +213,7 @@ final class UploadSession: BlockSink {
                 siblings = try await commit(summary, with: others, newShards: newShards)
             } else {
                 await publishIndex(of: entry.cid, newShards: newShards)
-                try await writer.commit(summary)
+                try await commit(summary)
             }
         } catch CommitError.pinnedLonger(let root, let end) {
             throw UploadServiceError.pinnedLonger(root, end: end)
@@ -313,6 +315,25 @@ final class UploadSession: BlockSink {
             summary.contentByteCount = summary.storedByteCount + summary.reusedByteCount
         }
         return summary
+    }
+
+    private func commit(_ summary: CommitMachine.Content) async throws {
+        guard let attributes else { return try await writer.commit(summary) }
+        let (root, plan) = (summary.root, writer.plan)
+        let destination = EditDestination(
+            options: plan.options, intent: plan.intent, quotaByteCount: plan.quotaByteCount)
+        try await attributes.adding(root, to: destination) { previous in
+            guard previous != nil || plan.options.request?.number != nil else { return nil }
+            let own = writer.shardCount > 0 ? [IndexedLayer(id: id, root: root)] : []
+            let content = try await reader.open(root, layers: baseLayers() + own)
+            var version = NewVersion(root: root, in: content, after: previous, to: destination)
+            version.nodes = layer.nodes
+            return version
+        } commit: { change in
+            var summary = summary
+            summary.attributes = change
+            try await writer.commit(summary)
+        }
     }
 
     /// Pins all roots of a CAR or none, and returns the entries of the additional ones.

@@ -44,11 +44,12 @@ struct BoundedWalkTests {
         #expect(try await reader.flatten(tree, at: path("copy"), time: 0).all().count == 904)
     }
 
-    @Test func comparingVersionsStopsAtTheRepeatLimit() async throws {
-        let tree = try doubling(store.importing([:]))
-        await #expect(throws: TooManyPaths.self) {
-            try await reader.forEachChangedFile(in: tree.cid, since: nil) { _, _ in }
-        }
+    @Test func comparingVersionsGivesUpOnRepeatedDirectories() async throws {
+        let (old, new) = (try doubling(store.file("x")), try doubling(store.file("y")))
+        let paths = try await ChangedPaths(
+            of: new.cid, in: reader, since: old.cid, in: reader, keepsDirectories: true)
+        let rows = try #require(try await paths?.all())
+        #expect(rows.count < 500 && rows.last?.path == path("b"))
     }
 
     @Test func mergingDirectoriesStopsAtTheRepeatLimit() async throws {

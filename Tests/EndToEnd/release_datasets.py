@@ -7,7 +7,7 @@ import hashlib
 from calls import call, with_token
 from client import Client
 from cluster import MIB, copies
-from daemon import expect
+from daemon import eventually, expect
 from datasets.checks_edits import put
 from forms import random_bytes
 from release_features import CODED, LIFETIME
@@ -151,6 +151,14 @@ def describe_bucket(s3, bucket):
         fields['headers'] = {name: value for name, value in response.headers.items() if name.startswith(names)}
         fields['sha256'] = hashlib.sha256(response.body).hexdigest()
     return objects
+
+
+def await_attributes(daemon):
+    """Waits until the versions have taken their attributes from the tables of cluster version 3."""
+    def is_migrated():
+        listings = [daemon.api.get_lines(f'/catalog/{name}/versions') for name in ('bucket', 'layered')]
+        return all('attributes' in version for versions in listings for version in versions)
+    eventually(is_migrated, 'the attribute tables are not migrated')
 
 
 def expect_contents(daemon, saved):

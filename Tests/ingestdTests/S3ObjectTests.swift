@@ -24,17 +24,6 @@ struct S3ObjectTests {
         }
     }
 
-    @Test func objectsOutliveADiscardedAttributeTable() async throws {
-        try await InProcessAPI.run { api in
-            try await api.signed("PUT /data")
-            try await api.signed("PUT /data/a", "abc", headers: ["x-amz-meta-k": "v"])
-            try await api.edit("/drafts/commit?name=data")
-            try await api.perform(.delete, "/drafts?name=data&draft=.table-s3")
-            let reply = try await api.signed("GET /data/a")
-            #expect(reply.body.lossyText == "abc" && reply.header("x-amz-meta-k") == nil)
-        }
-    }
-
     @Test func theTimeOfAnAddedFileChangesOnlyWithItsContent() async throws {
         try await InProcessAPI.run { api in
             func times() async throws -> [WallTime] {
@@ -43,12 +32,10 @@ struct S3ObjectTests {
             }
             try await api.addTree(["d/same": "1", "d/changed": "1"], "name=data")
             let first = try await times()
-            try await api.runS3Workers()
             try await api.addTree(["d/same": "1", "d/changed": "2"], "name=data")
             let second = try await times()
             #expect(second[0] == first[0] && second[1] > first[1])
             try await api.addTree(["d/same": "1", "d/changed": "2", "new": ""], "name=data")
-            try await api.runS3Workers()
             try await api.removeFirstVersion()
             #expect(try await times() == second)
         }

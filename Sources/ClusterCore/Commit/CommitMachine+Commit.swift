@@ -18,6 +18,7 @@ extension CommitMachine {
         commit.intent = plan.intent
         commit.intent?.hasOnlyReachableBlocks = !content.hasUnreachableBlocks
         commit.composition = content.composition
+        commit.attributes = content.attributes
         if plan.options.base != nil || !plan.options.sources.isEmpty {
             commit.liveByteCount = content.storedByteCount + content.reusedByteCount
         }

@@ -40,6 +40,7 @@ extension CommitMachine {
         package var fileCount: Int?
         /// Set for an edit, and for a version that shares the layers of its base.
         package var composition: Composition?
+        package var attributes: AttributeChange?
 
         package init(root: CID, contentByteCount: Int, storedByteCount: Int) {
             self.root = root

@@ -39,7 +39,7 @@ extension CompactionMachine {
             let isFlat = state.savedPin(using: id) != nil
             isFull = isFlat && Layout(flat: id, in: state) == nil
             let holders = isFlat ? [] : state.holders(ofLayer: id)
-            let versionCount = holders.count { state.savedPin(using: $0) != nil }
+            let versionCount = holders.count { state.versionStack($0) != nil }
             needsWalk = versionCount > 0
             // Any other user is a draft, an open upload, or a removed base that one still holds.
             guard isFlat || needsWalk && versionCount == holders.count else { return }
@@ -135,7 +135,7 @@ extension CompactionMachine.Layout {
         let stacks = state.holders(ofLayer: upload)
         guard let layer = state.layer(upload), let root = layer.root, !stacks.contains(upload),
             stacks.allSatisfy({
-                state.savedPin(using: $0) != nil
+                state.versionStack($0) != nil
                     || isJoin && state.holder($0)?.draft?.isInternal == false
             }),
             let first = stacks.first.flatMap(state.holder)

@@ -73,7 +73,8 @@ extension PinsetState {
         }
     }
 
-    /// The stack of a pinned or restorable root; `nil` for a flat layout or a draft write.
+    /// The stack of a pinned or restorable root, or of a version's attributes; `nil` for a flat
+    /// layout or a draft write.
     func versionStack(_ id: UploadID) -> LayerHolder? {
         holder(id).flatMap { $0.isFlat || $0.draft != nil ? nil : $0 }
     }

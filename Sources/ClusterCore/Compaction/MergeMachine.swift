@@ -111,7 +111,7 @@ package struct MergeMachine: Sendable {
             guard let dataset = claim.version?.dataset else { return true }
             return state.version(.latest, of: dataset)?.id == claim.id
         }
-        return isNewest ? stack : nil
+        return isNewest || state.areNewestAttributes(id) ? stack : nil
     }
 
     /// Whether the layer's index can be read, or derived from its shards.

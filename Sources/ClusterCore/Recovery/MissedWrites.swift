@@ -35,8 +35,10 @@ package struct MissedWrites {
         let listed =
             roots.flatMap(\.layouts).flatMap(\.shardLists)
             + recovery.drafts.flatMap(\.writes).flatMap(\.layers)
-        let layers = Set(listed).sorted().filter { !survivor.hasCommittedLayer($0) }
-            .compactMap { recovery.files[$0].map(RecordedLayer.init) }
+        let layers = Set(listed + saved.claims.flatMap(\.attributeLayers)).sorted().filter {
+            !survivor.hasCommittedLayer($0)
+        }
+        .compactMap { recovery.files[$0].map(RecordedLayer.init) }
         var state = survivor
         do {
             try state.advance(

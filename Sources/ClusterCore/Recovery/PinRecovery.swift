@@ -78,7 +78,9 @@ struct PinRecovery {
         let named =
             sources.flatMap(\.pin.record.layouts).flatMap(\.shardLists)
             + saved.flatMap(\.write.layers)
-        storedLayers = Set(named.filter(state.hasCommittedLayer))
+        let attributes = sources.flatMap(\.claims).flatMap(\.catalog.claims).flatMap(
+            \.attributeLayers)
+        storedLayers = Set((named + attributes).filter(state.hasCommittedLayer))
         // The state's own writes stay, unless a record shows what has replaced them.
         let datasets = sources.flatMap(\.claims).flatMap(\.catalog.datasets) + saved.map(\.dataset)
         let existing = Set(datasets.map(\.id)).sorted().flatMap(state.drafts(of:))
@@ -120,7 +122,9 @@ struct PinRecovery {
         let needed =
             layouts.map(\.upload) + layouts.flatMap(\.layers) + writes.map(\.recordID)
             + writes.flatMap(\.layers)
-        for id in needed where files[id] == nil {
+        let attributes = kept.flatMap { backup.claims(on: $0.record.root) }.flatMap(
+            \.attributeLayers)
+        for id in needed + attributes where files[id] == nil {
             files[id] = try RootRecordFile(id, in: backup, on: peer)
         }
         return kept.filter { !changed.contains($0.record.root) }.map {
@@ -153,7 +157,7 @@ struct PinRecovery {
             accepted.append(source)
         }
         let recovery = CatalogRecovery(accepted, writes: writes, backup: backup)
-        (catalog, drafts) = (recovery.catalog, recovery.drafts)
+        (catalog, drafts) = (withKnownAttributes(recovery.catalog), recovery.drafts)
         conflicts += recovery.conflicts
         for var pin in recovery.pins {
             pin.catalog = nil
@@ -164,6 +168,18 @@ struct PinRecovery {
                 pinned[pin.record.root]?.record.retained += complete
             }
         }
+    }
+
+    /// A version whose attributes lack the record of a layer is recovered without them.
+    private func withKnownAttributes(_ saved: SavedCatalog) -> SavedCatalog {
+        var (catalog, seen) = (saved, Set<UploadID>())
+        for index in catalog.claims.indices {
+            catalog.claims[index].updateAttributes { attributes in
+                let isKnown = (attributes.tree?.layers ?? []).allSatisfy(hasShardList)
+                return isKnown && seen.insert(attributes.id).inserted ? attributes : nil
+            }
+        }
+        return catalog
     }
 
     /// The draft writes whose shards are known.

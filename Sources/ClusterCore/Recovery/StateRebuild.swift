@@ -135,7 +135,8 @@ private struct StateBuilder {
             name: "", policy: try AllocationPolicy(), shardLimitByteCount: nil,
             coordinator: join.peer)
         var layerRoots: [UploadID: CID] = [:]
-        for layer in stacked where !state.knows(layer) {
+        let attributes = recovery.catalog?.claims.flatMap(\.attributeLayers) ?? []
+        for layer in stacked + attributes where !state.knows(layer) {
             try enter(layer, with: plain, from: recovery)
             layerRoots[layer] = recovery.files[layer]?.commit.root
         }

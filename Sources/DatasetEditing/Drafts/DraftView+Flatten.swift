@@ -1,11 +1,11 @@
 import Importer
 
 extension DraftView {
-    /// The changes that create a copy of a subtree at another path, with the draft's attributes.
+    /// The changes that create a copy of a subtree at another path, with its attributes.
     ///
     /// The source throws `missingPath` if `from` does not exist, and `TooManyPaths`.
     package func flatten(_ from: EditPath, to: EditPath, time: Int64) -> any ChangeSource {
-        Flattening(start: (self, from, to), time: time, counter: PathCounter(reader))
+        Flattening(view: self, start: (from, to), time: time, counter: PathCounter(reader))
     }
 }
 
@@ -21,13 +21,14 @@ extension TreeReader {
 }
 
 private struct Flattening: ChangeSource {
-    var start: (view: DraftView, from: EditPath, to: EditPath)?
+    let view: DraftView
+    var start: (from: EditPath, to: EditPath)?
     let time: Int64
     let counter: PathCounter
     var open: [(children: ChildCursor, destination: EditPath)] = []
 
     mutating func next() async throws -> PathChange? {
-        if let (view, from, to) = start {
+        if let (from, to) = start {
             start = nil
             let node = try await view.rootNode().descendant(from.components)
             guard let entry = try await node.resolve() else { throw EditError.missingPath(from) }
@@ -48,7 +49,7 @@ private struct Flattening: ChangeSource {
     private mutating func change(for child: ChildCursor.Child, at path: EditPath) async throws
         -> PathChange
     {
-        let attributes = child.entry.change?.attributes ?? [:]
+        let attributes = try await view.record(of: child.entry).attributes
         if let file = child.entry.entry, !file.isDirectory {
             return PathChange(path, .put(file), time: time, attributes: attributes)
         }

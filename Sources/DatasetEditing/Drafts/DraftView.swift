@@ -17,6 +17,10 @@ package struct DraftView: Sendable {
     /// Oldest first.
     package let runs: [CID]
     package private(set) var reader: TreeReader
+    /// Those of the underlying version.
+    package var attributes: (any AttributeSource)?
+    /// When the draft was last written. A change that is dated much later came from a fast clock.
+    package var updatedAt = Int64.max
     /// Changes that are newer than the runs and not stored yet.
     package private(set) var staged = ChangeBatch()
     /// Is replaced whenever the view changes.
@@ -43,6 +47,21 @@ package struct DraftView: Sendable {
 
     package func entry(at path: EditPath) async throws -> ViewEntry? {
         try await node(at: path).resolve()
+    }
+
+    /// The time and attributes of an entry: those of its change, or else the version's.
+    package func record(of entry: ViewEntry) async throws -> PathRecord {
+        let isDirectory = entry.kind == .directory
+        let written = entry.change.map {
+            let isAhead = $0.time > updatedAt.saturating(PathRecord.clockTolerance)
+            return PathRecord(time: isAhead ? updatedAt : $0.time, attributes: $0.attributes)
+        }
+        if let written, !isDirectory || !written.attributes.isEmpty { return written }
+        var committed =
+            try await attributes?.record(at: entry.path, file: isDirectory ? nil : entry.entry?.cid)
+            ?? PathRecord(time: 0)
+        if isDirectory, !entry.isInherited { committed.attributes = [:] }
+        return committed.attributes.isEmpty ? written ?? committed : committed
     }
 
     /// Checks changes and adds them to `staged`, either all or none.

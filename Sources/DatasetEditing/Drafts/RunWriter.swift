@@ -74,11 +74,8 @@ package struct RunWriter: Sendable {
     }
 
     private func write(_ level: Int, emit: BlockSink) async throws -> CID {
-        var block: [UInt8] = []
-        CBOR.appendHead(.map, 1, to: &block)
-        CBOR.string(level == 0 ? RunNode.leafKey : RunNode.branchKey).append(to: &block)
-        CBOR.appendHead(.array, UInt64(levels[level].itemCount), to: &block)
-        block += levels[level].items
+        let block = RunNode.block(
+            of: levels[level].items, count: levels[level].itemCount, isLeaf: level == 0)
         let cid = try BlockHasher(.sha2_256).cid(version: .v1, codec: .dagCBOR, block)
         try await emit(cid, block)
         return cid

@@ -11,10 +11,15 @@ package protocol BlockSource: Sendable {
 
     /// Whether a read has failed because the block has no intact copy left. The default is `false`.
     func isLoss(_ error: any Error) -> Bool
+
+    /// The blocks that are known to be a file's data without reading them. The default is none.
+    func leaves(among cids: [CID]) async -> Set<CID>
 }
 
 extension BlockSource {
     package func isLoss(_ error: any Error) -> Bool { false }
+
+    package func leaves(among cids: [CID]) async -> Set<CID> { [] }
 
     package func entry(_ link: DirectoryEntry) async throws -> TreeEntry {
         TreeEntry(cid: link.cid, block: try await block(link.cid))

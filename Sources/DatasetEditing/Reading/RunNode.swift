@@ -40,6 +40,15 @@ package struct RunNode: Sendable {
             throw .corruptRun(cid)
         }
     }
+
+    /// - Parameter items: The encoded changes or children.
+    static func block(of items: [UInt8], count: Int, isLeaf: Bool) -> [UInt8] {
+        var block: [UInt8] = []
+        CBOR.appendHead(.map, 1, to: &block)
+        CBOR.string(isLeaf ? leafKey : branchKey).append(to: &block)
+        CBOR.appendHead(.array, UInt64(count), to: &block)
+        return block + items
+    }
 }
 
 extension PathChange {

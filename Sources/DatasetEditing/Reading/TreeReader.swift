@@ -49,6 +49,11 @@ package struct TreeReader: Sendable {
         return current
     }
 
+    /// See `BlockSource`.
+    package func isLoss(_ error: any Error) -> Bool { source.isLoss(error) }
+
+    func leaves(among cids: [CID]) async -> Set<CID> { await source.leaves(among: cids) }
+
     /// What a link points to, with the cumulative size that the link declares.
     func entry(_ link: DirectoryEntry) async throws -> TreeEntry {
         try await pace.step()

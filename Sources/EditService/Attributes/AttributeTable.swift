@@ -2,45 +2,45 @@ import DatasetEditing
 import Importer
 import Multiformats
 import Pinset
+import ShardReading
 
-/// What S3 knows about the committed objects of a dataset (RFC 0026).
+/// Where cluster version 3 keeps the attributes of all versions of a dataset (RFC 0026).
 ///
 /// The table is an internal draft. The rows about a file are below its path, under names that
-/// begin with a control character so that they do not meet those of other files.
-package struct AttributeTable: Sendable {
-    /// The draft that S3 writes to.
-    package static let objectDraft = "s3"
+/// begin with a control character. From version 4 on it is only read, until it has been migrated.
+package struct AttributeTable: AttributeSource {
     package static let draft = ".table-s3"
 
-    /// Up to which version the times of changes are recorded.
-    package struct Progress: Equatable, Sendable {
-        package var version: Int
-        /// The time of the files that have no row.
-        package let since: Int64
-        /// Whether any time of a change is recorded. If not, listings save a lookup for each key.
-        package var hasChanges = false
+    /// The table of a version that has no attributes of its own.
+    struct Basis: Sendable {
+        /// Versions are compared with the table's progress up to this many.
+        private static let comparedVersionLimit = 64
 
-        package init(version: Int, since: Int64) {
-            self.version = version
-            self.since = since
-        }
+        let claim: Claim
+        let draft: Draft
+        /// Newest first; empty unless `claim` is the newest.
+        let history: [Claim]
 
-        package var row: PathChange {
-            get throws {
-                try Row.progress.change(
-                    at: .root, time: since,
-                    attributes: ["version": "\(version)", "changes": "\(hasChanges)"])
-            }
+        init?(of claim: Claim, in state: PinsetState) {
+            guard let version = claim.version, version.attributes == nil,
+                let draft = state.draft(
+                    DraftID(dataset: version.dataset, name: AttributeTable.draft))
+            else { return nil }
+            let newest = state.versions(of: version.dataset, limit: Self.comparedVersionLimit)
+            self.claim = claim
+            self.draft = draft
+            history = newest.first?.id == claim.id ? newest : []
         }
     }
 
-    fileprivate enum Row {
+    private enum Row {
         /// The attributes and the time of a write to the draft.
         case attributes(CID)
         /// When a version that did not come from the draft last changed the file.
         case change
         /// A root that a commit of the draft has produced, with the number of its base.
         case commit(CID)
+        /// Up to which version changes are recorded, and the time of the files without a row.
         case progress
 
         func path(below path: EditPath) throws -> EditPath {
@@ -53,67 +53,83 @@ package struct AttributeTable: Sendable {
                 }
             return try path.appending(Array(name.utf8))
         }
+    }
 
-        func change(at path: EditPath, time: Int64, attributes: [String: String] = [:]) throws
-            -> PathChange
-        {
-            PathChange(
-                try self.path(below: path), .put(.placeholder), time: time, attributes: attributes)
+    private let runs: [CID]
+    private let reader: TreeReader
+    private let date: Int64
+    private let latestTime: Int64
+    /// The time of the files that have no row.
+    private(set) var since: Int64
+    private var usesChanges = false
+
+    /// Only release 0.3.0 records changes. After a version that it has not seen, and that is no
+    /// commit of the draft, all files without attributes count as changed.
+    init(_ basis: Basis, latestTime: Int64, in store: AttributeStore) async throws {
+        let id = basis.draft.id
+        let content = try await store.blocks.open(.emptyInline) { state in
+            (state.draft(id)?.writes ?? []).flatMap { state.indexedLayers(of: $0.id) }
         }
+        runs = basis.draft.writes.map(\.run)
+        reader = TreeReader(AttributeStore.Blocks(content: content), cache: store.cache)
+        date = basis.claim.createdAt.milliseconds
+        since = date
+        self.latestTime = latestTime
+        let numbers = basis.history.compactMap(\.version?.number)
+        guard let newest = numbers.first, let progress = try await row(.progress, below: .root),
+            var base = progress.attributes["version"].flatMap({ Int($0) }), base <= newest
+        else { return }
+        usesChanges = progress.attributes["changes"] == "true"
+        for (claim, number) in zip(basis.history, numbers).reversed() where number > base {
+            let commit = try await row(.commit(claim.root), below: .root)
+            guard commit?.attributes["base"] == "\(base)" else { return }
+            base = number
+        }
+        if progress.time <= latestTime { since = progress.time }
     }
 
-    private let view: DraftView
-
-    /// - Parameter view: Of `AttributeTable.draft`.
-    package init(_ view: DraftView) { self.view = view }
-
-    /// The last committed write of this content to this path.
-    package func write(of cid: CID, at path: EditPath) async throws -> PathChange? {
-        try await row(.attributes(cid), below: path)
+    package func record(at path: EditPath, file: CID?) async throws -> PathRecord {
+        var (write, changed) = (PathChange?.none, Int64?.none)
+        if let file {
+            write = try await row(.attributes(file), below: path)
+            if usesChanges {
+                changed = try await row(.change, below: path).map { max($0.time, since) }
+            }
+        } else if let row = try await change(at: path), !row.attributes.isEmpty {
+            write = row
+        }
+        let time = [changed, write?.time].compactMap(\.self).max() ?? since
+        return PathRecord(
+            time: time > latestTime ? date : time, attributes: write?.attributes ?? [:])
     }
 
-    /// The last committed write of a directory. Its attributes are empty after a removal.
-    package func write(ofDirectory path: EditPath) async throws -> PathChange? {
-        try await change(at: path)
-    }
-
-    package func timeOfChange(at path: EditPath) async throws -> Int64? {
-        try await row(.change, below: path)?.time
-    }
-
-    /// Whether the rows of writes explain all that a version has changed since `base`.
-    package func describes(_ root: CID, after base: Int) async throws -> Bool {
-        try await row(.commit(root), below: .root)?.attributes["base"] == "\(base)"
-    }
-
-    package func progress() async throws -> Progress? {
-        guard let row = try await row(.progress, below: .root),
-            let version = row.attributes["version"].flatMap({ Int($0) })
-        else { return nil }
-        var progress = Progress(version: version, since: row.time)
-        progress.hasChanges = row.attributes["changes"] == "true"
-        return progress
-    }
-
-    /// - Returns: `nil` for a path that cannot be a key.
-    package static func row(forChangeAt path: EditPath, time: Int64) throws -> PathChange? {
-        isKey(path) ? try Row.change.change(at: path, time: time) : nil
-    }
-
-    /// Where the table of a destination's dataset is written. Quotas count the table, but never
-    /// prevent a commit because of it.
-    package static func destination(beside destination: EditDestination) -> EditDestination {
-        var table = destination.inInternalDraft(draft)
-        table.quotaByteCount = nil
-        return table
+    /// The rows of an attribute tree for the entries of a version at and below a path.
+    func rows(below path: EditPath, of root: CID, in content: TreeReader) -> any ChangeSource {
+        MappedChanges(DescribedPaths(rows: reader.changes(below: path, inRuns: runs))) {
+            described in
+            let entry: TreeEntry?
+            do {
+                entry = try await content.entry(at: described.path, in: root)
+            } catch  where content.isLoss(error) {
+                return nil
+            }
+            guard let entry else { return nil }
+            let isFile = entry.kind != .directory
+            let found = try await record(at: described.path, file: isFile ? entry.cid : nil)
+            guard !found.attributes.isEmpty || isFile && found.time != since else { return nil }
+            return PathChange(
+                described.path, isFile ? .put(entry) : .directory(nil), time: found.time,
+                attributes: found.attributes)
+        }
     }
 
     /// The rows for the changes that a commit turns into `root`.
     static func rows(committing changes: any ChangeSource, as root: CID, after base: Int) throws
         -> any ChangeSource
     {
-        let commit = try Row.commit(root).change(
-            at: .root, time: 0, attributes: ["base": "\(base)"])
+        let commit = PathChange(
+            try Row.commit(root).path(below: .root), .put(.placeholder),
+            attributes: ["base": "\(base)"])
         return ChangeMerge([CommittedRows(changes: changes), ChangeBatch([commit]).source])
     }
 
@@ -125,75 +141,56 @@ package struct AttributeTable: Sendable {
     }
 
     private func row(_ row: Row, below path: EditPath) async throws -> PathChange? {
-        guard !view.runs.isEmpty, Self.isKey(path) else { return nil }
-        return try await change(at: row.path(below: path))
+        Self.isKey(path) ? try await change(at: row.path(below: path)) : nil
     }
 
     private func change(at path: EditPath) async throws -> PathChange? {
-        for run in view.runs.reversed() {
-            if let change = try await view.reader.change(at: path, inRun: run) { return change }
+        for run in runs.reversed() {
+            if let change = try await reader.change(at: path, inRun: run) { return change }
         }
         return nil
     }
-}
 
-private struct CommittedRows: ChangeSource {
-    var changes: any ChangeSource
-    /// The file whose row was returned last.
-    var file: EditPath?
+    private struct CommittedRows: ChangeSource {
+        var changes: any ChangeSource
+        /// The file whose row was returned last.
+        var file: EditPath?
 
-    mutating func next() async throws -> PathChange? {
-        while let change = try await changes.next() {
-            // After a race, changes can lie below a file. Their rows would be out of order.
-            guard AttributeTable.isKey(change.path), !change.path.isRoot,
-                file?.contains(change.path) != true
-            else { continue }
-            switch change.action {
-            case .put(let entry):
-                file = change.path
-                return try AttributeTable.Row.attributes(entry.cid).change(
-                    at: change.path, time: change.time, attributes: change.attributes)
-            case .directory where !change.attributes.isEmpty, .removeIfEmpty:
-                return PathChange(
-                    change.path, .directory(nil), time: change.time, attributes: change.attributes)
-            case .directory, .remove, .prune: continue
+        mutating func next() async throws -> PathChange? {
+            while let change = try await changes.next() {
+                // After a race, changes can lie below a file. Their rows would be out of order.
+                guard isKey(change.path), !change.path.isRoot, file?.contains(change.path) != true
+                else { continue }
+                switch change.action {
+                case .put(let entry):
+                    file = change.path
+                    return PathChange(
+                        try Row.attributes(entry.cid).path(below: change.path), .put(.placeholder),
+                        time: change.time, attributes: change.attributes)
+                case .directory where !change.attributes.isEmpty, .removeIfEmpty:
+                    return PathChange(
+                        change.path, .directory(nil), time: change.time,
+                        attributes: change.attributes)
+                case .directory, .remove, .prune: continue
+                }
             }
+            return nil
         }
-        return nil
     }
-}
 
-extension TreeEntry {
-    /// An empty file that needs no block, for a change that only carries attributes.
-    package static let placeholder = TreeEntry(
-        kind: .file, cid: .emptyInline, cumulativeByteCount: 0)
-}
+    /// One change for each path that has rows.
+    private struct DescribedPaths: ChangeSource {
+        var rows: any ChangeSource
+        var last = EditPath.root
 
-extension EditDestination {
-    /// The same dataset, caller and policy, for plain writes to one of its internal drafts.
-    package func inInternalDraft(_ name: String) -> EditDestination {
-        var copy = self
-        (copy.options.base, copy.options.sources) = (nil, [])
-        (copy.options.expireAt, copy.options.lifetime) = (nil, nil)
-        copy.options.request?.draft = name
-        copy.options.request?.commitsDraft = false
-        copy.options.request?.expectedVersion = nil
-        copy.options.request?.message = ""
-        copy.options.request?.deferred = nil
-        return copy
-    }
-}
-
-extension DraftWriter {
-    /// Saves the attributes of the writes that a commit is about to remove from their draft.
-    func recordAttributes(
-        ofRuns runs: [CID], in tree: TreeReader, committedAs root: CID, after base: Int,
-        to destination: EditDestination
-    ) async throws {
-        guard destination.draft == AttributeTable.objectDraft, !runs.isEmpty else { return }
-        let rows = DraftRequest.Changes.stream {
-            try AttributeTable.rows(committing: tree.changes(inRuns: runs), as: root, after: base)
+        mutating func next() async throws -> PathChange? {
+            while let row = try await rows.next() {
+                let path = row.path.name.first == 1 ? row.path.parent ?? .root : row.path
+                guard last < path else { continue }
+                last = path
+                return PathChange(path, .remove)
+            }
+            return nil
         }
-        try await write(DraftRequest(rows), to: AttributeTable.destination(beside: destination))
     }
 }

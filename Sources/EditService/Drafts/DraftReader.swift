@@ -24,6 +24,10 @@ package final class DraftReader: Sendable {
             scratch: peer.storage.scratch, byteLimit: MemoryBudget.current.scaled(32 << 20))
     }
 
+    package var attributes: AttributeStore {
+        AttributeStore(peer: peer, blocks: blocks, cache: cache)
+    }
+
     package func tree(_ content: DatasetReader) -> TreeReader {
         TreeReader(StoredBlocks(content: content), cache: cache)
     }
@@ -62,6 +66,7 @@ package final class DraftReader: Sendable {
         _ = await peer.driver.catchUp(within: Self.catchUpTimeout)
         let current = try await peer.driver.read { try DraftSnapshot.Basis(address, in: $0) }
         return !Set(snapshot.basis.layers).isSubset(of: current.layers)
+            || snapshot.basis.attributes?.stacks != current.attributes?.stacks
     }
 
     private func snapshot(of address: DraftAddress, _ level: ReadLevel) async throws
@@ -76,9 +81,10 @@ package final class DraftReader: Sendable {
         }
         var reader = tree(content)
         reader.lineage = basis.dataset?.id.rawValue
-        return DraftSnapshot(
-            basis: basis, view: DraftView(root: basis.root, runs: runs, reader: reader),
-            content: content)
+        var view = DraftView(root: basis.root, runs: runs, reader: reader)
+        view.attributes = basis.attributes.map { StoredAttributes($0, in: attributes) }
+        if let draft = basis.draft { view.updatedAt = draft.updatedAt.milliseconds }
+        return DraftSnapshot(basis: basis, view: view, content: content)
     }
 }
 

@@ -59,6 +59,8 @@ package struct DraftSnapshot: Sendable {
         /// `nil` for an internal draft, which has no version beneath it.
         let root: CID?
         let layers: [IndexedLayer]
+        /// Those of the version beneath the draft.
+        let attributes: AttributeBasis?
 
         init(_ address: DraftAddress, in state: PinsetState) throws {
             dataset = try address.dataset(in: state)
@@ -67,6 +69,9 @@ package struct DraftSnapshot: Sendable {
             draft = id.flatMap(state.draft)
             root = id.flatMap(state.record(beneath:))?.root
             layers = id.map { state.indexedLayers(of: $0, with: nil) } ?? []
+            attributes = id.flatMap(state.version(beneath:)).map {
+                AttributeBasis($0, isCurrent: true, in: state)
+            }
         }
     }
 
@@ -98,6 +103,10 @@ extension PinsetState {
     }
 
     fileprivate func record(beneath id: DraftID) -> RootRecord? {
-        id.isInternal ? nil : version(.latest, of: id.dataset).flatMap { record(of: $0) }
+        version(beneath: id).flatMap { record(of: $0) }
+    }
+
+    fileprivate func version(beneath id: DraftID) -> Claim? {
+        id.isInternal ? nil : version(.latest, of: id.dataset)
     }
 }

@@ -14,6 +14,8 @@ package struct CopySource: Sendable {
     let content: DatasetReader
     /// The version whose layout has the blocks; `nil` if `root` is only a part of a pinned root.
     let claim: Claim?
+    /// The claim is the newest version of its dataset.
+    let isNewest: Bool
     /// Recorded for the version, or inferred.
     package let cidOptions: String?
 
@@ -46,8 +48,12 @@ extension DatasetEditor {
         }
         var options = claim?.version?.cidOptions
         if options == nil { options = try await inferCIDOptions(of: root, in: content) }
+        let isNewest = try await peer.driver.read { state in
+            claim?.version.map { state.version(.latest, of: $0.dataset)?.id == claim?.id } == true
+        }
         return CopySource(
             root: root, path: path, entry: entry, content: content, claim: claim,
+            isNewest: isNewest,
             cidOptions: options
         )
     }
@@ -65,13 +71,19 @@ extension DatasetEditor {
                 try await layout(toBorrow: source)
             } fill: {
                 try await fill($0, from: source)
-            } write: {
-                try await writeToDraft(
-                    source.entry, from: tree, $0, at: path, in: destination, mode)
+            } write: { payload in
+                let view = try await view(of: source)
+                return try await writeToDraft(payload, in: destination, mode) {
+                    view?.flatten(source.path, to: path, time: $0)
+                        ?? tree.flatten(source.entry, at: path, time: $0)
+                }
             }
         }
         let entry = try await tree.counting(source.entry)
         var edit = TreeEdit(operation: .put(entry, at: path))
+        edit.copy = source.claim.map {
+            NewVersion.Copy(version: $0, isCurrent: source.isNewest, from: source.path, to: path)
+        }
         if mode.isDryRun {
             edit.source = source.content
             return try await apply(edit, to: destination, mode)
@@ -79,7 +91,8 @@ extension DatasetEditor {
         if source.claim?.options.name == destination.name {
             do {
                 let operation = TreeEdit.Operation.duplicate(entry, from: source.path, to: path)
-                return try await apply(TreeEdit(operation: operation), to: destination, mode)
+                return try await apply(
+                    TreeEdit(operation: operation, copy: edit.copy), to: destination, mode)
             } catch is TreeEdit.SourceMissing {
                 // Only the source's version has the blocks.
             }
@@ -91,6 +104,19 @@ extension DatasetEditor {
             edit.payload = try await layer.payload(root: entry.cid)
             return try await apply(edit, to: destination, mode)
         }
+    }
+
+    /// The source's version with its attributes; `nil` if it is no version, or only a file.
+    private func view(of source: CopySource) async throws -> DraftView? {
+        guard let claim = source.claim, !source.path.isRoot || source.entry.kind == .directory
+        else { return nil }
+        var view = DraftView(
+            root: source.root, runs: [], reader: drafts.reader.tree(source.content))
+        let basis = try await peer.driver.read {
+            AttributeBasis(claim, isCurrent: source.isNewest, in: $0)
+        }
+        view.attributes = StoredAttributes(basis, in: drafts.reader.attributes)
+        return view
     }
 
     func payloadLayer(_ id: UploadID, holding sources: [UploadID], in destination: EditDestination)

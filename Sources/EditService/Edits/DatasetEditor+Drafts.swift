@@ -15,19 +15,20 @@ extension DatasetEditor {
 
     private static var now: Int64 { Int64(LogTime.wallClock().millisecondsSinceEpoch) }
 
+    /// - Parameter flatten: Returns the changes with the given time, the same on every call.
     func writeToDraft(
-        _ entry: TreeEntry, from tree: TreeReader, _ payload: Payload, at path: EditPath,
-        in destination: EditDestination, _ mode: Mode
+        _ payload: Payload, in destination: EditDestination, _ mode: Mode,
+        flatten: @escaping @Sendable (Int64) -> any ChangeSource
     ) async throws -> EditOutcome {
         let time = Self.now
-        var source = tree.flatten(entry, at: path, time: time)
+        var source = flatten(time)
         var first: [PathChange] = []
         while first.count <= Self.listedChangeLimit, let change = try await source.next() {
             first.append(change)
         }
         let changes: DraftRequest.Changes =
             first.count <= Self.listedChangeLimit
-            ? .list(first) : .stream { tree.flatten(entry, at: path, time: time) }
+            ? .list(first) : .stream { flatten(time) }
         return try await write(DraftRequest(changes, payload: payload), to: destination, mode)
     }
 
@@ -86,16 +87,23 @@ extension DatasetEditor {
         _ from: EditPath, to: EditPath, in destination: EditDestination, _ mode: Mode
     ) async throws -> EditOutcome {
         let time = Self.now
-        let (base, writes) = try await peer.driver.read { state in
+        let (base, writes, attributes) = try await peer.driver.read { state in
             let id = try DraftAddress(destination).dataset(in: state)?.id
             let draft = state.draft(writtenWith: destination.options)
             let version = id.flatMap { state.version(.latest, of: $0) }
-            return (version.flatMap { state.record(of: $0) }, draft?.writes ?? [])
+            return (
+                version.flatMap { state.record(of: $0) }, draft?.writes ?? [],
+                version.map { AttributeBasis($0, isCurrent: true, in: state) }
+            )
         }
         let holders = [base?.upload].compactMap(\.self) + writes.map(\.id)
-        let makeView = { (content: DatasetReader) in
-            DraftView(
+        let makeView = { (content: DatasetReader) -> DraftView in
+            var view = DraftView(
                 root: base?.root, runs: writes.map(\.run), reader: self.drafts.reader.tree(content))
+            view.attributes = attributes.map {
+                StoredAttributes($0, in: self.drafts.reader.attributes)
+            }
+            return view
         }
         var view = makeView(
             try await reader.open(.emptyInline) { holders.flatMap($0.indexedLayers(of:)) })
@@ -171,13 +179,14 @@ extension DatasetEditor {
 }
 
 extension DraftView {
-    /// Covers the names and the content at and below a path. Valid only within this process.
+    /// Covers the names, content and attributes at and below a path. Valid only within this process.
     fileprivate func digest(of path: EditPath) async throws -> Int? {
         guard try await entry(at: path) != nil else { return nil }
         var changes = flatten(path, to: path, time: 0)
         var hasher = Hasher()
         while let change = try await changes.next() {
             hasher.combine(change.path)
+            hasher.combine(change.attributes)
             if case .put(let entry) = change.action { hasher.combine(entry.cid) }
         }
         return hasher.finalize()

@@ -72,7 +72,9 @@ package final class DatasetEditor: Sendable {
         var outcome =
             destination.draft == nil
             ? try await apply(edit, to: destination, .apply)
-            : try await writeToDraft(entry, from: tree, payload, at: path, in: destination, .apply)
+            : try await writeToDraft(payload, in: destination, .apply) { [entry] in
+                tree.flatten(entry, at: path, time: $0)
+            }
         outcome.document.entry = root.description
         return outcome
     }
@@ -151,7 +153,7 @@ package final class DatasetEditor: Sendable {
                     attempt.prefersStack = hasMetDamage
                     if hasMetDamage { try await attempt.checkRuns() }
                     return try await run(attempt, as: id, mode)
-                } catch  where Self.isDamage(error) && !hasMetDamage {
+                } catch  where error.isDamage && !hasMetDamage {
                     hasMetDamage = true
                 } catch let refused as CommandRefused {
                     if case .shardNotReusable(let shard) = refused.refusal {
@@ -164,12 +166,6 @@ package final class DatasetEditor: Sendable {
                 }
             }
         }
-    }
-
-    /// Whether an error means that stored data cannot be read.
-    static func isDamage(_ error: any Error) -> Bool {
-        if case .shardNotReusable = (error as? CommandRefused)?.refusal { return true }
-        return error is BlockReadError || error is BlockUnavailable || error is BlockDamaged
     }
 
     private func attempt(

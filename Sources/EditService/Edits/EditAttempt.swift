@@ -30,8 +30,8 @@ struct EditAttempt {
         basis.writes.filter { skipped.contains($0.id) }.reduce(0) { $0 + $1.changeCount }
     }
 
-    private var runs: [CID] { basis.writes.filter { !skipped.contains($0.id) }.map(\.run) }
-    private var absorbed: [SealedUpload] { edit.payload.upload.map { [$0] } ?? [] }
+    var runs: [CID] { basis.writes.filter { !skipped.contains($0.id) }.map(\.run) }
+    var absorbed: [SealedUpload] { edit.payload.upload.map { [$0] } ?? [] }
     private var isCommit: Bool { !basis.writes.isEmpty }
     /// Names the content in the errors and leases of a reader.
     private var subject: CID { basis.base?.root ?? basis.writes.first?.run ?? .emptyInline }
@@ -54,7 +54,7 @@ struct EditAttempt {
         do {
             while try await changes.next() != nil {}
             return false
-        } catch  where DatasetEditor.isDamage(error) {
+        } catch  where error.isDamage {
             return true
         }
     }
@@ -114,11 +114,8 @@ struct EditAttempt {
             _ = try await write(to: nodes, isFlat: true, reading: blocks)
         }
         if sharesLayers { try await restoreNodes(of: lost, from: held, in: builder) }
-        try await editor.drafts.writer.recordAttributes(
-            ofRuns: runs, in: editor.tree(blocks), committedAs: result.root.cid,
-            after: basis.version?.version?.number ?? 0, to: destination)
         let totals = try await baseTotals(reading: blocks)
-        _ = try await builder.seal(root: result.root.cid)
+        let sealed = try await builder.seal(root: result.root.cid)
         var content = CommitMachine.Content(
             root: result.root.cid,
             contentByteCount: Self.total(totals.byteCount, adding: result.fileByteCountDelta),
@@ -127,7 +124,7 @@ struct EditAttempt {
         let listed = absorbed.isEmpty && !isCommit ? 0 : added
         content.reusedByteCount = sharesLayers ? kept + listed : builder.borrowedByteCount
         content.composition = Composition(sharesLayers: sharesLayers, absorbed: absorbed)
-        try await builder.writer.commit(content)
+        try await commit(content, of: sealed, in: builder, reading: editor.tree(blocks))
         return result
     }
 
@@ -187,7 +184,7 @@ struct EditAttempt {
                 }
             }
             editor.restoredShards.withLock { $0.insert(lost, for: builder.id.stackID) }
-        } catch  where DatasetEditor.isDamage(error) {
+        } catch  where error.isDamage {
             editor.peer.log.warning(
                 "cannot restore all lost directory nodes of a dataset",
                 metadata: ["dataset": "\(destination.name)", "error": "\(error)"])
@@ -196,11 +193,7 @@ struct EditAttempt {
 
     private func lostShards(of layout: UploadID?) async throws -> Set<CID> {
         guard let layout else { return [] }
-        return try await editor.peer.driver.read { state in
-            state.unusableShards(ofLayout: layout, offline: []).filter { cid in
-                state.shard(cid).map { state.strength(of: $0) } == 0
-            }
-        }
+        return try await editor.peer.driver.read { $0.lostShards(ofLayout: layout) }
     }
 
     private func baseTotals(reading blocks: OverlaidBlocks) async throws

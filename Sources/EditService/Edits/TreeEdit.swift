@@ -27,6 +27,8 @@ struct TreeEdit: Sendable {
     var omittedLayers: [UploadID] = []
     /// In a dry run, has the blocks that would be the payload.
     var source: DatasetReader?
+    /// Where the entry of a copy has its attributes.
+    var copy: NewVersion.Copy?
 
     /// The size of the payload's DAG.
     var addedByteCount: Int {
@@ -51,7 +53,7 @@ struct OverlaidBlocks: BlockSource {
         memory = Dictionary(blocks.map { ($0.cid, $0.bytes) }) { first, _ in first }
     }
 
-    func isLoss(_ error: any Error) -> Bool { hasLostShards && DatasetEditor.isDamage(error) }
+    func isLoss(_ error: any Error) -> Bool { hasLostShards && error.isDamage }
 
     func block(_ cid: CID) async throws -> [UInt8] {
         if let bytes = memory[cid] { return bytes }

@@ -27,6 +27,19 @@ package struct EditDestination: Equatable, Sendable {
         return removal
     }
 
+    /// The same dataset, caller and policy, for plain writes to one of its internal drafts.
+    package func inInternalDraft(_ name: String) -> EditDestination {
+        var copy = self
+        (copy.options.base, copy.options.sources) = (nil, [])
+        (copy.options.expireAt, copy.options.lifetime) = (nil, nil)
+        copy.options.request?.draft = name
+        copy.options.request?.commitsDraft = false
+        copy.options.request?.expectedVersion = nil
+        copy.options.request?.message = ""
+        copy.options.request?.deferred = nil
+        return copy
+    }
+
     package func plan(_ id: UploadID = .random()) -> CommitMachine.Plan {
         var plan = CommitMachine.Plan(upload: id, options: options)
         plan.intent = intent

@@ -25,6 +25,7 @@ package final class LayerBuilder: BlockSink {
 
     /// What a block in memory takes besides its bytes.
     private static let bufferOverheadByteCount = 128
+    private static let nodeByteLimit = 256 << 10
 
     package let writer: ShardedWriter
     let peer: CommitEnvironment
@@ -38,6 +39,9 @@ package final class LayerBuilder: BlockSink {
     private var buffer: (blocks: [Block], byteCount: Int)?
     private var isOpened = false
     private var isIndexStored = false
+    /// The first directory and file nodes that it has stored. A small change has no others.
+    package private(set) var nodes: [CID: [UInt8]] = [:]
+    private var nodeByteCount = 0
     var borrowing = Borrowing()
 
     /// - Parameter buffers: Keeps the blocks in memory, and opens the upload only when they exceed
@@ -146,6 +150,10 @@ package final class LayerBuilder: BlockSink {
         let (key, node) = (cid.multihashKey32, isNode ? bytes : nil)
         index?.add(key: key, codec: cid.codec, in: shard, at: extent, node: node)
         guard case .new = shard else { return }
+        if let node, nodeByteCount < Self.nodeByteLimit {
+            nodes[cid] = Array(node)
+            nodeByteCount += node.count + Self.bufferOverheadByteCount
+        }
         newBlockIndex?.add(key: key, codec: cid.codec, in: shard, at: extent, node: node)
     }
 

@@ -1,3 +1,5 @@
+import DatasetEditing
+import Importer
 import Multiformats
 import Pinset
 
@@ -31,6 +33,12 @@ package enum Payload: Sendable {
     package var upload: SealedUpload? {
         if case .upload(let upload) = self { upload } else { nil }
     }
+}
+
+extension TreeEntry {
+    /// An empty file that needs no block, for a change that only carries attributes.
+    package static let placeholder = TreeEntry(
+        kind: .file, cid: .emptyInline, cumulativeByteCount: 0)
 }
 
 extension CID {

@@ -94,6 +94,8 @@ package struct CatalogParameters: Equatable, Sendable {
     /// A new name or owner.
     package let destination: String?
     package let version: String?
+    /// The version that a transfer of attributes is relative to.
+    package let base: String?
     package let reference: String?
     package let allowsPath: Bool
     package let scope: Scope
@@ -109,6 +111,7 @@ package struct CatalogParameters: Equatable, Sendable {
         retention = try RetentionParameters(&reader)
         destination = try reader.text("to")
         version = try reader.text("version")
+        base = try reader.text("base")
         reference = try reader.text("ref")
         allowsPath = try reader.flag("path") ?? false
         scope = try reader.choice("scope") ?? .pinned

@@ -86,6 +86,10 @@ package struct CatalogVersion: Equatable, Sendable, Codable {
     package var batch: String?
     /// The options that determined the CIDs, as a query string, if they are known.
     package var cidOptions: String?
+    /// A digest of the attributes and change times of its files; absent if it has none.
+    package var attributes: String?
+    /// Present until `mirror` has replaced the attributes of a copy with those of its original.
+    package var hasProvisionalAttributes: Bool?
     /// The end of a removed version's undo window.
     package var removedUntil: WallTime?
     /// Present while the version's date is in doubt: the date before any correction.
@@ -95,7 +99,8 @@ package struct CatalogVersion: Equatable, Sendable, Codable {
     package var reasons: [String]?
 
     private enum CodingKeys: String, CodingKey {
-        case version, pin, author, message, tags, metadata, batch, kept, reasons
+        case version, pin, author, message, tags, metadata, batch, attributes, kept, reasons
+        case hasProvisionalAttributes = "attributes_provisional"
         case cidOptions = "cid_options"
         case removedUntil = "removed_until"
         case originalDate = "original_date"

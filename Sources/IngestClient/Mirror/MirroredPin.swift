@@ -28,6 +28,9 @@ struct MirroredPin {
     /// Known even where `options` is not.
     var listedExpiry: WallTime?
     var isUnavailable = false
+    /// See `CatalogVersion`.
+    var attributes: String?
+    var hasProvisionalAttributes = false
 }
 
 extension MirroredPin {
@@ -47,6 +50,8 @@ extension MirroredPin {
         version.batch = document.batch
         version.cidOptions = document.cidOptions
         tags = document.tags
+        attributes = document.attributes
+        hasProvisionalAttributes = document.hasProvisionalAttributes == true
         options = Options(metadata: document.metadata, expiry: document.pin.expireAt)
     }
 }

@@ -8,7 +8,7 @@ import Multiformats
 package struct PinMirror {
     package enum Outcome {
         case copied(sentByteCount: Int)
-        /// The content was there, but a version, plain pin, tag or option was missing.
+        /// The content was there, but a version, plain pin, tag, option or attribute was missing.
         case updated
         case unchanged
         /// The pin was removed from the source after it was listed.
@@ -129,9 +129,11 @@ package struct PinMirror {
                 "the destination is ahead: \(name)@\(newest.number) stays its newest version; "
                     + "mirror in the other direction to update the source")
         }
+        var attributes = AttributeCopy(to: destination)
         for entry in plan.entries {
             let step = plan.step(for: entry)
-            if case .keep = step, !entry.isSelected {
+            if case .keep(let copy) = step, !entry.isSelected {
+                attributes.note(entry.pin, copy: copy)
                 plan.complete(step, for: entry)
                 continue
             }
@@ -151,6 +153,7 @@ package struct PinMirror {
                 let outcome = try await destination.perform(step, for: pin)
                 if outcome.isVanished { return outcome }
                 plan.complete(step, for: entry)
+                let lackedAttributes = try await attributes.run(for: pin, after: step)
                 let missing = pin.tags.filter { tag in
                     entry.isSelected && !ConflictTag.matches(tag)
                         && tags[tag].map { comparison.isCopy($0, of: pin) } != true
@@ -159,7 +162,8 @@ package struct PinMirror {
                     try await destination.tag(
                         step.number, of: name, as: tag, isMoved: tags[tag] != nil)
                 }
-                return outcome.isUnchanged && !missing.isEmpty ? .updated : outcome
+                return outcome.isUnchanged && (lackedAttributes || !missing.isEmpty)
+                    ? .updated : outcome
             }
             try report(entry.pin.root, name, entry.pin.version.number, outcome)
         }

@@ -1,3 +1,4 @@
+import EditService
 import IngestAPI
 import Multiformats
 import Pinset
@@ -66,6 +67,8 @@ extension CatalogVersion {
         metadata = claim.options.metadata.withoutOwner.dictionary
         batch = version.batch
         cidOptions = version.cidOptions
+        attributes = version.attributes?.digest
+        if version.attributes?.isProvisional == true { hasProvisionalAttributes = true }
         originalDate = claim.originalDate.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) }
         removedUntil = claim.removal.map { WallTime(milliseconds: $0.until.millisecondsSinceEpoch) }
     }

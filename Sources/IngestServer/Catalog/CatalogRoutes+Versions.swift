@@ -34,14 +34,14 @@ extension CatalogRoutes {
         }
     }
 
-    private func document(of claim: Claim) async throws -> CatalogVersion {
+    func document(of claim: Claim) async throws -> CatalogVersion {
         guard let document = try await documents(of: [claim]).first else {
             throw CommandRefused(refusal: .catalog(.claimChanged))
         }
         return document
     }
 
-    private func version(_ text: String, of dataset: Dataset, in scope: VersionScope) async throws
+    func version(_ text: String, of dataset: Dataset, in scope: VersionScope) async throws
         -> Claim
     {
         guard let selector = VersionSelector(text) else {

@@ -23,7 +23,7 @@ struct CatalogRoutes: Sendable {
 
     var routes: [Route] {
         let path = "/catalog/{name}"
-        return versionRoutes + [
+        return versionRoutes + attributeRoutes + [
             Route(
                 .get, "/resolve", scopes: Self.readers, freshness: .local, traits: .filtersByToken
             ) { try .json(await resolve($0)) },

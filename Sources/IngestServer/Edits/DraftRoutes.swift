@@ -57,7 +57,14 @@ struct DraftRoutes: Sendable {
         var named = call
         named.argument = parameters.name ?? ""
         let dataset = try await catalog.datasetToRemove(named)
-        let draft = try await catalog.draft(named: parameters.draft, of: dataset)
+        let lost = try await catalog.driver.read { state in
+            parameters.draft == DraftID.attributes
+                ? state.attributeDraft(of: dataset.id, lostOnly: true) : nil
+        }
+        let draft =
+            if let lost { lost } else {
+                try await catalog.draft(named: parameters.draft, of: dataset)
+            }
         let view = try await catalog.views.open()
         let document = try await view.read { state in
             guard !state.modes.contains(.readOnly) else { throw UploadServiceError.readOnly }

@@ -1,4 +1,5 @@
 import Multiformats
+import ShardPlanner
 
 /// The tables of claims, datasets and drafts, with their indexes. It applies no rules.
 struct Catalog: Sendable {
@@ -11,6 +12,8 @@ struct Catalog: Sendable {
     var dirtyClaims: Set<ClaimID> = []
     var dirtyDatasets: Set<DatasetID> = []
     var dirtyDrafts: Set<DraftID> = []
+    /// The stacks of attributes that may differ from their claims.
+    var changedAttributes: [UploadID: ClaimID] = [:]
 
     // Derived from the tables, never saved.
     /// The command that is being applied.
@@ -58,6 +61,7 @@ struct Catalog: Sendable {
             removedVersions[version.dataset, default: SortedSet()].insert(key)
         }
         for tag in version.tags { tags[version.dataset, default: [:]][tag] = claim.id }
+        for (stack, _) in claim.attributeTrees { changedAttributes[stack] = claim.id }
         setEmpty(version.dataset, false)
     }
 
@@ -74,6 +78,7 @@ struct Catalog: Sendable {
         removedVersions.remove(key, under: version.dataset)
         for tag in version.tags { tags[version.dataset]?[tag] = nil }
         if tags[version.dataset]?.isEmpty == true { tags[version.dataset] = nil }
+        for (stack, _) in claim.attributeTrees { changedAttributes[stack] = id }
         if isEmpty(version.dataset) { setEmpty(version.dataset, true) }
         noteChange(of: version.dataset)
     }

@@ -42,12 +42,16 @@ package enum CatalogCommand: Equatable, Sendable {
     case confirmDrops(PeerID, [DroppedShard])
     /// Seals a shard, completes its upload and opens the next. Needs cluster version 4.
     case sealLastShard(FinalSeal)
+    /// `claimRoot` with the attributes of the new version. Needs cluster version 4.
+    case claimVersion(CID, UploadOptions, AddIntent, AttributeChange)
+    /// Refused if the version has attributes that are not provisional. Needs cluster version 4.
+    case setAttributes(ClaimID, AttributeChange)
 
     var requiredVersion: Int {
         switch self {
         case .claimRoot(_, let options, _), .openAndReserve(_, let options, _):
             options.request?.requiredVersion ?? 3
-        case .sealLastShard: 4
+        case .sealLastShard, .claimVersion, .setAttributes: 4
         default: 3
         }
     }
@@ -58,6 +62,9 @@ extension PinsetState {
         switch command {
         case .claimRoot(let root, let options, let intent):
             return .claimed(try claimRoot(root, options, intent: intent))
+        case .claimVersion(let root, let options, let intent, let attributes):
+            return .claimed(try claimRoot(root, options, intent: intent, attributes: attributes))
+        case .setAttributes(let id, let change): try setAttributes(of: id, change)
         case .updateClaims(let ids, let change, let mayRemove):
             try update(try existingClaims(ids), change, mayRemove: mayRemove)
         case .removeClaims(let ids, let end, let kept):

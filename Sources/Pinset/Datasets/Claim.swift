@@ -23,6 +23,10 @@ package struct Claim: Equatable, Sendable {
         package var cidOptions: String?
         /// When the version was added, if its request dated it before the previous version.
         var backdatedAt: LogTime?
+        /// `nil` if every file has the version's date, and for a version from before cluster version 4.
+        package var attributes: VersionAttributes?
+        /// The result of later edits that changed only attributes. The next version builds on it.
+        package var amendedAttributes: VersionAttributes?
     }
 
     /// The undo window of a removed claim.

@@ -6,6 +6,8 @@ struct PlannedClaim {
     var claim: Claim
     var dataset: Dataset?
     var isNew: Bool
+    /// The upload with the new nodes of its attributes, if there is one.
+    var attributeUploads: [SealedUpload] = []
 }
 
 /// Turns an add into a new version, a new plain pin, or a change to the claim that it repeats.
@@ -52,7 +54,7 @@ extension PinsetState {
     }
 
     mutating func claimRoot(
-        _ cid: CID, _ options: UploadOptions, intent: AddIntent
+        _ cid: CID, _ options: UploadOptions, intent: AddIntent, attributes: AttributeChange? = nil
     ) throws(Refusal) -> ClaimResult {
         guard let root = roots[cid] else { throw .notPinned(cid) }
         var plan = try planClaim(on: cid, options, intent: intent)
@@ -60,6 +62,8 @@ extension PinsetState {
             try checkIsSatisfiable(plan.claim.options.policy)
             plan.claim.content = ownContent(of: plan.claim) ?? root.content
         }
+        try attach(attributes, to: &plan)
+        complete(plan.attributeUploads, withAttributesOf: plan.claim)
         let result = save(plan)
         updateRoot(cid)
         return result

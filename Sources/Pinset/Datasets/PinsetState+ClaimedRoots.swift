@@ -26,6 +26,7 @@ extension PinsetState {
     mutating func updateRoot(
         _ cid: CID, to changed: RootRecord? = nil, verified: UploadID? = nil
     ) -> RootRecord? {
+        updateAttributeStacks()
         guard var record = changed ?? storedRoot(cid) else { return nil }
         let claims = claims(summarizing: record)
         let wasRemoved = removals(of: cid).compactMap { takeRemoved($0)?.record }
@@ -63,8 +64,13 @@ extension PinsetState {
         stack?.terms.chargedOwners = claim.owner.map { [$0] } ?? []
         let own = SealedUpload(upload: id, root: commit.root, shardCount: commit.shardCount)
         let sealed = (commit.composition?.absorbed ?? []) + [own]
-        complete(sealed, into: stack.map { (added.upload, $0) }, keeping: added.upload) {
-            [logTime] _ in .committed(root: commit.root, at: logTime)
+        let attributes = plan.claim.attributeUploads
+        link(attributes, toAttributesOf: claim)
+        complete(sealed + attributes, into: stack.map { (added.upload, $0) }, keeping: added.upload)
+        {
+            [logTime] item in
+            attributes.contains(item)
+                ? .completed(at: logTime) : .committed(root: commit.root, at: logTime)
         }
         let result = save(plan.claim)
         for item in sealed { uploads[item.upload]?.result = result }
@@ -83,7 +89,9 @@ extension PinsetState {
         _ id: UploadID, _ commit: UploadCommit
     ) throws(Refusal) -> (root: RootRecord, claim: PlannedClaim) {
         let root = try rootRecord(id, commit)
-        var plan = try planClaim(on: commit.root, openRecord(id).options, intent: commit.intent)
+        let options = try openRecord(id).options
+        var plan = try planClaim(on: commit.root, options, intent: commit.intent)
+        try attach(commit.attributes, to: &plan, isEdit: options.request?.isEdit == true)
         plan.claim.content = Claim.Content(
             byteCount: root.contentByteCount,
             fileCount: root.fileCount ?? ownContent(of: plan.claim)?.fileCount)

@@ -140,6 +140,8 @@ extension PinsetState {
         var plan = try planVersion(moved, number: nil)
         plan.claim.version?.message = claim.version?.message ?? ""
         plan.claim.version?.cidOptions = claim.version?.cidOptions
+        plan.claim.version?.attributes = claim.version?.attributes
+        plan.claim.version?.amendedAttributes = claim.version?.amendedAttributes
         plan.isNew = plan.dataset?.lastNumber == 1
         return plan
     }

@@ -108,6 +108,9 @@ extension PinsetState {
     }
 
     mutating func discardDraft(_ id: DraftID, ifSequence sequence: Int?) throws(Refusal) {
+        if clusterVersion >= 4, id.name == DraftID.attributes, draft(id) == nil {
+            return discardLostAttributes(of: id.dataset)
+        }
         guard var draft = draft(id), sequence == nil || sequence == draft.writes.last?.sequence
         else { throw .catalog(.draftChanged) }
         draft.writes = []

@@ -32,6 +32,9 @@ extension CatalogCommand: WireValue {
                 [18.wire, id.wire, options.wire, byteCount.wire]
             case .confirmDrops(let peer, let drops): [19.wire, peer.wire, drops.wire]
             case .sealLastShard(let seal): [20.wire, seal.wire]
+            case .claimVersion(let root, let options, let intent, let attributes):
+                [21.wire, root.wire, options.wire, intent.wire, attributes.wire]
+            case .setAttributes(let id, let change): [22.wire, id.wire, change.wire]
             }
         return .array(items)
     }
@@ -64,6 +67,9 @@ extension CatalogCommand: WireValue {
         case 18: self = try .openAndReserve(values.take(), values.take(), byteCount: values.take())
         case 19: self = try .confirmDrops(values.take(), values.take())
         case 20: self = try .sealLastShard(values.take())
+        case 21:
+            self = try .claimVersion(values.take(), values.take(), values.take(), values.take())
+        case 22: self = try .setAttributes(values.take(), values.take())
         case let number: throw .unknownTag(what: "catalog command", tag: UInt64(number.magnitude))
         }
         try values.finish()

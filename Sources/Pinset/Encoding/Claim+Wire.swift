@@ -51,6 +51,8 @@ extension Claim.Version: WireValue {
         fields.put("batch", optional: batch)
         fields.put("cidOptions", optional: cidOptions)
         fields.put("backdatedAt", optional: backdatedAt)
+        fields.put("attributes", optional: attributes)
+        fields.put("amendedAttributes", optional: amendedAttributes)
         return fields.wire
     }
 
@@ -63,6 +65,8 @@ extension Claim.Version: WireValue {
         batch = try fields.takeOptional("batch")
         cidOptions = try fields.takeOptional("cidOptions")
         backdatedAt = try fields.takeOptional("backdatedAt")
+        attributes = try fields.takeOptional("attributes")
+        amendedAttributes = try fields.takeOptional("amendedAttributes")
         try fields.finish()
     }
 }

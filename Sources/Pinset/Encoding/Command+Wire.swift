@@ -484,6 +484,7 @@ extension UploadCommit {
         fields.put("live", optional: liveByteCount)
         fields.put("files", optional: fileCount)
         fields.put("composition", optional: composition)
+        fields.put("attributes", optional: attributes)
     }
 
     fileprivate init(from fields: inout FieldReader) throws(WireError) {
@@ -495,5 +496,6 @@ extension UploadCommit {
         liveByteCount = try fields.takeOptional("live")
         fileCount = try fields.takeOptional("files")
         composition = try fields.takeOptional("composition")
+        attributes = try fields.takeOptional("attributes")
     }
 }

@@ -26,6 +26,9 @@ extension PinsetState {
 
     func drafts(withLayerIn layers: Set<UploadID>) -> [DraftID] {
         let users = layers.compactMap { manifests[$0]?.stacks }.filter { $0.contains(.draft) }
-        return Set(users.flatMap(\.ids).compactMap { stacks[$0]?.draft }).sorted()
+        let found = users.flatMap(\.ids).compactMap { stacks[$0] }.filter {
+            $0.terms.kind == .draft
+        }
+        return Set(found.compactMap(\.draft)).sorted()
     }
 }

@@ -54,7 +54,8 @@ extension PinsetState {
             guard counts.health != .healthy else { continue }
             survey.unhealthy.append(.init(cid: cid, name: root.options.name, shards: counts))
         }
-        for draft in drafts(in: deviating).compactMap(draft) {
+        for id in drafts(in: deviating) {
+            guard let draft = draft(id) ?? attributeDraft(of: id.dataset) else { continue }
             let counts = census(of: draft, offline: offline)
             survey.shards.add(counts)
             if counts.health != .healthy { survey.unhealthyDrafts[draft.id] = counts }

@@ -1,13 +1,16 @@
 import Multiformats
 import ShardPlanner
 
-/// A layout or draft write that consists of layers (RFC 0025). Derived from its row, never saved.
+/// A layout, a draft write or a tree of attributes that consists of layers (RFC 0025). Derived from
+/// its row, never saved.
 struct LayerStack: Sendable {
     /// Oldest first.
     var layers: [UploadID]
     /// The root of a layout, or the run of a draft write.
     var root: CID
     var draft: DraftID?
+    /// Set for a tree of attributes, whose `draft` only names it in reports.
+    var attributesOf: ClaimID?
     var terms: StackTerms
     /// By layer, the numbers of the shards that an earlier layer has too.
     var repeated: [UploadID: Set<Int>] = [:]
@@ -75,7 +78,7 @@ extension UploadID {
     package var stackID: UploadID { UploadID(high: ~high, low: ~low) }
 }
 
-/// A pinned or restorable layout, or a write of a draft.
+/// A pinned or restorable layout, the attributes of a version, or a write of a draft.
 package struct LayerHolder: Equatable, Sendable {
     package let id: UploadID
     /// Reaches every block that the holder needs, except the unreachable CAR blocks of a flat one.

@@ -19,6 +19,11 @@ extension PinsetState {
     }
 
     package func holder(_ id: UploadID) -> LayerHolder? {
+        if let stack = stacks[id], let version = stack.attributesOf.flatMap({ claim($0) }) {
+            return LayerHolder(
+                id: id, root: stack.root, layers: stack.layers, policy: version.options.policy,
+                shardLimitByteCount: version.options.shardLimitByteCount, draft: nil)
+        }
         if let name = stacks[id]?.draft,
             let write = draft(name)?.writes.first(where: { $0.id == id })
         {
@@ -64,6 +69,13 @@ extension PinsetState {
         }
         return Set(groups.flatMap(cids(in:))).filter { cid in
             uses(of: cid).contains { layers.contains($0.upload) }
+        }
+    }
+
+    /// The shards of a layout that have no intact file, even on a peer that is down.
+    package func lostShards(ofLayout id: UploadID) -> Set<CID> {
+        unusableShards(ofLayout: id, offline: []).filter { cid in
+            shard(cid).map { strength(of: $0) } == 0
         }
     }
 

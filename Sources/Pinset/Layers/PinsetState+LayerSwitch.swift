@@ -46,7 +46,8 @@ extension PinsetState {
             for id in holders {
                 guard item.holders == nil || !isBase(id) else { throw .compactionOutdated }
                 try replace(old, with: new, in: id, &plan)
-                guard item.holders != nil else { continue }
+                // New attributes link only to nodes that their basis reaches, in its current layers.
+                guard item.holders != nil, stacks[id]?.attributesOf == nil else { continue }
                 plan.stacks[id]?.id = UploadID(
                     high: id.high ^ item.upload.high, low: id.low ^ item.upload.low)
             }
@@ -73,6 +74,13 @@ extension PinsetState {
             if let layout = plan.layouts[id] {
                 replaceLayout(id, with: layout)
                 if new.id != id { setStack(nil, for: id) }
+            } else if var version = stacks[id]?.attributesOf.flatMap({ claim($0) }) {
+                version.updateAttributes {
+                    var attributes = $0
+                    if attributes.id == id { attributes.tree?.layers = new.layers }
+                    return attributes
+                }
+                saveWithAttributes(version)
             } else if var draft = stacks[id]?.draft.flatMap(draft),
                 let index = draft.writes.firstIndex(where: { $0.id == id })
             {

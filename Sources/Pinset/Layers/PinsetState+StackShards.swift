@@ -47,7 +47,7 @@ extension PinsetState {
             described.fullLeaves = clusterLeaves(
                 of: layers, skipping: repeated, after: known.fullLeaves,
                 shardCount: shardCount - shardCount % ListNode.maximumLinks)
-        } else {
+        } else if stack.terms.kind == .draft {
             described.draftShardCount = layers.reduce(0) { $0 + (manifests[$1]?.sealedCount ?? 0) }
         }
         return described

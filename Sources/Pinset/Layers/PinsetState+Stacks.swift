@@ -22,7 +22,9 @@ extension PinsetState {
         shardCount: Int, byteCount: Int
     ) {
         let old = stacks[id]
-        if old?.layers == new?.layers, old?.terms == new?.terms { return (0, 0) }
+        if old?.layers == new?.layers, old?.terms == new?.terms, old?.draft == new?.draft {
+            return (0, 0)
+        }
         let (listed, dropped) = (
             new?.layers ?? [], Set(old?.layers ?? []).subtracting(new?.layers ?? [])
         )

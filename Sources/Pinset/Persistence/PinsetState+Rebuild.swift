@@ -57,6 +57,7 @@ extension PinsetState {
             }
         }
         for draft in drafts { save(draft) }
+        updateAttributeStacks()
         for (id, root) in layers {
             manifests[id]?.indexRoot = root
             _ = releaseManifest(id)

@@ -165,6 +165,7 @@ extension PinsetState {
             else { throw .missingField(what: "state", field: "a layer of \(id)") }
             link(stack, as: id)
         }
+        catalog.changedAttributes = [:]
         for layer in allLayers {
             if let index = indexes[layer], let policy = manifests[layer]?.combinedPolicy {
                 manifests[index.upload]?.policy = policy.forIndex
@@ -173,7 +174,7 @@ extension PinsetState {
         }
     }
 
-    /// The stacks that the roots and drafts describe.
+    /// The stacks that the roots, drafts and versions describe.
     var stacksOfRows: [(id: UploadID, stack: LayerStack)] {
         let records =
             roots.values.map { ($0, true) } + removedRoots.values.map { ($0.record, false) }
@@ -182,9 +183,11 @@ extension PinsetState {
                 root.stack(of: layout, isPinned: isPinned).map { (layout.upload, $0) }
             }
         }
-        return layouts
-            + allDrafts.flatMap { draft in draft.writes.map { ($0.id, stack(of: $0, in: draft.id)) }
-            }
+        let writes = allDrafts.flatMap { draft in
+            draft.writes.map { ($0.id, stack(of: $0, in: draft.id)) }
+        }
+        let attributes = catalog.claims.values.flatMap { attributeStacks(of: $0) }
+        return layouts + writes + attributes.map { ($0.id, $0.stack) }
     }
 
     /// - Throws: When a row refers to one that is not there.

@@ -75,6 +75,8 @@ package struct UploadCommit: Equatable, Sendable {
     package var fileCount: Int?
     /// The cluster DAG and the shard count above describe only the upload's own shards.
     package var composition: Composition?
+    /// `nil` before cluster version 4.
+    package var attributes: AttributeChange?
 
     package init(root: CID, clusterDAG: CID, shardCount: Int, contentByteCount: Int) {
         self.root = root

@@ -24,7 +24,7 @@ extension PinsetState {
             throw .badArgument(
                 "a command commits 1 to \(Self.jointCommitLimit) uploads with distinct roots")
         }
-        guard commits.allSatisfy({ $0.commit.composition == nil }),
+        guard commits.allSatisfy({ $0.commit.composition == nil && $0.commit.attributes == nil }),
             !commits.contains(where: { uploads[$0.upload]?.options.request?.commitsDraft == true })
         else { throw .badArgument("the roots of a joint commit are flat") }
         let names = commits.compactMap { uploads[$0.upload]?.options.name }.filter { !$0.isEmpty }

@@ -23,7 +23,7 @@ extension PinsetState {
         case .repair: return .none
         case .content:
             guard let request = options.request else { return .none }
-            // A commit first writes the attributes of its objects to a table.
+            // A commit that began at cluster version 3 first writes its attributes to a table.
             let isTable = request.draft?.hasPrefix(".table") == true
             return request.isRemoval || request.commitsDraft || isTable ? .half : .none
         }

@@ -20,7 +20,6 @@ struct BucketStore: Sendable {
     }()
 
     let services: ListenerServices
-    let firstReads: FirstReads
     let md5Lanes = MD5Lanes()
     let openUploads = OpenUploadIndex()
 
@@ -84,7 +83,7 @@ struct BucketStore: Sendable {
     /// - Parameter token: `nil` also for a job of the daemon.
     func destination(in dataset: Dataset, for token: TokenRecord?) async throws -> EditDestination {
         var edit = EditParameters(.commit, name: dataset.name)
-        edit.draft = AttributeTable.objectDraft
+        edit.draft = AttributeStore.objectDraft
         return try await maker.destination(
             for: edit, by: token, in: dataset, defaultCIDOptions: Self.defaultCIDOptions)
     }
@@ -103,39 +102,23 @@ struct BucketStore: Sendable {
     {
         switch bucket {
         case .current(let dataset):
-            return try await read(draft: AttributeTable.objectDraft, of: dataset) { snapshot in
-                try await withObjects(of: snapshot.view, in: dataset) { objects in
-                    let (holders, options) = try await origin(of: snapshot)
-                    return try await body(
-                        BucketView(
-                            objects: objects, content: snapshot.content, holders: holders,
-                            cidOptions: options))
-                }
+            return try await read(draft: AttributeStore.objectDraft, of: dataset) { snapshot in
+                let (holders, options) = try await origin(of: snapshot)
+                return try await body(
+                    BucketView(
+                        objects: ObjectIndex(view: snapshot.view), content: snapshot.content,
+                        holders: holders, cidOptions: options))
             }
-        case .version(let claim, let dataset):
+        case .version(let claim, _):
             guard let record = try await driver.read({ $0.record(of: claim) }) else {
                 throw S3Error(.noSuchBucket, "the version \(claim.reference) was removed")
             }
-            return try await read(draft: AttributeTable.draft, of: dataset) {
-                try await body(
-                    view(of: record, AttributeTable($0.view), cidOptions: claim.version?.cidOptions)
-                )
+            return try await drafts.reader.attributes.read(claim) {
+                try await body(view(of: record, $0, cidOptions: claim.version?.cidOptions))
             }
-        case .root(let record): return try await body(view(of: record, nil, cidOptions: nil))
-        }
-    }
-
-    /// Combines a view of the draft `s3` with the attributes of its committed objects.
-    ///
-    /// The table is read after the view was, so it has the rows of every commit in the view.
-    func withObjects<Value>(
-        of view: DraftView, in dataset: Dataset, _ body: (ObjectIndex) async throws -> Value
-    ) async throws -> Value {
-        try await read(draft: AttributeTable.draft, of: dataset) { snapshot in
-            let table = AttributeTable(snapshot.view)
-            let times = try await ChangeTimes(
-                upTo: view.root, of: dataset, table: table, store: self)
-            return try await body(ObjectIndex(view: view, table: table, times: times))
+        case .root(let record):
+            let attributes = PathRecord(time: record.pinnedAt.milliseconds)
+            return try await body(view(of: record, attributes, cidOptions: nil))
         }
     }
 
@@ -167,15 +150,15 @@ struct BucketStore: Sendable {
         }
     }
 
-    private func view(of record: RootRecord, _ table: AttributeTable?, cidOptions: String?)
+    private func view(of record: RootRecord, _ attributes: any AttributeSource, cidOptions: String?)
         async throws -> BucketView
     {
         let content = try await services.reader.open(record.root)
-        let objects = ObjectIndex(
-            view: DraftView(root: record.root, runs: [], reader: drafts.reader.tree(content)),
-            table: table, times: ChangeTimes(fixedAt: record.pinnedAt))
+        var view = DraftView(root: record.root, runs: [], reader: drafts.reader.tree(content))
+        view.attributes = attributes
         return BucketView(
-            objects: objects, content: content, holders: [record.upload], cidOptions: cidOptions)
+            objects: ObjectIndex(view: view), content: content, holders: [record.upload],
+            cidOptions: cidOptions)
     }
 }
 

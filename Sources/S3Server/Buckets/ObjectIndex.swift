@@ -29,8 +29,6 @@ struct StoredObject: Sendable {
 /// The objects of a bucket at one moment.
 struct ObjectIndex: Sendable {
     let view: DraftView
-    let table: AttributeTable?
-    let times: ChangeTimes
 
     /// - Returns: `nil` also for a key that cannot be a path.
     func object(at key: [UInt8]) async throws -> StoredObject? {
@@ -75,8 +73,10 @@ struct ObjectIndex: Sendable {
         for change in PathChange(path, isDirectory ? .removeIfEmpty : .remove, time: time)
             .pruningAncestors()
         {
+            // The draft's own change of a directory takes precedence over a prune anyway.
             if change.action == .prune,
-                try await table?.write(ofDirectory: change.path)?.attributes.isEmpty == false,
+                try await view.attributes?.record(at: change.path, file: nil).attributes.isEmpty
+                    == false,
                 let directory = try await view.entry(at: change.path), try await isMarker(directory)
             {
                 continue
@@ -87,38 +87,19 @@ struct ObjectIndex: Sendable {
     }
 
     private func isMarker(_ directory: ViewEntry) async throws -> Bool {
-        try await write(of: directory) != nil
-    }
-
-    /// The write to the draft that created an object, whether or not it is committed.
-    private func write(of entry: ViewEntry) async throws -> PathChange? {
-        if let file = entry.entry, entry.kind != .directory {
-            if let change = entry.change { return change }
-            return try await table?.write(of: file.cid, at: entry.path)
-        }
-        if entry.change?.attributes.isEmpty == false { return entry.change }
-        guard entry.isInherited, let row = try await table?.write(ofDirectory: entry.path) else {
-            return nil
-        }
-        return row.attributes.isEmpty ? nil : row
+        try await !view.record(of: directory).attributes.isEmpty
     }
 
     private func object(_ entry: ViewEntry) async throws -> StoredObject {
-        let write = try await write(of: entry)
+        let record = try await view.record(of: entry)
         let file = entry.kind == .directory ? nil : entry.entry
-        let time: Int64
-        if let change = entry.change, change == write || write == nil {
-            time = change.time
-        } else {
-            time = try await times.time(of: file?.cid, at: entry.path, written: write?.time)
-        }
         var literal: [UInt8]? = file == nil ? [] : nil
         if let file, file.kind == .symlink {
             literal = try await view.reader.target(ofSymlink: file.cid)
         }
         return StoredObject(
-            file: file, attributes: ObjectAttributes(stored: write?.attributes ?? [:]),
-            modified: WallTime(milliseconds: UInt64(clamping: time)), literal: literal)
+            file: file, attributes: ObjectAttributes(stored: record.attributes),
+            modified: WallTime(milliseconds: UInt64(clamping: record.time)), literal: literal)
     }
 }
 

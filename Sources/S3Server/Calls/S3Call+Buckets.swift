@@ -95,7 +95,7 @@ extension S3Call {
         let dataset = try await writableDataset()
         try await store.maker.checkRoom()
         let notEmpty = S3Error(.bucketNotEmpty, "the bucket has objects; delete them first")
-        let draft = try await store.read(draft: AttributeTable.objectDraft, of: dataset) {
+        let draft = try await store.read(draft: AttributeStore.objectDraft, of: dataset) {
             snapshot in
             let page = try await snapshot.view.list(prefix: [], delimiter: [], after: [], limit: 1)
             guard page.items.isEmpty else { throw notEmpty }

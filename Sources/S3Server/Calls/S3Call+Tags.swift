@@ -24,7 +24,7 @@ extension S3Call {
         let done = Response(status: request.operation == .putObjectTagging ? .ok : .noContent)
         guard object.attributes.tags != tags
         else { return done }
-        let changes = retagging(object, with: tags, in: dataset)
+        let changes = retagging(object, with: tags)
         let importer = try await importer(for: dataset)
         if object.file == nil {
             try await store.drafts.writer.write(DraftRequest(changes), to: importer.destination)
@@ -61,13 +61,11 @@ extension S3Call {
     }
 
     /// Reads the object again within the write, so that it cannot undo a concurrent one.
-    private func retagging(_ object: StoredObject, with tags: TagSet, in dataset: Dataset)
+    private func retagging(_ object: StoredObject, with tags: TagSet)
         -> DraftRequest.Changes
     {
-        .planned { [store, key = request.key] view in
-            let current = try await store.withObjects(of: view, in: dataset) {
-                try await $0.object(at: key)
-            }
+        .planned { [key = request.key] view in
+            let current = try await ObjectIndex(view: view).object(at: key)
             guard let current, current.file?.cid == object.file?.cid else {
                 throw Self.objectChanged
             }

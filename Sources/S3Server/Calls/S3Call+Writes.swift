@@ -111,20 +111,19 @@ extension S3Call {
         let time = now
         // The writer's task runs the plan, possibly several times. Its last run is the stored one.
         let outcome = Mutex<[S3Error?]>(targets.map { _ in nil })
-        let plan = DraftRequest.Changes.planned { [store] view in
-            try await store.withObjects(of: view, in: dataset) { objects in
-                var (changes, failures): ([PathChange], [S3Error?]) = ([], [])
-                for target in targets {
-                    let current =
-                        target.conditions.isEmpty ? nil : try await objects.object(at: target.key)
-                    let failure = target.failure(over: current.map { ($0.etag, $0.modified) })
-                    failures.append(failure)
-                    guard failure == nil else { continue }
-                    changes += try await objects.changes(deleting: target.key, time: time)
-                }
-                outcome.withLock { [failures] in $0 = failures }
-                return changes
+        let plan = DraftRequest.Changes.planned { view in
+            let objects = ObjectIndex(view: view)
+            var (changes, failures): ([PathChange], [S3Error?]) = ([], [])
+            for target in targets {
+                let current =
+                    target.conditions.isEmpty ? nil : try await objects.object(at: target.key)
+                let failure = target.failure(over: current.map { ($0.etag, $0.modified) })
+                failures.append(failure)
+                guard failure == nil else { continue }
+                changes += try await objects.changes(deleting: target.key, time: time)
             }
+            outcome.withLock { [failures] in $0 = failures }
+            return changes
         }
         var request = DraftRequest(plan)
         request.ignoresMissing = true

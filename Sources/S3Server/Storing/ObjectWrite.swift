@@ -51,9 +51,7 @@ struct ObjectWrite: Sendable {
 
     private func checkConditions(in view: DraftView) async throws {
         guard !conditions.isEmpty else { return }
-        let current = try await store.withObjects(of: view, in: dataset) {
-            try await $0.object(at: key)
-        }
+        let current = try await ObjectIndex(view: view).object(at: key)
         try conditions.checkWrite(over: current.map { ($0.etag, $0.modified) })
     }
 }

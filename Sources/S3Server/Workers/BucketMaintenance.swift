@@ -2,8 +2,8 @@ import EditService
 import PeerRuntime
 import Pinset
 
-/// Commits idle drafts, aborts abandoned multipart uploads, and drops the attributes of datasets
-/// without content. The first peer that is up does so for the cluster.
+/// Commits idle drafts, aborts abandoned multipart uploads, and retires the attribute tables of
+/// cluster version 3. The first peer that is up does so for the cluster.
 struct BucketMaintenance: BackgroundWorker {
     let monitor = WorkerMonitor(name: "s3-maintenance")
     let store: BucketStore
@@ -39,6 +39,9 @@ struct BucketMaintenance: BackgroundWorker {
         try await due.forEachDespiteFailures { draft, dataset in
             let isMultipart = MultipartUpload.id(ofDraft: draft.id.name) != nil
             if isMultipart, Self.idleTime(of: draft, at: now) - lag < multipartExpiry { return }
+            if draft.id.name == AttributeTable.draft {
+                try await store.drafts.reader.attributes.migrateVersions(of: dataset.id)
+            }
             if draft.isInternal {
                 try await discard(draft, of: dataset)
             } else {
@@ -53,15 +56,20 @@ struct BucketMaintenance: BackgroundWorker {
     {
         let idle = Self.idleTime(of: draft, at: now)
         switch draft.id.name {
-        case AttributeTable.objectDraft:
+        case AttributeStore.objectDraft:
             guard let delay = dataset.policy.autoCommitDelay, idle >= .milliseconds(delay) else {
                 return false
             }
             // Committing an unavailable draft would make the newest version unavailable.
             return state.census(of: draft, offline: state.downPeers).unreadable == 0
+        case AttributeTable.draft where state.clusterVersion >= 4:
+            // A commit that began before the activation has written its rows, and is no version yet.
+            return !state.allOpenUploads.contains {
+                $0.options.request?.commitsDraft == true && $0.options.request?.isEdit == false
+            }
         case AttributeTable.draft:
             return state.versionCount(of: dataset.id) == (0, 0)
-                && state.draft(DraftID(dataset: dataset.id, name: AttributeTable.objectDraft))
+                && state.draft(DraftID(dataset: dataset.id, name: AttributeStore.objectDraft))
                     == nil
         default: return MultipartUpload.id(ofDraft: draft.id.name) != nil && idle >= multipartExpiry
         }

@@ -39,6 +39,13 @@ extension DatasetReader {
         try await openForWalk().locate(cids)
     }
 
+    /// The blocks that the read's index lists as leaves, which saves reading them.
+    package func leaves(among cids: [CID]) async -> Set<CID> {
+        // If the index fails, reading the blocks reports that or finds them elsewhere.
+        let found = (try? await hints.index?.locate(cids)) ?? []
+        return Set(zip(cids, found).filter { $1?.isLeaf == true }.map(\.0))
+    }
+
     /// Visits each distinct block below a CID, without reading leaves.
     ///
     /// - Parameters:

@@ -39,6 +39,9 @@ package struct BlockUnavailable: Error, CustomStringConvertible {
     var scheme: ErasureScheme?
     var owners = DiskOwners()
 
+    /// Whether a peer or disk that is down may have the block.
+    package var isTemporary: Bool { !unreachable.isEmpty }
+
     package var description: String {
         let cause =
             scheme.map {

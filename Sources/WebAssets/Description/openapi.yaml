@@ -908,6 +908,34 @@ paths:
       summary: Restore a removed version.
       security: [{token: [ingest]}, {token: [manage]}]
       responses: {"200": *catalogVersion, 4XX: *failure, 5XX: *unable}
+  /catalog/{name}/versions/{version}/attributes:
+    parameters: *datasetVersion
+    get:
+      tags: [datasets]
+      operationId: versionAttributes
+      summary: Get the attributes and change times of a version's files, as mirror transfers them.
+      security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
+      parameters:
+        - &attributeBase {name: base, in: query, description: 'A version that has the same attributes on both sides. Only the differences from it are transferred', schema: {type: string}}
+      responses:
+        "200":
+          description: The stream that RFC 0033 describes.
+          content: {application/octet-stream: {schema: {type: string, format: binary}}}
+        4XX: *failure
+        5XX: *unable
+    put:
+      tags: [datasets]
+      operationId: setVersionAttributes
+      summary: Replace the provisional attributes of a mirrored version with those of its original.
+      description: >-
+        Requires cluster version 4. It succeeds once for a version that was added with a version number.
+      security: [{token: [ingest]}]
+      parameters:
+        - *attributeBase
+      requestBody:
+        required: true
+        content: {application/octet-stream: {schema: {type: string, format: binary}}}
+      responses: {"200": *catalogVersion, 4XX: *failure, 5XX: *unable}
   /catalog/{name}/tags/{tag}:
     parameters:
       - *datasetSegment
@@ -1998,6 +2026,8 @@ components:
         author: {type: string, description: The ID of the token that added the version.}
         batch: {type: string, description: Versions with the same value come from one add.}
         cid_options: {type: string, description: 'The options that determined the CIDs, as a query string.'}
+        attributes: {type: string, description: A digest of the attributes and change times of its files. Absent if it has none.}
+        attributes_provisional: {type: boolean, description: Present while mirror may replace the attributes with those of the original.}
         removed_until: {type: string, description: The end of the undo window of a removed version.}
         original_date: {type: string, description: Present while the date of the version is in doubt. It is the date before any correction of the clock.}
         kept: {type: boolean}

@@ -3,7 +3,7 @@ from cluster import expect_in_time
 from daemon import expect
 from edit_model.disks import is_traceable
 from edit_model.inputs import is_bulk
-from edit_model.model import Version, applied, option_of
+from edit_model.model import Version, applied, attributes_of, option_of
 from s3_requests import S3Client, metadata_of
 
 
@@ -18,6 +18,13 @@ def expect_equal(what, found, wanted, shows_values=True):
 
 def _size(tree, path):
     return f'{len(tree[path])} bytes' if path in tree else 'no file'
+
+
+def _markers(tree):
+    """The bytes that identify the attributes of a tree on the disks."""
+    return {
+        f'the attributes of {path}': attributes_of(content).metadata['marker'].encode()
+        for path, content in tree.items() if attributes_of(content)}
 
 
 class Comparison:
@@ -90,17 +97,16 @@ class Comparison:
         expect(not shortfall, 'a write was acknowledged too early: %s', shortfall)
 
     def expect_protected(self, dataset):
-        """Drafts, parts and attributes must reach the dataset's redundancy, and each version its own."""
+        """Drafts and parts must reach the dataset's redundancy, and each version and its attributes their own."""
         items = {f'part {n}': part for n, part in enumerate(dataset.upload.parts, 1)} if dataset.upload else {}
         for draft, changes in dataset.drafts.items():
-            items |= {f'{path} in the draft {draft}': content for path, content in applied(changes, {}).items()}
-        for key, (_, attributes) in dataset.objects().items():
-            if attributes:
-                items[f'the attributes of {key}'] = attributes.metadata['marker'].encode()
+            tree = applied(changes, {})
+            items |= {f'{path} in the draft {draft}': content for path, content in tree.items()} | _markers(tree)
         expect_in_time(lambda: self._shortfall(items, dataset.redundancy))
         for number in dataset.live:
             version = dataset.versions[number]
             expect_in_time(lambda: self._weak_shard(version.root, version.redundancy))
+            expect_in_time(lambda: self._shortfall(_markers(version.amended or version.tree), version.redundancy))
 
     def _shortfall(self, items, redundancy):
         """`items`: {description: bytes}."""
@@ -124,11 +130,11 @@ class Comparison:
     def record_version(self, dataset, tree, option=None, minimum=None):
         """A write creates one version, or none if the root stays the same. `option` is its redundancy option."""
         number, line = max(self._versions(dataset).items())
-        dataset.redundancy = option or dataset.redundancy
+        dataset.redundancy, tree = option or dataset.redundancy, dataset.inheriting(tree)
         if number != dataset.last_number + 1:
             expect(dataset.live and number == dataset.live[-1] and tree == dataset.view(),
                    '%s should have version %d, but the newest is %d', dataset.name, dataset.last_number + 1, number)
-            dataset.newest.redundancy = option or dataset.newest.redundancy
+            dataset.newest.redundancy, dataset.newest.amended = option or dataset.newest.redundancy, tree
             return
         root = line['pin']['root']
         if self.disks and not self.service.is_disrupted:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from calls import Refused, successful
 from daemon import expect
 from datasets.checks_edits import parts
-from edit_model.model import Change
+from edit_model.model import Change, without_attributes
 from forms import Added, Form
 from s3_requests import metadata_headers
 from uploads.checks_resume import Resumable
@@ -32,7 +32,7 @@ class HeldWrites:
         return [self.add, self.put, self.draft_put, self.resumable_put, self.put_object, self.put_part]
 
     def add(self, dataset):
-        tree = dataset.view() | {self._inputs.file_path(): self._inputs.new_content()}
+        tree = without_attributes(dataset.view()) | {self._inputs.file_path(): self._inputs.new_content()}
         # The CID options of the client.
         options = {'profile': 'unixfs-v1-2025', 'chunker': f'size-{self._inputs.chunk_bytes}'}
         return HeldWrite(

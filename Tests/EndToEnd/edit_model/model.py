@@ -14,6 +14,15 @@ class Attributes:
     metadata: dict
 
 
+class Object(bytes):
+    """Content with the attributes of an S3 write, which follow it through copies and moves."""
+    attributes: Attributes
+
+
+def attributes_of(content):
+    return getattr(content, 'attributes', None)
+
+
 @dataclasses.dataclass
 class Change:
     path: str
@@ -32,6 +41,8 @@ class Version:
     redundancy: Redundancy
     tags: set = dataclasses.field(default_factory=set)
     is_removed: bool = False
+    # The tree after edits that changed only attributes.
+    amended: dict | None = None
 
 
 @dataclasses.dataclass
@@ -52,8 +63,6 @@ class Dataset:
     last_number: int = 0
     # {name: changes, oldest first}
     drafts: dict = dataclasses.field(default_factory=dict)
-    # {(path, content): attributes} of the committed objects.
-    attributes: dict = dataclasses.field(default_factory=dict)
     upload: Multipart | None = None
 
     @property
@@ -66,13 +75,18 @@ class Dataset:
 
     def view(self, draft=None):
         """The tree of the newest version with a draft over it."""
-        return applied(self.drafts.get(draft, []), self.newest.tree if self.live else {})
+        return applied(self.drafts.get(draft, []), (self.newest.amended or self.newest.tree) if self.live else {})
 
     def objects(self, number=None):
         """{key: (content, attributes or None)} of the dataset's bucket, or of the bucket of one version."""
         tree = self.versions[number].tree if number else self.view('s3')
-        written = {} if number else {change.path: change.attributes for change in self.drafts.get('s3', [])}
-        return {key: (data, written.get(key) or self.attributes.get((key, data))) for key, data in tree.items()}
+        return {key: (data, attributes_of(data)) for key, data in tree.items()}
+
+    def inheriting(self, tree):
+        """A new tree, in which files that are written again without attributes keep those that they had."""
+        old = self.view()
+        kept = [path for path, data in tree.items() if old.get(path) == data and not attributes_of(data)]
+        return tree | {path: old[path] for path in kept}
 
     def commit(self, draft, count=None):
         """Takes the first `count` changes from a draft, or all. Returns the resulting tree and redundancy option."""
@@ -80,8 +94,6 @@ class Dataset:
         changes = pending[:count]
         if rest := pending[len(changes):]:
             self.drafts[draft] = rest
-        final = {change.path: change for change in changes}.values()
-        self.attributes |= {(change.path, change.content): change.attributes for change in final if change.attributes}
         return applied(changes, self.view()), option_of(changes)
 
     def set_policy(self, redundancy):
@@ -113,6 +125,11 @@ def option_of(changes):
     return next((change.redundancy for change in reversed(changes) if change.redundancy), None)
 
 
+def without_attributes(tree):
+    """The files as a client uploads them."""
+    return {path: bytes(content) for path, content in tree.items()}
+
+
 def below(tree, path):
     """The files at and below a path, by the rest of their paths."""
     return {name[len(path):]: content for name, content in tree.items() if name == path or name.startswith(path + '/')}
@@ -125,7 +142,10 @@ def copied(tree, source, destination):
 def applied(changes, tree):
     tree = dict(tree)
     for change in changes:
-        if change.content is not None:
+        if change.attributes:
+            tree[change.path] = Object(change.content)
+            tree[change.path].attributes = change.attributes
+        elif change.content is not None:
             tree[change.path] = change.content
         else:
             for rest in below(tree, change.path):

@@ -2,7 +2,7 @@
 not apply. A client can repeat each of them safely."""
 from cluster import MIB
 from edit_model.inputs import DIRECTORIES, KIB, LARGE_FILE, is_bulk
-from edit_model.model import Attributes, Change, Multipart, below, copied
+from edit_model.model import Attributes, Change, Multipart, below, copied, without_attributes
 from s3_requests import S3Client, etag_of_parts, metadata_headers
 from trees import synchronize
 
@@ -48,7 +48,7 @@ class Writes:
         files |= {name: self._inputs.content() for name in others} | {new: self._inputs.new_content()}
         words = ['--draft', draft] * bool(draft) + (option.flags if option else [])
         self._service.cli('put', *words, synchronize(self._sources / 'put', files), f'{dataset.name}/{folder[:-1]}')
-        changes = [Change(folder + name, content, redundancy=option) for name, content in files.items()]
+        changes = [Change(folder + name, bytes(content), redundancy=option) for name, content in files.items()]
         self._comparison.record_edit(dataset, draft, changes)
         self._comparison.expect_stored({folder + new: files[new]}, dataset.redundancy)
         return f'put {words} {dataset.name}/{folder} {sorted(files)}'
@@ -57,7 +57,7 @@ class Writes:
         source = synchronize(self._sources / str(self._comparison.datasets.index(dataset)), tree)
         words += ('--chunker', f'size-{self._inputs.chunk_bytes}', *(option.flags if option else ()))
         self._service.cli('add', '--name', dataset.name, *words, source)
-        self._comparison.record_version(dataset, tree, option)
+        self._comparison.record_version(dataset, without_attributes(tree), option)
 
     # Edits without content
 
@@ -76,7 +76,8 @@ class Writes:
 
     def copy(self, dataset):
         source = self._random.choice(self._comparison.datasets)
-        tree = source.versions[number := self._random.choice(source.live)].tree
+        number = self._random.choice(source.live)
+        tree = source.view() if number == source.live[-1] else source.versions[number].tree
         is_large = LARGE_FILE in tree and self._inputs.chance(0.3)
         if not (entry := (LARGE_FILE, self._inputs.file_path()) if is_large else self._inputs.entry(tree)):
             return None

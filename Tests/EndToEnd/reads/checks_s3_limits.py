@@ -86,7 +86,7 @@ def a_request_fails_unless_the_bucket_has_the_expected_owner(bench):
 
 
 @mark('ci')
-def a_version_with_very_many_paths_gets_one_time_for_all_objects(bench):
+def a_version_with_very_many_paths_keeps_the_times_of_other_objects(bench):
     def edit(path):
         response = daemon.api.request('POST', path)
         expect(response.status == 200, '%s: %s', path, response)
@@ -103,11 +103,11 @@ def a_version_with_very_many_paths_gets_one_time_for_all_objects(bench):
             edit(f'/edits/copy?name=source&from=source/d&to=d/c{number}')
         eventually(lambda: time.time() > datetime.fromisoformat(before.decode()).timestamp() + 1, 'the clock stands')
         edit('/edits/copy?name=bucket&from=source/d&to=tree')
-        eventually(lambda: modified() > before, 'the version is never recorded')
+        expect(modified() == before, 'an unchanged object has another time')
 
 
 CHECKS = [
     a_download_survives_the_replacement_of_its_object, slow_bodies_yield_their_memory_to_waiting_requests,
     a_request_fails_unless_the_bucket_has_the_expected_owner, other_peers_keep_a_replaced_object_for_its_download,
-    a_version_with_very_many_paths_gets_one_time_for_all_objects,
+    a_version_with_very_many_paths_keeps_the_times_of_other_objects,
 ]

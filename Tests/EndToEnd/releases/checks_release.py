@@ -69,6 +69,7 @@ def expect_migrated(daemon, manifest):
     expect_newest_version(daemon)
     if 'datasets' in manifest:
         # The release had versions already, and its listings have them.
+        release_datasets.await_attributes(daemon)
         return
     found = {}
     for entry in daemon.api.get_lines('/catalog') + daemon.api.get_lines('/catalog?removed=true'):
@@ -96,10 +97,11 @@ def expect_upgraded(daemons, manifest):
         expect(after[field] == before[field], '%s changed from %s to %s', field, before[field], after[field])
 
 
-def discard_attributes(daemon, manifest):
+def remove_attributes(daemon, manifest):
     """Their shards are in no listing, so they would keep the disks from agreeing with the listed pins."""
-    for name, owner in (('bucket', {}), ('layered', {'owner': 'lab'})) if 'datasets' in manifest else ():
-        call(daemon.api, 'DELETE', '/drafts', name=name, draft='.table-s3', **owner)
+    if 'datasets' in manifest:
+        call(daemon.api, 'DELETE', '/catalog/bucket/tags/paper')
+        call(daemon.api, 'DELETE', '/catalog/bucket')
 
 
 def recorded_pins(daemon):
@@ -126,7 +128,7 @@ def a_released_standalone_directory_opens_verifies_and_resumes(bench):
         daemon, manifest = standalone_fixture(bench, release)
         expect_migrated(daemon.start(), manifest)
         expect_usable(bench, [daemon], manifest)
-        discard_attributes(daemon, manifest)
+        remove_attributes(daemon, manifest)
         daemon.expect_agreement()
         expect_upgraded([daemon], manifest)
         daemon.stop()
@@ -161,6 +163,7 @@ def released_records_rebuild_versions_drafts_and_attributes(bench):
     forget_state(daemon)
     run(daemon, 'rebuild')
     expect_newest_version(daemon.start())
+    release_datasets.await_attributes(daemon)
     release_datasets.expect_contents(daemon, manifest['datasets'])
     # The rebuilt state has no open uploads.
     release_datasets.expect_commits(bench, daemon, manifest['datasets'], resumed={})
@@ -187,7 +190,7 @@ def open_cluster_fixture(bench, release):
     with cluster:
         expect_migrated(cluster.peers[0], manifest)
         expect_usable(bench, cluster.peers, manifest)
-        discard_attributes(cluster.peers[0], manifest)
+        remove_attributes(cluster.peers[0], manifest)
         cluster.expect_agreement()
         expect_upgraded(cluster.peers, manifest)
         cluster.checked_states()

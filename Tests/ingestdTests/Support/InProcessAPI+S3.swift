@@ -89,7 +89,6 @@ extension InProcessAPI {
     func runS3Workers(after seconds: UInt64 = 0) async throws {
         let now = LogTime.wallClock().millisecondsSinceEpoch + 1000 * seconds
         for worker in daemon.s3.workers {
-            try await (worker as? ChangeTimeRecorder)?.runOnce()
             try await (worker as? BucketMaintenance)?.runOnce(
                 now: LogTime(millisecondsSinceEpoch: now))
         }

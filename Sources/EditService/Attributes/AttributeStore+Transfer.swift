@@ -1,0 +1,170 @@
+import ClusterCore
+import DatasetEditing
+import IngestAPI
+import Multiformats
+import PeerRuntime
+import Pinset
+import ShardPlanner
+import ShardReading
+
+/// Why the attributes of a version cannot be replaced with those of another cluster.
+package enum AttributeTransferError: CodedError, Equatable {
+    case notProvisional(reference: String)
+    case malformed
+    case differentBase
+
+    package var errorCode: ErrorCode { self == .malformed ? .badParameter : .conflict }
+
+    package var description: String {
+        switch self {
+        case .notProvisional(let reference):
+            "the attributes of \(reference) are permanent; only those of a version that `mirror` "
+                + "has added can be set, and only once"
+        case .malformed:
+            "the body is not a version's attributes; send the response of GET on the same route"
+        case .differentBase:
+            "the attributes are incomplete, or base has other attributes than at their source; "
+                + "repeat both requests without base"
+        }
+    }
+}
+
+/// Copies the attributes of a version between clusters (RFC 0033).
+///
+/// The stream consists of frames, each a varint length and a block: a header, and then leaves with
+/// the rows that differ from those of a base version.
+extension AttributeStore {
+    package static let frameByteLimit = 512 << 10
+
+    package func send(
+        _ version: Claim, base: Claim?, to emit: ([UInt8]) async throws -> Void
+    ) async throws {
+        func frame(_ block: [UInt8]) -> [UInt8] {
+            var frame: [UInt8] = []
+            frame.appendRun(block)
+            return frame
+        }
+        let (own, other) = (version.version?.attributes, base?.version?.attributes)
+        try await emit(frame((own ?? VersionAttributes(id: .random())).header))
+        guard let root = own?.tree?.root else { return }
+        let content = try await blocks.open(root) { state in
+            var seen: Set<UploadID> = []
+            return [own, other].compactMap { $0?.id }.flatMap(state.indexedLayers(of:))
+                .filter { seen.insert($0.id).inserted }
+        }
+        var rows = RowDifference(
+            of: root, from: other?.tree?.root,
+            reader: TreeReader(Blocks(content: content), cache: cache))
+        while let leaf = try await RunNode.leaf(taking: &rows) { try await emit(frame(leaf)) }
+    }
+
+    /// - Parameters:
+    ///   - base: Has the attributes that the sender's base has.
+    ///   - read: Returns the next bytes of the stream, or `nil` at its end.
+    package func receive(
+        into version: Claim, base: Claim?, quotaByteCount: Int?,
+        from read: @escaping () async throws -> [UInt8]?
+    ) async throws {
+        guard version.version?.attributes?.isProvisional == true else {
+            throw AttributeTransferError.notProvisional(reference: version.reference)
+        }
+        let frames = Frames(read)
+        let (attributes, root) = try VersionAttributes.decode(
+            header: await frames.nextBlock() ?? [])
+        let old = root == nil ? nil : base?.version?.attributes
+        var destination = try await destination(of: version)
+        destination.quotaByteCount = quotaByteCount
+        var prepared = PreparedAttributes(change: AttributeChange(attributes, basis: old?.id))
+        if root != nil, root == old?.tree?.root {
+            prepared.change.attributes?.tree = old?.tree
+            prepared.change.sharesLayers = true
+        } else {
+            prepared = try await store(
+                frames, as: attributes, over: old, reading: tree(old, of: version).reader,
+                in: destination)
+        }
+        try await prepared.ending { change in
+            guard change.attributes?.tree?.root == root else {
+                throw AttributeTransferError.differentBase
+            }
+            try await peer.driver.settle(.catalog(.setAttributes(version.id, change)))
+        }
+        try await peer.recorder.record(version.root)
+    }
+
+    /// `@unchecked Sendable`: one task reads it.
+    private final class Frames: ChangeSource, @unchecked Sendable {
+        private let read: () async throws -> [UInt8]?
+        private var buffer: [UInt8] = []
+        private var rows: ArraySlice<PathChange> = []
+        private var last = EditPath.root
+
+        init(_ read: @escaping () async throws -> [UInt8]?) { self.read = read }
+
+        func next() async throws -> PathChange? {
+            if rows.isEmpty, let block = try await nextBlock() {
+                // The reason does not matter: a client only relays the stream.
+                rows = ((try? RunNode(.emptyInline, block: block))?.changes ?? [])[...]
+                guard let first = rows.first, last < first.path else {
+                    throw AttributeTransferError.malformed
+                }
+            }
+            let row = rows.popFirst()
+            if let row { last = row.path }
+            return row
+        }
+
+        func nextBlock() async throws -> [UInt8]? {
+            while true {
+                let found = buffer.withUnsafeBytes { bytes in
+                    var cursor = ByteCursor(bytes)
+                    // It fails until the frame is complete.
+                    return (try? cursor.run()).map { (block: $0, end: cursor.position) }
+                }
+                guard (found?.end ?? buffer.count) <= frameByteLimit else {
+                    throw AttributeTransferError.malformed
+                }
+                if let found {
+                    buffer.removeFirst(found.end)
+                    return found.block
+                }
+                guard let bytes = try await read() else {
+                    if buffer.isEmpty { return nil }
+                    throw AttributeTransferError.malformed
+                }
+                buffer += bytes
+            }
+        }
+    }
+}
+
+extension VersionAttributes {
+    /// Equal in all clusters that have the same attributes.
+    package var digest: String {
+        // SHA-256 is always available.
+        (try? BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, header))?.description ?? ""
+    }
+
+    /// `[since, recent, root]`. The root is no link, and either may be null.
+    fileprivate var header: [UInt8] {
+        CBOR.array([
+            since.map { .integer($0.milliseconds) } ?? .null, .bytes(recent),
+            tree.map { .bytes($0.root.bytes) } ?? .null,
+        ]).encoded
+    }
+
+    /// - Returns: Attributes without a tree, and the root that it must have.
+    fileprivate static func decode(header: [UInt8]) throws -> (VersionAttributes, root: CID?) {
+        // The reasons do not matter: a client only relays the stream.
+        guard let fields = (try? CBOR(decoding: header))?.arrayValue, fields.count == 3,
+            let recent = fields[1].bytesValue, recent.count <= recentByteLimit,
+            (try? RecentChanges(decoding: recent))?.isValid == true,
+            case let root = fields[2].bytesValue.flatMap({ try? CID(bytes: $0) }),
+            fields[0].isNull || fields[0].integerValue != nil, fields[2].isNull || root != nil
+        else { throw AttributeTransferError.malformed }
+        var attributes = VersionAttributes(id: .random())
+        attributes.since = fields[0].integerValue.map(LogTime.init(clamping:))
+        attributes.recent = recent
+        return (attributes, root)
+    }
+}

@@ -1,0 +1,72 @@
+import EditService
+import HTTPTypes
+import Hummingbird
+import IngestAPI
+import NIOCore
+import Pinset
+import UploadService
+
+/// The routes with which `mirror` copies the attributes of a version (RFC 0033).
+extension CatalogRoutes {
+    /// A frame, and the nodes that wait for their upload.
+    private static let attributeMemoryByteCount = 2 << 20
+
+    var attributeRoutes: [Route] {
+        let path = "/catalog/{name}/versions/{version}/attributes"
+        return [
+            route(.get, path, Self.readers, accepting: ["base"], sendAttributes),
+            route(.put, path, [.ingest], accepting: ["base"], receiveAttributes),
+        ]
+    }
+
+    private var attributes: AttributeStore { maker.editor.drafts.reader.attributes }
+
+    private func sendAttributes(_ call: APICall, _ parameters: CatalogParameters) async throws
+        -> Response
+    {
+        let (claim, base) = try await versions(of: call, parameters, requiring: nil)
+        let body = ResponseBody { [attributes] writer in
+            var output = writer
+            try await attributes.send(claim, base: base) {
+                try await output.write(ByteBuffer(bytes: $0))
+            }
+            try await output.finish(nil)
+        }
+        return Response(
+            status: .ok, headers: [.contentType: "application/octet-stream"], body: body)
+    }
+
+    private func receiveAttributes(_ call: APICall, _ parameters: CatalogParameters) async throws
+        -> Response
+    {
+        try await editor.versions.require(version: 4, for: "copying attributes")
+        guard try await driver.read({ !$0.modes.contains(.readOnly) }) else {
+            throw UploadServiceError.readOnly
+        }
+        let (claim, base) = try await versions(of: call, parameters, requiring: .change)
+        // As with other changes, an admin's own quota does not apply to another owner's dataset.
+        let quota = claim.owner == call.token?.owner ? call.token?.quotaByteCount : nil
+        let budget = BodyBudget.shared
+        try await budget.withMemory(
+            byteCount: Self.attributeMemoryByteCount, for: call.token?.owner
+        ) {
+            try await budget.withDeadline(for: call.context) {
+                call.context.acceptBody()
+                var pieces = call.request.body.makeAsyncIterator()
+                try await attributes.receive(into: claim, base: base, quotaByteCount: quota) {
+                    try await pieces.next().map { Array(buffer: $0) }
+                }
+            }
+        }
+        return try .json(await document(of: claim))
+    }
+
+    private func versions(
+        of call: APICall, _ parameters: CatalogParameters, requiring permission: Permission?
+    ) async throws -> (claim: Claim, base: Claim?) {
+        let dataset = try await dataset(of: call, requiring: permission)
+        let claim = try await version(call.secondArgument, of: dataset, in: .pinned)
+        guard let base = parameters.base else { return (claim, nil) }
+        return (claim, try await version(base, of: dataset, in: .pinnedOrRemoved))
+    }
+}

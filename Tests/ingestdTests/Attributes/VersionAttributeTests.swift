@@ -1,0 +1,176 @@
+import Foundation
+import IngestAPI
+import Pinset
+import S3Protocol
+import Testing
+
+@testable import ingestd
+
+struct VersionAttributeTests {
+    @Test func aFileHasTheDateOfTheVersionThatChangedItInEveryBucket() async throws {
+        try await InProcessAPI.run { api in
+            var dates: [WallTime] = []
+            for files in [
+                ["a": "1", "b": "1"], ["a": "1", "b": "2"], ["a": "1", "b": "2", "c": "3"],
+            ] {
+                try await api.addTree(files, "name=data")
+                dates.append(try await api.newestVersion(of: "data").pin.created)
+            }
+            try await api.perform(.post, "/catalog/data/prune?keep-last=1")
+            for bucket in ["data", "data--latest", "data--3"] {
+                #expect(try await api.times(of: "a", "b", "c", in: bucket) == dates)
+            }
+        }
+    }
+
+    @Test func withdrawingOrRollingBackAVersionChangesTheTimeOfWhatItChanged() async throws {
+        try await InProcessAPI.run { api in
+            let root = try await api.addTree(["same": "1", "table": "GOOD"], "name=data")
+            let first = try await api.times(of: "same", "table", in: "data")
+            try await api.put(["table": "FLAW"], "name=data&target=/")
+            let flawed = try await api.times(of: "same", "table", in: "data")
+            try await api.perform(.delete, "/catalog/data/versions/2")
+            #expect(try await api.times(of: "same", "table", in: "data") == first)
+            try await api.put(["table": "FLAW"], "name=data&target=/")
+            try await api.perform(.post, "/catalog/data/versions?root=\(root)")
+            let restored = try await api.times(of: "same", "table", in: "data")
+            #expect(restored[0] == first[0] && flawed[0] == first[0])
+            #expect(first[1] < flawed[1] && flawed[1] < restored[1])
+        }
+    }
+
+    @Test func aSmallChangeStoresNoAttributeShardAndManyChangesKeepTheirTimes() async throws {
+        try await InProcessAPI.run { api in
+            var files = Dictionary(uniqueKeysWithValues: (0..<400).map { ("dir/file-\($0)", "1") })
+            try await api.addTree(files, "name=data")
+            let first = try await api.times(of: "dir/file-399", in: "data")
+            files["dir/file-398"] = "2"
+            try await api.addTree(files, "name=data")
+            let second = try await api.times(of: "dir/file-398", in: "data")
+            #expect(try await api.newestClaim().attributeLayers.isEmpty)
+            for number in 0..<300 { files["dir/file-\(number)"] = "3" }
+            try await api.addTree(files, "name=data")
+            #expect(try await api.newestClaim().attributeLayers.count == 1)
+            let times = try await api.times(
+                of: "dir/file-399", "dir/file-398", "dir/file-0", in: "data")
+            #expect(times[..<2] == (first + second)[...] && times[2] > second[0])
+        }
+    }
+
+    @Test func aCommitOfOnlyAttributesChangesNoVersion() async throws {
+        try await InProcessAPI.run { api in
+            try await api.signed("PUT /data")
+            try await api.commit(["a": "first"])
+            try await api.commit(["a": "second"])
+            #expect(try await api.versionNumbers(of: "data") == [1])
+            #expect(try await api.notes("data--1/a", "data/a") == ["first", "second"])
+            try await api.put(["b": "b"], "name=data&target=/")
+            #expect(try await api.notes("data--1/a", "data--2/a") == ["first", "second"])
+        }
+    }
+
+    @Test(arguments: ["", "&draft=work", "&draft=s3"])
+    func copiesAndMovesCarryAttributes(draft: String) async throws {
+        try await InProcessAPI.run { api in
+            try await api.signed("PUT /data")
+            try await api.commit(["d/": "marker", "d/a": "a", "d/e/b": "b"])
+            try await api.edit("/edits/copy?name=other&from=data/d&to=copy" + draft)
+            try await api.edit("/edits/move?name=data&from=d&to=moved" + draft)
+            for name in draft.isEmpty ? [] : ["data", "other"] {
+                try await api.edit("/drafts/commit?name=\(name)")
+            }
+            for prefix in ["other/copy/", "data/moved/"] {
+                let notes = try await api.notes(prefix, prefix + "a", prefix + "e/b")
+                #expect(notes == ["marker", "a", "b"], "\(prefix)")
+            }
+        }
+    }
+
+    @Test func aRollbackAndAPinUnderAnotherNameRestoreAttributes() async throws {
+        try await InProcessAPI.run { api in
+            try await api.signed("PUT /data")
+            try await api.commit(["a": "old", "b": "b"])
+            let root = try await api.newestVersion(of: "data").pin.root
+            try await api.signed("DELETE /data/b")
+            try await api.commit(["a": "new"])
+            for name in ["other", "data"] {
+                try await api.perform(.post, "/catalog/\(name)/versions?root=\(root)")
+                #expect(try await api.notes("\(name)/a", "\(name)/b") == ["old", "b"])
+            }
+        }
+    }
+
+    @Test func anAddKeepsOnlyTheAttributesOfUnchangedFiles() async throws {
+        try await InProcessAPI.run { api in
+            try await api.signed("PUT /data")
+            try await api.commit(["a": "a", "b": "b"])
+            try await api.addTree(["a": "abc", "b": "xyz"], "name=data&profile=unixfs-v1-2025")
+            #expect(try await api.notes("data/a", "data/b") == ["a", nil])
+        }
+    }
+
+    @Test func attributesAreCopiedOnceToAMirroredVersion() async throws {
+        try await InProcessAPI.run { source in
+            try await source.signed("PUT /data")
+            try await source.commit(["a": "a", "b": "b"])
+            try await source.signed("DELETE /data/b")
+            try await source.commit(["c": "c"])
+            try await InProcessAPI.run { copy in
+                func transfer(_ target: String, droppingLast count: Int = 0) async throws
+                    -> InProcessAPI.Reply
+                {
+                    let target = "/catalog/data/versions/" + target
+                    let stream = try await source.send(.get, target).body
+                    return try await copy.send(
+                        .put, target, headers: [:], bytes: stream.dropLast(count))
+                }
+                let query = "name=data&profile=unixfs-v1-2025&version-number="
+                try await copy.addTree(["a": "abc", "b": "abc"], query + "1")
+                try await copy.addTree(["a": "abc", "c": "abc"], query + "2")
+                #expect(
+                    try await transfer("1/attributes", droppingLast: 1).isProblem(.badParameter))
+                #expect(try await transfer("2/attributes?base=1").isProblem(.conflict))
+                #expect(try await transfer("1/attributes").status == 200)
+                #expect(try await transfer("2/attributes?base=1").status == 200)
+                #expect(try await transfer("2/attributes").isProblem(.conflict))
+                #expect(try await copy.notes("data--1/b", "data/a", "data/c") == ["b", "a", "c"])
+                let digest = try await source.newestVersion(of: "data").attributes
+                #expect(try await copy.newestVersion(of: "data").attributes == digest)
+                #expect(try await copy.daemon.peer.driver.read { $0.allOpenUploads.isEmpty })
+            }
+        }
+    }
+}
+
+extension InProcessAPI {
+    /// Writes `abc` to each key of the bucket `data`, with a note as metadata, and commits.
+    fileprivate func commit(_ notes: [String: String]) async throws {
+        for (key, note) in notes {
+            try await signed(
+                "PUT /data/\(key)", key.hasSuffix("/") ? "" : "abc",
+                headers: ["x-amz-meta-note": note])
+        }
+        try await edit("/drafts/commit?name=data")
+    }
+
+    fileprivate func notes(_ paths: String...) async throws -> [String?] {
+        var notes: [String?] = []
+        for path in paths {
+            notes.append(try await signed("HEAD /\(path)").header("x-amz-meta-note"))
+        }
+        return notes
+    }
+
+    fileprivate func times(of keys: String..., in bucket: String) async throws -> [WallTime] {
+        var times: [WallTime] = []
+        for key in keys { times.append(try await modificationTime(key, in: bucket)) }
+        return times
+    }
+
+    fileprivate func newestClaim() async throws -> Claim {
+        let claim = try await daemon.peer.driver.read { state in
+            state.datasets(named: "data").first.flatMap { state.version(.latest, of: $0.id) }
+        }
+        return try #require(claim)
+    }
+}
