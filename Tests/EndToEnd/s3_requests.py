@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 from calls import Refused, successful
 
 METADATA_PREFIX = 'x-amz-meta-'
+COMPUTED_METADATA = ('cid', 'md5chksum', 's3cmd-attrs')
 
 
 def etag_of(content):
@@ -23,9 +24,9 @@ def metadata_headers(metadata):
 
 
 def metadata_of(response):
-    """The user metadata, without the entry `cid` that the daemon adds."""
-    names = [name for name in response.headers if name.startswith(METADATA_PREFIX) and name != METADATA_PREFIX + 'cid']
-    return {name.removeprefix(METADATA_PREFIX): response.headers[name] for name in names}
+    """The user metadata, without the entries that the daemon adds."""
+    names = [name.removeprefix(METADATA_PREFIX) for name in response.headers if name.startswith(METADATA_PREFIX)]
+    return {name: response.headers[METADATA_PREFIX + name] for name in names if name not in COMPUTED_METADATA}
 
 
 def _items(document, tag):

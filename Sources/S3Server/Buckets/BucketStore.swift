@@ -20,6 +20,7 @@ struct BucketStore: Sendable {
     }()
 
     let services: ListenerServices
+    let digests = FileDigests()
     let md5Lanes = MD5Lanes()
     let openUploads = OpenUploadIndex()
 

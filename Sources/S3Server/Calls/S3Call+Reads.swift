@@ -35,6 +35,9 @@ extension S3Call {
                 return response
             }
             if request.operation == .headObject {
+                for (name, value) in try await store.digestHeaders(of: object, in: view) {
+                    response[name] = value
+                }
                 response.body = ResponseBody(contentLength: range.count) {
                     try await $0.finish(nil)
                 }

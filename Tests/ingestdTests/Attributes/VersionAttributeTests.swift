@@ -140,6 +140,22 @@ struct VersionAttributeTests {
             }
         }
     }
+
+    @Test func headObjectHasTheMD5OfASmallFileWithoutOne() async throws {
+        try await InProcessAPI.run { api in
+            let large = String(repeating: "x", count: (8 << 20) + 1)
+            try await api.addTree(["added": "abc", "large": large], "name=data")
+            try await api.signed("PUT /data/written", "abc")
+            let reply = try await api.signed("HEAD /data/added")
+            #expect(reply.header("x-amz-meta-md5chksum") == "kAFQmDzST7DWlj99KOF/cg==")
+            #expect(
+                reply.header("x-amz-meta-s3cmd-attrs") == "md5:900150983cd24fb0d6963f7d28e17f72")
+            for key in ["large", "written"] {
+                #expect(
+                    try await api.signed("HEAD /data/\(key)").header("x-amz-meta-md5chksum") == nil)
+            }
+        }
+    }
 }
 
 extension InProcessAPI {
