@@ -6,7 +6,7 @@ import ShardStorage
 
 /// Compares the root records on a disk with a recovered state.
 extension PinsetState {
-    /// The draft, pins, versions and tags of a record that this state lacks.
+    /// The draft, pins, versions, tags and attributes of a record that this state lacks.
     func items(missingFrom file: RootRecordFile, as id: UploadID) -> [RecoveryStatus.Item] {
         switch needsRecord(id) ? nil : upload(id)?.phase {
         case nil, .open: break
@@ -27,15 +27,29 @@ extension PinsetState {
             return storedRoot(root) == nil
                 ? [.init(name: file.options.name, root: root.description)] : []
         }
-        let names = saved.filter(\.isLive).flatMap { claim -> [String] in
+        var items: [RecoveryStatus.Item] = []
+        for claim in saved where claim.isLive {
             // A claim that was only renamed is not missing.
-            let isKnown = claims(on: root).contains {
-                $0.isLive && $0.id == claim.id && $0.recordedAt == claim.recordedAt
+            let known = self.claim(claim.id).flatMap {
+                $0.root == root && $0.isLive && $0.recordedAt == claim.recordedAt ? $0 : nil
             }
-            let own = isKnown ? [] : [claim.version == nil ? "" : claim.reference]
-            return own + (claim.version?.tags ?? []).map { "\(claim.options.name)@\($0)" }
+            let own = known != nil ? [] : [claim.version == nil ? "" : claim.reference]
+            let names = own + (claim.version?.tags ?? []).map { "\(claim.options.name)@\($0)" }
+            items += names.map { RecoveryStatus.Item(name: $0, root: root.description) }
+            if let known, lacksAmendedAttributes(of: claim, in: known) {
+                items.append(
+                    .init(name: "\(DraftID.attributes) of \(claim.options.name)", root: nil))
+            }
         }
-        return names.map { .init(name: $0, root: root.description) }.filter { !hasRecovered($0) }
+        return items.filter { !hasRecovered($0) }
+    }
+
+    /// A commit that changes only attributes makes no version.
+    private func lacksAmendedAttributes(of saved: Claim, in known: Claim) -> Bool {
+        guard let amended = saved.version?.amendedAttributes,
+            amended.id != known.currentAttributes?.id
+        else { return false }
+        return amended.tree?.layers.allSatisfy(hasCommittedLayer) == false
     }
 
     /// A version counts if its dataset has the root again, with the same number or a later one.

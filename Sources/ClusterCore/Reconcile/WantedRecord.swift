@@ -18,7 +18,9 @@ struct RecordedUse {
 
     /// The layers whose records a rebuild needs together with this one.
     var layers: [UploadID] {
-        (pin?.record.layouts.flatMap(\.layers) ?? []) + (write?.write.layers ?? [])
+        let stacked: [UploadID] = pin?.record.layouts.flatMap(\.layers) ?? []
+        let attributes: [UploadID] = catalog?.claims.flatMap(\.attributeLayers) ?? []
+        return stacked + attributes + (write?.write.layers ?? [])
     }
 }
 
