@@ -37,7 +37,8 @@ struct RequestTests {
     @Test(arguments: [
         ("object-annotation-directive", "EXCLUDE"), ("storage-class", "REDUCED_REDUNDANCY"),
         ("object-lock-legal-hold", "OFF"), ("server-side-encryption-bucket-key-enabled", "false"),
-        ("bucket-namespace", "global"), ("grant-read", ""), ("mfa", "device 1"),
+        ("object-lock-event-hold", "OFF"), ("bucket-namespace", "global"),
+        ("grant-read", ""), ("mfa", "device 1"),
     ])
     func headersThatChangeNothingAreAccepted(name: String, value: String) throws {
         let request = try S3Request(head("PUT", "/b/k", ["x-amz-" + name: value]), domains: [])

@@ -1,6 +1,6 @@
 /// Which `x-amz-` headers a request may have. Names are given without that prefix.
 ///
-/// The tables cover the supported calls in the service model of botocore 1.43.67. Any other header
+/// The tables cover the supported calls in the service model of botocore 1.45.8. Any other header
 /// could change what a call means, as `write-offset-bytes` does, so it is refused.
 enum HeaderRules {
     private static let implemented = Set(
@@ -27,6 +27,7 @@ enum HeaderRules {
         "object-ownership": ["bucketownerenforced", "bucketownerpreferred", "objectwriter"],
         "bucket-namespace": ["global", "account-regional"],
         "bucket-object-lock-enabled": ["false"],
+        "object-lock-event-hold": ["off"],
         "object-lock-legal-hold": ["off"],
         // No object has annotations.
         "object-annotation-directive": ["copy", "exclude"],
