@@ -32,7 +32,7 @@ def service(bench, **variables):
     with bench.daemon(
             '--token-file', str(token_file), environment=environment | variables, headers=bearer(token)) as daemon:
         def credentials(scopes='read,ingest', **options):
-            secret = call(daemon.api, 'POST', '/tokens', scopes=scopes, name='lab', **options).json()['token']
+            secret = call(daemon.api, 'POST', '/tokens', scopes=scopes, name='lab', **options).json['token']
             return API(daemon.api.host, daemon.api.port, bearer(secret)).get_json('/s3/credentials')
         yield listener, credentials
 
