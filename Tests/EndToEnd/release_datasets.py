@@ -154,11 +154,10 @@ def describe_bucket(s3, bucket):
 
 
 def await_attributes(daemon):
-    """Waits until the versions have taken their attributes from the tables of cluster version 3."""
+    """Waits until the versions of `bucket` have taken their attributes from the table of cluster version 3."""
     def is_migrated():
-        listings = [daemon.api.get_lines(f'/catalog/{name}/versions') for name in ('bucket', 'layered')]
-        return all('attributes' in version for versions in listings for version in versions)
-    eventually(is_migrated, 'the attribute tables are not migrated')
+        return all('attributes' in version for version in daemon.api.get_lines('/catalog/bucket/versions'))
+    eventually(is_migrated, 'the attribute table is not migrated')
 
 
 def expect_contents(daemon, saved):

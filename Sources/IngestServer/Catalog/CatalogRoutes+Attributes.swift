@@ -66,7 +66,8 @@ extension CatalogRoutes {
     ) async throws -> (claim: Claim, base: Claim?) {
         let dataset = try await dataset(of: call, requiring: permission)
         let claim = try await version(call.secondArgument, of: dataset, in: .pinned)
-        guard let base = parameters.base else { return (claim, nil) }
-        return (claim, try await version(base, of: dataset, in: .pinnedOrRemoved))
+        guard let selector = parameters.base else { return (claim, nil) }
+        let base = try await version(selector, of: dataset, in: .pinnedOrRemoved)
+        return (claim, base)
     }
 }

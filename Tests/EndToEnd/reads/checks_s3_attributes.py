@@ -208,9 +208,11 @@ def objects_are_served_and_edited_without_their_lost_attributes(bench):
     with serving(bench) as (daemon, client, s3):
         s3.request('PUT', 'set')
         commit_note(daemon, s3, 'a', 'doomed')
-        eventually(lambda: len(shards_with(daemon, 'doomed')) == 1, 'the draft keeps its shard')
+        # The shard of the write, which the version lists, has the note too.
+        listed = daemon.pins('shard-pin')
+        shard, = (path for path in shards_with(daemon, 'doomed') if path.name.split('.')[0] not in listed)
         daemon.stop()
-        shards_with(daemon, 'doomed')[0].unlink()
+        shard.unlink()
         daemon.start()
         expect(s3.request('GET', 'set--1/a').body == b'a' and not note_of(s3, 'set/a'), 'the object is not served')
         eventually(lambda: '.attributes of set' in str(daemon.api.get_json('/health/report')), 'nothing is reported')
