@@ -205,7 +205,7 @@ def a_mirror_copies_attributes_and_times(bench):
 
 @mark('ci')
 def objects_are_served_and_edited_without_their_lost_attributes(bench):
-    with serving(bench) as (daemon, client, s3):
+    with serving(bench) as (daemon, _, s3):
         s3.request('PUT', 'set')
         commit_note(daemon, s3, 'a', 'doomed')
         # The shard of the write, which the version lists, has the note too.
@@ -218,7 +218,7 @@ def objects_are_served_and_edited_without_their_lost_attributes(bench):
         eventually(lambda: '.attributes of set' in str(daemon.api.get_json('/health/report')), 'nothing is reported')
         commit_note(daemon, s3, 'b', 'new')
         expect(note_of(s3, 'set/b') == 'new', 'the new version has no attributes')
-        client.run('draft', 'discard', 'set', '--draft', '.attributes')
+        Client(bench, daemon.api).run('draft', 'discard', 'set', '--draft', '.attributes')
         eventually(lambda: '.attributes' not in str(daemon.api.get_json('/health/report')), 'the loss stays reported')
 
 

@@ -163,7 +163,7 @@ def released_records_rebuild_versions_drafts_and_attributes(bench):
     forget_state(daemon)
     run(daemon, 'rebuild')
     expect_newest_version(daemon.start())
-    release_datasets.await_attributes(daemon)
+    # The attribute table stays until the recovery is finished, so a commit migrates its base itself.
     release_datasets.expect_contents(daemon, manifest['datasets'])
     # The rebuilt state has no open uploads.
     release_datasets.expect_commits(bench, daemon, manifest['datasets'], resumed={})
