@@ -11,4 +11,10 @@ extension FuzzTarget {
             precondition((try? EditPath(components: change.path.components)) == change.path)
         }
     }
+
+    /// The header of a stream of attributes survives encoding. The other frames are run nodes.
+    static func attributeHeader(_ bytes: [UInt8]) {
+        guard let header = AttributeHeader(decoding: bytes) else { return }
+        precondition(AttributeHeader(decoding: header.encoded) == header)
+    }
 }

@@ -32,6 +32,7 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
     case pinningRequest = "pinning-request"
     case rootReceipt = "root-receipt"
     case runNode = "run-node"
+    case attributeHeader = "attribute-header"
     case s3Chunks = "s3-chunks"
     case s3Document = "s3-document"
     case s3Form = "s3-form"
@@ -70,6 +71,7 @@ public enum FuzzTarget: String, CaseIterable, Sendable {
         case .pinningRequest: Self.pinningRequest(bytes)
         case .rootReceipt: Self.rootReceipt(bytes)
         case .runNode: Self.runNode(bytes)
+        case .attributeHeader: Self.attributeHeader(bytes)
         case .s3Chunks: S3Fuzzing.chunkedBody(bytes)
         case .s3Document: S3Fuzzing.document(bytes)
         case .s3Form: S3Fuzzing.form(bytes, pieces: Self.pieces(bytes))

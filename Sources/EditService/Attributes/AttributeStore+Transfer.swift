@@ -69,8 +69,13 @@ extension AttributeStore {
             throw AttributeTransferError.notProvisional(reference: version.reference)
         }
         let frames = Frames(read)
-        let (attributes, root) = try VersionAttributes.decode(
-            header: await frames.nextBlock() ?? [])
+        guard let header = AttributeHeader(decoding: try await frames.nextBlock() ?? []),
+            header.recent.count <= VersionAttributes.recentByteLimit
+        else { throw AttributeTransferError.malformed }
+        var attributes = VersionAttributes(id: .random())
+        attributes.since = header.since.map(LogTime.init(clamping:))
+        attributes.recent = header.recent
+        let root = header.root
         let old = root == nil ? nil : base?.version?.attributes
         var destination = try await destination(of: version)
         destination.quotaByteCount = quotaByteCount
@@ -145,26 +150,7 @@ extension VersionAttributes {
         (try? BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, header))?.description ?? ""
     }
 
-    /// `[since, recent, root]`. The root is no link, and either may be null.
     fileprivate var header: [UInt8] {
-        CBOR.array([
-            since.map { .integer($0.milliseconds) } ?? .null, .bytes(recent),
-            tree.map { .bytes($0.root.bytes) } ?? .null,
-        ]).encoded
-    }
-
-    /// - Returns: Attributes without a tree, and the root that it must have.
-    fileprivate static func decode(header: [UInt8]) throws -> (VersionAttributes, root: CID?) {
-        // The reasons do not matter: a client only relays the stream.
-        guard let fields = (try? CBOR(decoding: header))?.arrayValue, fields.count == 3,
-            let recent = fields[1].bytesValue, recent.count <= recentByteLimit,
-            (try? RecentChanges(decoding: recent))?.isValid == true,
-            case let root = fields[2].bytesValue.flatMap({ try? CID(bytes: $0) }),
-            fields[0].isNull || fields[0].integerValue != nil, fields[2].isNull || root != nil
-        else { throw AttributeTransferError.malformed }
-        var attributes = VersionAttributes(id: .random())
-        attributes.since = fields[0].integerValue.map(LogTime.init(clamping:))
-        attributes.recent = recent
-        return (attributes, root)
+        AttributeHeader(since: since?.milliseconds, recent: recent, root: tree?.root).encoded
     }
 }
