@@ -66,8 +66,10 @@ def a_lost_data_directory_is_rebuilt_in_place_from_the_disks(bench):
         expect(after == before, 'shard files were moved or rewritten')
 
         # Two of the three disks with root records are lost together with the data directory.
+        manifest = daemon.directory / 'roots.json'
+        eventually(lambda: len(json.loads(manifest.read_text())['current']) == 3, 'the records are not on three disks')
         daemon.kill()
-        current = json.loads((daemon.directory / 'roots.json').read_text())['current']
+        current = json.loads(manifest.read_text())['current']
         shutil.rmtree(daemon.directory)
         mirrors = [disk for disk in daemon.disks if disk.id in current]
         expect(len(mirrors) == 3, '%d disks have the root records', len(mirrors))
