@@ -11,6 +11,22 @@ extension ServiceClient {
             try await call(request(.POST, APIPath.pin(of: root.description), query)).bytes)
     }
 
+    /// Like `startFetch`, for the root of a version whose attributes the new one takes.
+    package func startFetch(_ root: CID, options: [QueryItem], from source: ResolutionDocument?)
+        async throws -> FetchDocument
+    {
+        guard let name = source?.name, let number = source?.version else {
+            return try await startFetch(root, options: options)
+        }
+        let items = Self.items(["source": "\(name)@\(number)", "source-owner": source?.owner])
+        do {
+            return try await startFetch(root, options: options + items)
+        } catch let error as ClientError where error.errorCode == .badParameter {
+            // Releases up to 0.3.0 reject the parameter.
+            return try await startFetch(root, options: options)
+        }
+    }
+
     package func fetchJob(_ id: String) async throws -> FetchDocument {
         try await get(APIPath.fetch(escaped(id)))
     }

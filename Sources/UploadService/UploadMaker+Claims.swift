@@ -16,10 +16,13 @@ extension UploadMaker {
     /// Adds a pinned root as an upload with these parameters would. Repair provides any further
     /// redundancy afterwards.
     ///
-    /// - Parameter owner: Replaces the token's owner. The caller must have authorized that.
+    /// - Parameters:
+    ///   - owner: Replaces the token's owner. The caller must have authorized that.
+    ///   - source: A version with this root, whose attributes a new version takes.
     @discardableResult
     package func claim(
-        _ cid: CID, _ pin: PinParameters, by token: TokenRecord?, owner: String? = nil
+        _ cid: CID, _ pin: PinParameters, by token: TokenRecord?, owner: String? = nil,
+        source: Claim? = nil
     ) async throws -> ClaimResult {
         try await peer.versions.require(version: 3, for: "adding a stored root to a dataset")
         let now = try await beginChange()
@@ -42,7 +45,8 @@ extension UploadMaker {
             change.origins = options.origins.isEmpty ? nil : options.origins
             return state.charges(ofUpdating: [repeated], with: change)
         } perform: {
-            outcome = try await claim(root, options, intent(of: pin, by: token), by: token)
+            outcome = try await claim(
+                root, options, intent(of: pin, by: token), source: source, by: token)
         }
         guard case .claimed(let result) = outcome else {
             preconditionFailure("`claimRoot` is either refused or results in a claim")
@@ -51,9 +55,29 @@ extension UploadMaker {
         return result
     }
 
-    /// A new version gets the attributes of an earlier one with the same root.
+    /// The version `NAME@NUMBER` among those with a root. The token's owner takes precedence.
+    package func version(
+        _ reference: String, ofOwner owner: String?, on root: CID, seenBy token: TokenRecord?
+    ) async throws -> Claim {
+        try await checkLog()
+        let found = try await peer.driver.read { state in
+            state.claims(on: root).filter {
+                $0.version != nil && $0.reference == reference && (owner ?? $0.owner) == $0.owner
+                    && token?.maySee($0.options) != false
+            }
+        }
+        guard let version = found.first(where: { $0.owner == token?.owner }) ?? found.first else {
+            throw CommandRefused(
+                refusal: .badArgument("source must be NAME@NUMBER of a version with this root"))
+        }
+        return version
+    }
+
+    /// A new version gets the attributes of `source`, or else of its dataset's newest version with
+    /// the same root. Equal content in other datasets says nothing about them.
     private func claim(
-        _ root: CID, _ options: UploadOptions, _ intent: AddIntent, by token: TokenRecord?
+        _ root: CID, _ options: UploadOptions, _ intent: AddIntent, source: Claim?,
+        by token: TokenRecord?
     ) async throws -> Outcome {
         let quota = options.owner == token?.owner ? token?.quotaByteCount : nil
         let destination = EditDestination(options: options, intent: intent, quotaByteCount: quota)
@@ -63,11 +87,9 @@ extension UploadMaker {
             }
             var version = NewVersion(root: root, in: content, after: previous, to: destination)
             version.original = try await peer.driver.read { state in
-                let versions = state.claims(on: root).filter { $0.version != nil }
-                let own = versions.first { $0.version?.dataset == previous?.version?.dataset }
-                // A mirror's version is no copy of another dataset here.
-                guard own == nil, options.request?.number == nil else { return own }
-                return versions.first { $0.isLive && token?.maySee($0.options) != false }
+                if let source { return state.claim(source.id) }
+                guard let dataset = previous?.version?.dataset else { return nil }
+                return state.claims(on: root).first { $0.version?.dataset == dataset }
             }
             return version
         } commit: { change in

@@ -43,7 +43,8 @@ extension PinCommand {
             let (root, job) = try await service.withClient { client in
                 let path = try await ContentPath(cid, owner: rootOptions.owner, client)
                 let root = try await resolve(path, client)
-                let queued = try await client.startFetch(root, options: options)
+                let queued = try await client.startFetch(
+                    root, options: options, from: path.names.isEmpty ? path.resolution : nil)
                 let job = noWait ? queued : try await follow(queued, client)
                 if job.state == .pinned, !job.name.isEmpty {
                     await NameWarning.show(for: job.name, client)

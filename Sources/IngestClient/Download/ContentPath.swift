@@ -14,6 +14,8 @@ package struct ContentPath {
     package var names: [[UInt8]]
     /// The default name for a download: the last component of the argument.
     package let lastName: [UInt8]
+    /// What the service has answered for a reference; `nil` for a CID.
+    package private(set) var resolution: ResolutionDocument?
 
     /// - Parameter resolve: Splits a reference into its root and path. It is not called for a CID.
     package init(_ argument: RawPath, resolve: (String) async throws -> ResolutionDocument)
@@ -31,8 +33,10 @@ package struct ContentPath {
         } else {
             // With a version, the scheme may be the beginning of a name, as in `ipfs/x@latest`.
             let mayBeName = scheme != nil && text.contains(UInt8(ascii: "@"))
-            (root, names) = try await Self.find(
+            let found = try await Self.find(
                 mayBeName ? [argument.bytes[...], text] : [text], resolve)
+            (root, names) = (try CID(found.document.root), found.names)
+            resolution = found.document
         }
         guard names.allSatisfy({ PathSafety.isComponent($0) }) else {
             throw DownloadError.failed("'\(argument)' must not contain '.' or '..' components")
@@ -44,14 +48,14 @@ package struct ContentPath {
     /// Resolves the first of the spellings that the service knows.
     private static func find(
         _ spellings: [ArraySlice<UInt8>], _ resolve: (String) async throws -> ResolutionDocument
-    ) async throws -> (root: CID, names: [[UInt8]]) {
+    ) async throws -> (document: ResolutionDocument, names: [[UInt8]]) {
         var failure = DownloadError.failed("the root is not a CID or a dataset name")
         for text in spellings {
             guard let reference = reference(in: text) else { continue }
             do {
                 let found = try await resolve(reference)
                 let path = Array(found.path.utf8) + text.dropFirst(reference.utf8.count)
-                return (try CID(found.root), path.split(separator: slash).map { Array($0) })
+                return (found, path.split(separator: slash).map { Array($0) })
             } catch ClientError.refused(let document) where [400, 404].contains(document.status) {
                 failure = .unresolved(document)
             }

@@ -43,10 +43,16 @@ struct FetchRoutes: Sendable {
             throw Problem(
                 .badParameter, "specify fetch once, as true or false, and at most one base")
         }
-        let pin = try PinParameters(
-            parsing: query.filter { !["fetch", "base"].contains($0.name) }, now: .now)
+        let own = ["fetch", "base", "source", "source-owner"]
+        let pin = try PinParameters(parsing: query.filter { !own.contains($0.name) }, now: .now)
+        func value(_ name: String) -> String? { query.last { $0.name == name }?.value }
+        var source: Claim?
+        if let reference = value("source") {
+            source = try await fetcher.maker.version(
+                reference, ofOwner: value("source-owner"), on: call.cid(), seenBy: call.token)
+        }
         let job = try await fetcher.submit(
-            call.cid(), pin: pin, base: bases.first, token: call.token)
+            call.cid(), pin: pin, base: bases.first, source: source, token: call.token)
         var response = try Response.json(job.document)
         response.status = .accepted
         response.headers[.location] = APIPath.fetch(job.id.description)

@@ -84,7 +84,13 @@ extension S3Call {
             try await store.driver.perform(
                 .catalog(.createDataset(name: name, owner: token?.owner)))
         }
-        if !tags.tags.isEmpty { try await setTags(tags, of: writableDataset()) }
+        if !tags.tags.isEmpty || existing == nil {
+            // A dataset that has only removed versions keeps its policy.
+            let dataset = try await writableDataset()
+            if tags.stored != dataset.policy.metadata[Self.bucketTagsKey] {
+                try await setTags(tags, of: dataset)
+            }
+        }
         var response = Response(status: .ok)
         response["location"] = "/" + URIText.encode(name.utf8, keepingSlashes: false)
         return response

@@ -7,7 +7,7 @@ import S3Protocol
 
 extension S3Call {
     /// The entry of a dataset's metadata that has the tags of its bucket.
-    private static let bucketTagsKey = "s3-tags"
+    static let bucketTagsKey = "s3-tags"
 
     func getObjectTagging() async throws -> Response {
         .xml(try await object().attributes.tags.document)

@@ -68,10 +68,11 @@ package actor PinFetcher {
     ///
     /// - Parameters:
     ///   - base: A root or pin name whose blocks are neither fetched nor stored again.
+    ///   - source: A version with this root, whose attributes a new version takes.
     ///   - replaces: Pins to remove afterwards. The caller must have authorized that.
     package func submit(
-        _ root: CID, pin: PinParameters, base: String? = nil, replaces: [PinReference] = [],
-        token: TokenRecord?
+        _ root: CID, pin: PinParameters, base: String? = nil, source: Claim? = nil,
+        replaces: [PinReference] = [], token: TokenRecord?
     ) async throws -> FetchJob {
         try await maker.checkLog()
         try await maker.checkRoom()
@@ -101,7 +102,7 @@ package actor PinFetcher {
         if isStored {
             // A full queue must leave no claim behind.
             if !replaces.isEmpty { try await checkQueueRoom(for: job) }
-            try await maker.claim(root, job.pin, by: token)
+            try await maker.claim(root, job.pin, by: token, source: source)
             job.isClaimed = true
         }
         return try await enqueue(job)

@@ -446,6 +446,8 @@ paths:
       parameters:
         - {name: fetch, in: query, description: 'Queue a job that fetches the DAG from pin.sources and pins it', schema: {type: boolean, default: false}}
         - {name: base, in: query, description: 'With fetch=true: CID or name of a root whose blocks are reused', schema: {type: string}}
+        - {name: source, in: query, description: 'With fetch=true: NAME@NUMBER of a version with this root, whose attributes the new version takes', schema: {type: string}}
+        - {name: source-owner, in: query, description: 'The owner ID of source, if several have that name', schema: {type: string}}
         - *message
         - *ifVersion
         - *batch

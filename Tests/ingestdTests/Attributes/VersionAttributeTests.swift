@@ -93,10 +93,44 @@ struct VersionAttributeTests {
             let root = try await api.newestVersion(of: "data").pin.root
             try await api.signed("DELETE /data/b")
             try await api.commit(["a": "new"])
+            try await api.perform(.post, "/pins/\(root)?fetch=true&name=other&source=data@1")
+            try await api.perform(.post, "/catalog/data/versions?root=\(root)")
             for name in ["other", "data"] {
-                try await api.perform(.post, "/catalog/\(name)/versions?root=\(root)")
                 #expect(try await api.notes("\(name)/a", "\(name)/b") == ["old", "b"])
             }
+        }
+    }
+
+    @Test func aPinTakesAttributesOnlyFromTheVersionThatItNames() async throws {
+        try await InProcessAPI.run { api in
+            try await api.signed("PUT /data")
+            try await api.commit(["a": "first"])
+            let root = try await api.newestVersion(of: "data").pin.root
+            try await api.commit(["b": "b"])
+            try await api.signed("DELETE /data/b")
+            try await api.commit(["a": "third"])
+            try await api.perform(.post, "/pins/\(root)?fetch=true&name=named&source=data@1")
+            try await api.perform(.post, "/pins/\(root)?fetch=true&name=plain")
+            #expect(try await api.notes("named/a", "plain/a", "data/a") == ["first", nil, "third"])
+            let wrong = try await api.send(
+                .post, "/pins/\(root)?fetch=true&name=wrong&source=data@2", as: "admin")
+            #expect(wrong.status == 400)
+        }
+    }
+
+    @Test func aNewBucketHasNoTagsOfARemovedDataset() async throws {
+        try await InProcessAPI.run { api in
+            try await api.signed("PUT /data")
+            try await api.signed(
+                "PUT /data?tagging",
+                "<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>")
+            try await api.commit(["a": "a"])
+            try await api.perform(.delete, "/catalog/data?keep-for=1h")
+            try await api.signed("PUT /data")
+            let tags = try await api.daemon.peer.driver.read {
+                $0.datasets(named: "data").map { $0.policy.metadata["s3-tags"] }
+            }
+            #expect(tags == [nil])
         }
     }
 
