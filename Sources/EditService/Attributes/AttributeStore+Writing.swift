@@ -63,7 +63,8 @@ extension AttributeStore {
 
     /// Stores the attributes of a new version, and calls `commit` to create it.
     ///
-    /// Attributes that are lost prevent no write: the version then begins without them.
+    /// An edit is refused if attributes are lost, because their disk may return. An add, which may
+    /// have taken hours, begins without them.
     package func adding<Result>(
         _ given: NewVersion, commit: (AttributeChange) async throws -> Result
     ) async throws -> Result {
@@ -75,6 +76,12 @@ extension AttributeStore {
         do {
             prepared = try await derive(version, without: [])
         } catch  where error.isDamage {
+            if version.destination.options.request?.isEdit == true {
+                for claim in [version.previous, version.copy?.version].compactMap(\.self)
+                where claim.currentAttributes?.tree?.hasAttributes == true {
+                    try await checkNotLost(claim.currentAttributes, of: claim)
+                }
+            }
             let lost = try await dispensable(of: version)
             guard !lost.isEmpty else { throw error }
             peer.log.warning(

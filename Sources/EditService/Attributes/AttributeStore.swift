@@ -38,6 +38,14 @@ package struct AttributeStore: Sendable {
         }
     }
 
+    /// - Throws: If the tree of the attributes has a shard without an intact file.
+    package func checkNotLost(_ attributes: VersionAttributes?, of claim: Claim) async throws {
+        guard let id = attributes?.id, attributes?.tree != nil,
+            try await peer.driver.read({ !$0.lostShards(ofLayout: id).isEmpty })
+        else { return }
+        throw DatasetEditError.lostAttributes(dataset: claim.options.name)
+    }
+
     /// Whether the blocks of some attributes may have been released.
     func isOutdated(_ basis: AttributeBasis) async throws -> Bool {
         // Other peers may have deleted the files before this one has applied the command.

@@ -25,6 +25,8 @@ extension CatalogRoutes {
         -> Response
     {
         let (claim, base) = try await versions(of: call, parameters, requiring: nil)
+        // A failure within the body would look like one of the connection.
+        try await attributes.checkNotLost(claim.version?.attributes, of: claim)
         let body = ResponseBody { [attributes] writer in
             var output = writer
             try await attributes.send(claim, base: base) {

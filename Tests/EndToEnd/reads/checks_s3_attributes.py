@@ -204,7 +204,7 @@ def a_mirror_copies_attributes_and_times(bench):
 
 
 @mark('ci')
-def objects_are_served_and_edited_without_their_lost_attributes(bench):
+def lost_attributes_are_given_up_only_on_request(bench):
     with serving(bench) as (daemon, _, s3):
         s3.request('PUT', 'set')
         commit_note(daemon, s3, 'a', 'doomed')
@@ -216,13 +216,17 @@ def objects_are_served_and_edited_without_their_lost_attributes(bench):
         daemon.start()
         expect(s3.request('GET', 'set--1/a').body == b'a' and not note_of(s3, 'set/a'), 'the object is not served')
         eventually(lambda: '.attributes of set' in str(daemon.api.get_json('/health/report')), 'nothing is reported')
-        commit_note(daemon, s3, 'b', 'new')
-        expect(note_of(s3, 'set/b') == 'new', 'the new version has no attributes')
+        s3.request('PUT', 'set/b', headers={'x-amz-meta-note': 'new'}, body=b'b')
+        for request in 'POST /drafts/commit?name=set', 'GET /catalog/set/versions/1/attributes':
+            refused = daemon.api.request(*request.split(), [])
+            expect(refused.status == 409 and b'.attributes' in refused.body, '%s: %d', request, refused.status)
         Client(bench, daemon.api).run('draft', 'discard', 'set', '--draft', '.attributes')
+        call(daemon.api, 'POST', '/drafts/commit', name='set')
+        expect(note_of(s3, 'set--2/b') == 'new', 'the new version has no attributes')
         eventually(lambda: '.attributes' not in str(daemon.api.get_json('/health/report')), 'the loss stays reported')
 
 
 CHECKS = [
     sync_tools_download_exactly_the_bucket_after_every_change, compaction_erases_the_attributes_of_deleted_objects,
-    a_mirror_copies_attributes_and_times, objects_are_served_and_edited_without_their_lost_attributes,
+    a_mirror_copies_attributes_and_times, lost_attributes_are_given_up_only_on_request,
 ]
