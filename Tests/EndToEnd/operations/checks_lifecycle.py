@@ -390,7 +390,7 @@ def operations():
     for line in description.read_text().split('\ncomponents:')[0].splitlines():
         if match := re.fullmatch(r'  (/\S*):', line):
             path, method = re.sub(r'{\w+}', 'x', match[1]), None
-        elif match := re.fullmatch(r'    (get|head|post|patch|delete|options):', line):
+        elif match := re.fullmatch(r'    (get|head|post|put|patch|delete|options):', line):
             method = match[1].upper()
             if path in OPEN_PATHS:
                 yield method, path, ()
