@@ -73,6 +73,18 @@ struct MissedWritesTests {
         }
     }
 
+    @Test func aReusedNameOmitsOnlyItsOwnDataset() async throws {
+        try await RecordingPeer.run(version: 4) { peer in
+            try await peer.add("a", name: "set", intent: RecordingPeer.intent)
+            let survivor = try await peer.state()
+            let id = try #require(survivor.dataset(named: "set", owner: nil)?.id)
+            try await peer.perform(.catalog(.renameDataset(id, "old")))
+            try await peer.add("b", name: "set", intent: RecordingPeer.intent)
+            try await peer.add("c", name: "other", intent: RecordingPeer.intent)
+            #expect(try restore(survivor, from: peer)?.claims.map(\.reference) == ["other@1"])
+        }
+    }
+
     /// Records of cluster version 3 do not say where the shards are.
     @Test func aDraftStaysIfItsCommitCannotBeRestored() async throws {
         try await RecordingPeer.run(version: 3) { peer in

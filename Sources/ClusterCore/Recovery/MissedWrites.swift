@@ -6,7 +6,8 @@ import ShardStorage
 /// The state of a surviving peer, completed from the root records that are newer than it (RFC 0031).
 ///
 /// `PinRecovery` decides what the records say, as in a rebuild. A write is omitted if the state lacks
-/// one of its shards and its record does not say where that is.
+/// one of its shards and its record does not say where that is, or if its dataset is new and has
+/// the name of one in the state.
 package struct MissedWrites {
     package let state: PinsetState
     /// The versions and plain pins that the survivor lacked, oldest first.
@@ -22,6 +23,7 @@ package struct MissedWrites {
         let newer = records.filter { file in
             file.sequence > survivor.appliedIndex && file.time ?? .zero >= survivor.logTime
                 && (file.sequenced == nil || file.sequenced?.pin.catalog != nil)
+                && !file.datasets.contains(where: survivor.hasOtherDataset)
         }
         let usable = Dictionary(newer.map { ($0.upload, $0) }) {
             $0.sequence < $1.sequence ? $1 : $0
@@ -53,6 +55,19 @@ package struct MissedWrites {
         drafts = recovery.drafts.filter {
             $0.writes.last?.sequence != survivor.draft($0.id)?.writes.last?.sequence
         }
+    }
+}
+
+extension PinsetState {
+    fileprivate func hasOtherDataset(namedLike saved: Dataset) -> Bool {
+        dataset(saved.id) == nil && dataset(named: saved.name, owner: saved.owner) != nil
+    }
+}
+
+extension RootRecordFile {
+    fileprivate var datasets: [Dataset] {
+        if let write = layer?.write { return [write.dataset] }
+        return (sequenced?.pin.catalog ?? claim?.catalog)?.datasets ?? []
     }
 }
 
