@@ -43,7 +43,7 @@ package struct AttributeStore: Sendable {
         guard let id = attributes?.id, attributes?.tree != nil,
             try await peer.driver.read({ !$0.lostShards(ofLayout: id).isEmpty })
         else { return }
-        throw DatasetEditError.lostAttributes(dataset: claim.options.name)
+        throw LostAttributes(dataset: claim.options.name)
     }
 
     /// Whether the blocks of some attributes may have been released.

@@ -9,7 +9,6 @@ package enum DatasetEditError: CodedError, Equatable {
     case unknownCIDOptions(dataset: String)
     case foreignCID(CID, cidOptions: String)
     case lostWrites(draft: String, changeCount: Int)
-    case lostAttributes(dataset: String)
     case severalRoots
     case sourceChanged(EditPath)
     case sourceNotFound(CID)
@@ -22,7 +21,7 @@ package enum DatasetEditError: CodedError, Equatable {
         case .noDraft: .draftNotFound
         case .unknownCIDOptions, .foreignCID: .cidOptionsDiffer
         case .severalRoots: .badCAR
-        case .sourceChanged, .lostWrites, .lostAttributes: .conflict
+        case .sourceChanged, .lostWrites: .conflict
         case .shardUnavailable, .logUnreachable: .unavailable
         }
     }
@@ -45,9 +44,6 @@ package enum DatasetEditError: CodedError, Equatable {
         case .lostWrites(let draft, let count):
             "draft '\(draft)' has lost \(count) changes together with their paths; restore the disk, "
                 + "or commit the other changes with --skip-lost or ?skip-lost=true"
-        case .lostAttributes(let dataset):
-            "S3 attributes of '\(dataset)' are lost; restore the disk, or give them up with "
-                + "`ingest-cli draft discard DATASET --draft .attributes`"
         case .severalRoots: "a CAR with a target must have one root; send one upload for each"
         case .sourceChanged(let path):
             "'\(path)' kept changing while it was being moved; retry when its writers have finished"
