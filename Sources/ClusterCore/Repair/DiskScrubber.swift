@@ -29,8 +29,8 @@ final class DiskScrubber: BackgroundWorker {
     let monitor = WorkerMonitor(name: "scrub")
     private let environment: TransferEnvironment
     private let dataDirectory: LocalStorage
-    /// An operator is waiting for the current round.
-    private let isRequested = Mutex(false)
+    /// An operator is waiting for the current round. It changes under the lock of `round`.
+    private let isRequested = Atomic(false)
     private let requests = WakeSignal()
     private let bytesPerSecond: Int?
     private let period: Duration
@@ -74,11 +74,25 @@ final class DiskScrubber: BackgroundWorker {
     /// The current round, or the last one.
     var state: ScrubRound { round.withLock(\.self) }
 
-    /// Begins a round now, unless one is in progress.
+    /// Begins a round now. It replaces a scheduled round, whose findings predate the request. A
+    /// requested round continues, so that repeated requests cannot keep it from its last files.
     func begin() {
-        isRequested.withLock { $0 = true }
-        beginRound()
+        round.withLock {
+            if !isRequested.exchange(true, ordering: .relaxed) { $0 = ScrubRound(beganAt: Date()) }
+        }
         requests.signal()
+    }
+
+    /// Changes the round that began at `start`.
+    ///
+    /// - Returns: `false` if another round has replaced it.
+    @discardableResult
+    private func updateRound(of start: Date?, _ change: (inout ScrubRound) -> Void) -> Bool {
+        round.withLock {
+            guard $0.beganAt == start else { return false }
+            change(&$0)
+            return true
+        }
     }
 
     private func beginRound() {
@@ -229,6 +243,7 @@ final class DiskScrubber: BackgroundWorker {
 
     private func makeRound(_ bytesPerSecond: Int) async throws {
         let begin = ContinuousClock.now
+        let start = state.beganAt
         var noted = begin
         while case (let copies, let total) = try await nextSlice(), !copies.isEmpty {
             let losses = LossReport(environment)
@@ -236,13 +251,17 @@ final class DiskScrubber: BackgroundWorker {
                 let done = round.withLock { $0.wholeCount + $0.damagedCount }
                 monitor.setBacklog(max(1, total - done))
                 monitor.setProgress("verifying \(copy.shard)")
-                try await tolerating { try await scrub(copy, bytesPerSecond, reportingTo: losses) }
-                round.withLock { $0.last = copy.shard.description }
+                try await tolerating {
+                    try await scrub(copy, bytesPerSecond, inRoundOf: start, reportingTo: losses)
+                }
+                guard updateRound(of: start, { $0.last = copy.shard.description }) else {
+                    return try await losses.send()
+                }
                 if noted.duration(to: .now) >= Self.noteInterval {
                     try await note()
                     noted = .now
                 }
-                if total > Self.sliceCount, !isRequested.withLock({ $0 }) {
+                if total > Self.sliceCount, !isRequested.load(ordering: .relaxed) {
                     try await Task.sleep(for: Self.filePause)
                 }
             }
@@ -250,8 +269,11 @@ final class DiskScrubber: BackgroundWorker {
         }
         monitor.setBacklog(0)
         monitor.setProgress(nil)
-        isRequested.withLock { $0 = false }
-        round.withLock { $0.endedAt = Date() }
+        let hasEnded = updateRound(of: start) {
+            $0.endedAt = Date()
+            isRequested.store(false, ordering: .relaxed)
+        }
+        guard hasEnded else { return }
         if begin.duration(to: .now) >= Self.noteInterval { try await note() }
         let found = state
         if found.wholeCount + found.damagedCount == 0 { return }
@@ -271,11 +293,12 @@ final class DiskScrubber: BackgroundWorker {
         }
     }
 
-    private func scrub(_ copy: ShardCopyID, _ bytesPerSecond: Int, reportingTo losses: LossReport)
-        async throws
-    {
+    private func scrub(
+        _ copy: ShardCopyID, _ bytesPerSecond: Int, inRoundOf start: Date?,
+        reportingTo losses: LossReport
+    ) async throws {
         let finding = try await inspect(copy, reportingTo: losses) { count in
-            round.withLock { $0.byteCount += count }
+            updateRound(of: start) { $0.byteCount += count }
             let seconds = Double(count) / Double(bytesPerSecond)
             let isBusy =
                 environment.claims.isTakingUploads || isDisk && !environment.storage.workers.isIdle
@@ -283,8 +306,8 @@ final class DiskScrubber: BackgroundWorker {
             try await Task.sleep(for: .seconds(pause))
         }
         switch finding {
-        case .whole: round.withLock { $0.wholeCount += 1 }
-        case .damaged: round.withLock { $0.damagedCount += 1 }
+        case .whole: updateRound(of: start) { $0.wholeCount += 1 }
+        case .damaged: updateRound(of: start) { $0.damagedCount += 1 }
         case .none: return
         }
         monitor.recordSuccess()

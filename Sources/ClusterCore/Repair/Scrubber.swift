@@ -41,7 +41,7 @@ package final class Scrubber: BackgroundWorker {
         disks.withLock { Array($0.values) }.reduce(into: own.state) { $0.add($1.state) }
     }
 
-    /// Begins a round on each disk that has none in progress.
+    /// Begins a round on each disk that has no requested round in progress.
     ///
     /// - Returns: `false` if rounds are disabled.
     package func begin() -> Bool {

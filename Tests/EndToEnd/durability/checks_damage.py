@@ -227,6 +227,19 @@ def the_last_copy_stays_however_damaged(bench):
         client.run('verify', root)
 
 
+def a_requested_scrub_rereads_what_the_scheduled_one_has_passed(bench):
+    with bench.daemon(environment={'INGESTD_STORAGE_SCRUB_RATE': '2MiB'}) as daemon:
+        for name, content in dataset('passed', *[2 * MIB] * 3).items():
+            add(daemon.api, [Entry(name, content)])
+        # A pass begins at startup.
+        daemon.restart()
+        eventually(lambda: daemon.api.get_json('/scrub')['whole'] > 0, 'no file is verified')
+        for path in daemon.shard_paths:
+            flip(path, 1000)
+        report = scrub(Client(bench, daemon.api), status=VERIFICATION_FAILED)
+        expect('0 replicas intact, 3 corrupt' in report, 'the scrub reports %s', report)
+
+
 @mark('full')
 def verify_reads_the_copies_of_one_peer(bench):
     with Cluster(bench, peers=2) as cluster:
@@ -354,7 +367,7 @@ def a_peer_without_its_state_gets_it_from_the_others(bench):
 CHECKS = [
     every_kind_of_damage_is_found_and_made_good, a_damaged_copy_makes_room_for_the_next_one,
     verify_reads_the_copies_of_one_peer, of_damaged_copies_a_whole_one_is_made,
-    a_file_that_is_gone_hides_no_other_one,
+    a_file_that_is_gone_hides_no_other_one, a_requested_scrub_rereads_what_the_scheduled_one_has_passed,
     the_last_copy_stays_however_damaged, a_lost_state_is_made_again_from_shards_and_records,
     a_state_that_is_older_than_what_is_stored_removes_nothing,
     a_peer_without_its_state_gets_it_from_the_others]
