@@ -96,7 +96,13 @@ struct HealthModel {
         let drafts = observed.drafts.unhealthy.filter { count($0.shards) > 0 }.map(\.label)
         guard !roots.isEmpty || !drafts.isEmpty else { return nil }
         var remedies = roots.isEmpty && code.severity == .unavailable ? [] : [remedy]
-        if !drafts.isEmpty { remedies.append(Self.draftRemedy(for: code)) }
+        let attributeCount = code == .shardsLost ? drafts.count(where: DraftID.namesAttributes) : 0
+        if drafts.count > attributeCount { remedies.append(Self.draftRemedy(for: code)) }
+        if attributeCount > 0 {
+            remedies.append(
+                "give up lost S3 attributes with "
+                    + "`ingest-cli draft discard DATASET --draft \(DraftID.attributes)`")
+        }
         if code == .shardsLost, let rescue = rescueRemedy { remedies = [rescue] }
         return HealthIssue(
             code: code, message: "\(count(observed.roots.shards).counting("shard")) \(condition)",

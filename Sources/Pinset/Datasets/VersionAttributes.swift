@@ -87,4 +87,9 @@ extension Claim {
 extension DraftID {
     /// Reports list the attributes of a dataset's versions as an internal draft with this name.
     package static let attributes = ".attributes"
+
+    /// Whether a result of `PinsetState.label(of:)` names a dataset's attributes.
+    package static func namesAttributes(_ label: String) -> Bool {
+        label.hasPrefix(attributes + " ")
+    }
 }

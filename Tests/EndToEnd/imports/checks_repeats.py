@@ -56,6 +56,8 @@ def lost_attributes_fail_an_import_before_it_fetches(bench):
         lose_shards(daemon, client, lambda shard: etag in shard and files['f0'] not in shard)
         error = client.job('s3://b/', 'data', status=REFUSED)['error']
         expect('draft discard' in error and not source.fetched(), 'the import ends with: %s', error)
+        report = str(daemon.api.get_json('/health/report'))
+        expect('--draft .attributes' in report and 'commit a draft' not in report, 'health advises: %s', report)
         client.run('draft', 'discard', 'data', '--draft', '.attributes')
         expect_fields(client.job('s3://b/', 'data'), changed=False, objects=len(files))
 
