@@ -26,9 +26,9 @@ def the_manual_on_disks_works_on_one_server(bench):
     shell = manual.Shell(bench)
     shell.write_sample_files()
 
-    def run(section, step):
+    def run(section, step, page='disks'):
         """The check starts the daemon itself, and has no user ingestd."""
-        script = manual.examples('docs/operations/disks.md', section)[step].replace('runuser -u ingestd -- ', '')
+        script = manual.examples(f'docs/operations/{page}.md', section)[step].replace('runuser -u ingestd -- ', '')
         script = script.replace('/var/lib/ingestd', str(daemon.directory)).replace('/mnt/', f'{mounts}/')
         lines = [line for line in script.splitlines() if not line.startswith(('chown', 'systemctl'))]
         return shell.run('\n'.join([f'export INGEST_API={daemon.api.url}' if daemon.api else '', *lines]))
@@ -61,9 +61,9 @@ def the_manual_on_disks_works_on_one_server(bench):
 
     daemon.stop()
     shutil.rmtree(daemon.directory)
-    run('Recover a lost data directory', 0)
+    run('Recover a standalone daemon', 0, page='recovery')
     daemon.start()
-    run('Recover a lost data directory', 1)
+    run('Recover a standalone daemon', 1, page='recovery')
     shell.run(f'INGEST_API={daemon.api.url} ingest-cli cat photos/notes.txt | cmp - dataset/notes.txt')
     daemon.stop()
 
