@@ -58,6 +58,9 @@ package struct IOError: Error, Equatable, Sendable, CustomStringConvertible {
 
     package var isReadOnly: Bool { code == EROFS }
 
+    /// Whether the process lacks a resource, which says nothing about a disk or a file.
+    package var isOfProcess: Bool { [EMFILE, ENFILE, ENOMEM].contains(code) }
+
     /// The device or its file system has failed, as opposed to the content of one file.
     private var isDeviceError: Bool {
         guard let code else { return false }

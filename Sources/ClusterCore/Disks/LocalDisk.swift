@@ -1,5 +1,4 @@
 import AsyncSupport
-import Glibc
 import Logging
 import Multiformats
 import PeerRuntime
@@ -148,9 +147,4 @@ struct LocalDisk: Sendable {
         return found == nil
             ? DiskRules.unlabelled : DiskFailure(.foreign, detail: "its label has changed")
     }
-}
-
-extension IOError {
-    /// Whether the process lacks a resource, which says nothing about a disk.
-    fileprivate var isOfProcess: Bool { [EMFILE, ENFILE, ENOMEM].contains(code) }
 }

@@ -209,15 +209,20 @@ final class DiskScrubber: BackgroundWorker {
         }
     }
 
-    /// A file that cannot be opened now, say, keeps no other from being read.
-    private func tolerating(_ body: () async throws -> Void) async throws {
+    /// Reports an error of the process or of the whole disk, which says nothing about a file.
+    ///
+    /// - Returns: Whether `body` has succeeded.
+    @discardableResult
+    private func tolerating(_ body: () async throws -> Void) async throws -> Bool {
         do {
             try await body()
             monitor.recordSuccess(count: 0)
+            return true
         } catch let error as IOError {
             monitor.recordFailure(error)
             log.warning(
                 "cannot verify a local replica", metadata: ["error": "\(error)"])
+            return false
         }
     }
 
@@ -251,8 +256,11 @@ final class DiskScrubber: BackgroundWorker {
                 let done = round.withLock { $0.wholeCount + $0.damagedCount }
                 monitor.setBacklog(max(1, total - done))
                 monitor.setProgress("verifying \(copy.shard)")
-                try await tolerating {
+                // A round must not end with a file that it has not judged.
+                while try await !tolerating({
                     try await scrub(copy, bytesPerSecond, inRoundOf: start, reportingTo: losses)
+                }) {
+                    try await Task.sleep(for: Self.interval)
                 }
                 guard updateRound(of: start, { $0.last = copy.shard.description }) else {
                     return try await losses.send()

@@ -141,7 +141,7 @@ package final class ShardInspection: @unchecked Sendable {
     private func readingDisk<Result>(_ body: () throws -> Result) throws -> Result {
         do {
             return try body()
-        } catch let error as IOError where error.isDamage {
+        } catch let error as IOError where !error.isOfProcess {
             throw ShardFileError.unreadable(path: file.path, error)
         }
     }

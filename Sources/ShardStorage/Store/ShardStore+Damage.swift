@@ -61,8 +61,8 @@ extension ShardStore {
 
     /// Opens a copy to read all of it, apart from those who read its blocks; `nil` when it is none any more.
     ///
-    /// - Throws: `ShardFileError` where the file is gone or damaged at first sight, and what keeps it from being
-    ///   read.
+    /// - Throws: `ShardFileError` if the file is missing, cannot be opened or is damaged at first sight, and
+    ///   `IOError` if the process lacks a resource.
     package func inspect(_ copy: ShardCopyID, _ description: ShardDescription) throws
         -> ShardInspection?
     {
@@ -77,7 +77,7 @@ extension ShardStore {
                 return try inspect(copy, description)
             }
             throw ShardFileError.gone(path: path)
-        } catch let error as IOError where error.isDamage {
+        } catch let error as IOError where !error.isOfProcess {
             throw ShardFileError.unreadable(path: path, error)
         }
     }
