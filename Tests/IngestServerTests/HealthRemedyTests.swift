@@ -73,6 +73,13 @@ struct HealthRemedyTests {
         #expect(notes.count == 1 && notes[0].contains("only copy") && !notes[0].contains("delete"))
     }
 
+    @Test func disksThatCannotSaveRootRecordsAreReported() {
+        #expect(assess { $0.disk.recordErrorsByPath = [:] }.issues.isEmpty)
+        let report = assess { $0.disk.recordErrorsByPath = ["/d1": "full", "/d2": "denied"] }
+        #expect(report.issues.map(\.code) == ["root_records_missing"])
+        #expect(report.issues.first?.message.contains("on 2 disks (full)") == true)
+    }
+
     @Test func theDisksOfOtherPeersAreReported() {
         let report = assess {
             $0.disk = DiskStatus(unknownShardCount: 2)

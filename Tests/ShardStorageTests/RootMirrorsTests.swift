@@ -126,6 +126,28 @@ struct RootMirrorsTests {
         #expect(try recovered(from: 0, 2) == [1, 2])
     }
 
+    @Test func aWriteFailsAndIsReportedWhileTooFewDisksCanSaveIt() async throws {
+        for disk in [0, 1] { try FileSystem.saveFile(path(disk) + "/roots", []) }
+        await #expect(throws: IOError.self) { try await write(1) }
+        #expect(Set(roots.mirrors.failures.keys) == [path(0), path(1)])
+        try await roots.remove(UploadID(high: 0, low: 1))
+
+        try FileSystem.removeFile(path(0) + "/roots")
+        try await write(2)
+        #expect(try mirrored == [[2], [], [2]])
+        await #expect(throws: IOError.self) { try await roots.mirrors.maintain() }
+        #expect(Set(roots.mirrors.failures.keys) == [path(1)])
+    }
+
+    @Test func oneFailingDiskStopsWritesOnlyIfItIsTheLast() async throws {
+        table.remove(disks[2].id)
+        try FileSystem.saveFile(path(0) + "/roots", [])
+        try await write(1)
+        #expect(Array(roots.mirrors.failures.keys) == [path(0)])
+        table.remove(disks[1].id)
+        await #expect(throws: IOError.self) { try await write(2) }
+    }
+
     @Test mutating func aHungDiskDoesNotBlockAWrite() async throws {
         let hung = try WorkerPool(name: "hung", threadCount: 1)
         let gate = DispatchSemaphore(value: 0)

@@ -93,6 +93,7 @@ final class DiskSet: Sendable {
         status.unknownShardCount += online.reduce(0) {
             $0 + $1.reconciler.fileCheck.unknownShardCount
         }
+        status.recordErrorsByPath = daemon.storage.roots.mirrors.failures.mapValues { "\($0)" }
         status.waitingPaths = reports.filter { $0.status == .awaitingVersion }.map(\.path)
         status.rejectedPaths = reporter.rejections(among: reports)
         status.sharedFileSystems = Dictionary(grouping: reports, by: \.device)

@@ -3,7 +3,24 @@ import Multiformats
 import PeerRuntime
 
 extension HealthModel {
-    var recordIssues: [HealthIssue] {
+    var recordIssues: [HealthIssue] { unsavedRecordIssues + recordDiskIssues }
+
+    private var recordDiskIssues: [HealthIssue] {
+        disks.compactMap { peer, disk in
+            guard let errors = disk.recordErrorsByPath,
+                let first = errors.min(by: { $0.key < $1.key })
+            else { return nil }
+            return HealthIssue(
+                code: .rootRecordsMissing,
+                message: "peer \(label(peer)) cannot save root records on "
+                    + "\(errors.count.counting("disk")) (\(first.value)), so a recovery from "
+                    + "\(errors.keys.sorted().joined(separator: ", ")) may lack versions",
+                remedy: "free space there or fix the error; the peer retries automatically",
+                peers: [peer])
+        }
+    }
+
+    private var unsavedRecordIssues: [HealthIssue] {
         disks.filter { $0.disk.missingRecordCount > 0 }.map { peer, disk in
             let records = disk.missingRecordCount.counting("root record")
             let cause = disk.recordError.map { " (\($0))" } ?? ""

@@ -4,6 +4,8 @@ package struct DiskStatus: Codable, Equatable, Sendable {
     package var missingRecordCount: Int
     /// The last error in writing one of them.
     package var recordError: String?
+    /// Why each online disk that lacks root records could not save them, by path.
+    package var recordErrorsByPath: [String: String]?
     /// Shard files that a start has set aside.
     package var unknownShardCount: Int
     /// `nil` unless a recovery is pending.
@@ -28,6 +30,7 @@ package struct DiskStatus: Codable, Equatable, Sendable {
     private enum CodingKeys: String, CodingKey {
         case missingRecordCount = "missing_records"
         case recordError = "record_error"
+        case recordErrorsByPath = "record_errors_by_path"
         case unknownShardCount = "unknown_shards"
         case recovery
         case waitingPaths = "waiting_paths"

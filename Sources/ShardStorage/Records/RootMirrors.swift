@@ -10,7 +10,7 @@ import Synchronization
 ///
 /// A change reaches every mirror before it is acknowledged. A disk that misses one leaves the
 /// manifest's `current` list first, so a rebuild ignores its outdated records, and another disk takes
-/// its place. No failure of a disk is an error for the writer.
+/// its place. A write fails if too few disks are left for it, but a removal never does.
 ///
 /// The other disks follow in the background, so that any disk with shards also has their records.
 package final class RootMirrors: Sendable {
@@ -45,6 +45,9 @@ package final class RootMirrors: Sendable {
         var informed: Set<PeerID> = []
         var isSaved = true
         var failedAt: [PeerID: ContinuousClock.Instant] = [:]
+        /// The last error of each disk that has not caught up since. It does not apply once the disk
+        /// has been opened again, with other workers.
+        var errors: [PeerID: (cause: any Error, workers: WorkerPool)] = [:]
         /// The last complete comparison. Until its first, a disk may have records of a newer state.
         var auditedAt: [PeerID: ContinuousClock.Instant] = [:]
         /// Disks that are not mirrors, and lack only the changes in `unfollowed`.
@@ -102,23 +105,61 @@ package final class RootMirrors: Sendable {
 
     var isInUse: Bool { state.withLock { !$0.mirrors.isEmpty } }
 
+    /// The online disks that lack records after an error, by path.
+    package var failures: [String: any Error] {
+        let errors = state.withLock { $0.errors }
+        return disks().reduce(into: [:]) { failures, disk in
+            guard let error = errors[disk.key], error.workers === disk.value.workers else { return }
+            failures[disk.value.path] = error.cause
+        }
+    }
+
+    /// Copies records from the data directory to all mirrors, even if the task is cancelled.
+    ///
+    /// - Throws: A disk's `IOError`, or `TooFewMirrors`, if fewer disks have them than `strength`.
+    func save(_ ids: [UploadID], strength: Int) async throws {
+        let start = ContinuousClock.now
+        var stored = await update(ids, strength: strength)
+        if stored.count >= requiredCount(for: strength) { return }
+        stored.formUnion(await update(ids, strength: strength, retryingFailuresBefore: start))
+        let required = requiredCount(for: strength)
+        if stored.count >= required { return }
+        let cause = failures.min { $0.key < $1.key }?.value
+        if let error = cause as? IOError { throw error }
+        throw TooFewMirrors(count: stored.count, required: required, cause: cause.map { "\($0)" })
+    }
+
+    /// One disk must not stop the writes of a server that has few, unless it is the only one.
+    private func requiredCount(for strength: Int) -> Int {
+        let count = disks().count
+        return min(strength, count > 1 ? count - 1 : count)
+    }
+
     /// Applies the data directory's changes of records to all mirrors, even if the task is cancelled.
-    func update(_ ids: [UploadID], strength: Int = 1) async {
-        guard !disks().isEmpty || isInUse else { return }
+    ///
+    /// - Returns: The disks that have received them.
+    @discardableResult
+    func update(
+        _ ids: [UploadID], strength: Int = 1,
+        retryingFailuresBefore limit: ContinuousClock.Instant? = nil
+    ) async -> Set<PeerID> {
+        guard !disks().isEmpty || isInUse else { return [] }
         state.withLock { $0.change { $0.strength = max($0.strength, strength) } }
+        defer { state.withLock { $0.unfollowed.formUnion(ids) } }
         // Unstructured, so that the caller's cancellation does not look like a failure of the disks.
-        await Task {
+        return await Task {
             await locks.withLocks(ids) {
-                var done: Set<PeerID> = []
+                var (done, stored): (Set<PeerID>, Set<PeerID>) = ([], [])
                 while true {
-                    let pending = await select().filter { !done.contains($0.key) }
-                    if pending.isEmpty { return }
+                    let pending = await select(retryingFailuresBefore: limit).filter {
+                        !done.contains($0.key)
+                    }
+                    if pending.isEmpty { return stored }
                     done.formUnion(pending.keys)
-                    await copy(ids, to: pending)
+                    stored.formUnion(await copy(ids, to: pending))
                 }
             }
         }.value
-        state.withLock { $0.unfollowed.formUnion(ids) }
     }
 
     /// Replaces offline mirrors, fills new ones, and updates the other disks. It writes nothing if all
@@ -145,14 +186,16 @@ package final class RootMirrors: Sendable {
     // MARK: Choosing mirrors
 
     /// The mirrors, after the offline ones have been replaced and the manifest is durable.
-    private func select() async -> [PeerID: Disk] {
+    private func select(retryingFailuresBefore limit: ContinuousClock.Instant? = nil) async
+        -> [PeerID: Disk]
+    {
         await locking(manifestLock) {
             while true {
                 let online = disks()
                 state.withLock { state in
                     for id in state.mirrors where online[id] == nil { state.drop(id) }
                     let spare = online.keys.filter { id in
-                        !state.mirrors.contains(id) && !hasFailed(id, in: state)
+                        !state.mirrors.contains(id) && !hasFailed(id, in: state, since: limit)
                     }
                     let missing = max(0, state.manifest.strength - state.mirrors.count)
                     state.filling.formUnion(spare.sorted().prefix(missing))
@@ -196,8 +239,10 @@ package final class RootMirrors: Sendable {
         }
     }
 
-    private func hasFailed(_ id: PeerID, in state: State) -> Bool {
-        state.failedAt[id].map { .now - $0 < delays.retry } ?? false
+    private func hasFailed(_ id: PeerID, in state: State, since: ContinuousClock.Instant? = nil)
+        -> Bool
+    {
+        state.failedAt[id].map { $0 >= since ?? .now - delays.retry } ?? false
     }
 
     private func needsAudit(_ id: PeerID) -> Bool {
@@ -209,7 +254,8 @@ package final class RootMirrors: Sendable {
 
     // MARK: Copying
 
-    private func copy(_ ids: [UploadID], to targets: [PeerID: Disk]) async {
+    /// - Returns: The disks on which it succeeded.
+    private func copy(_ ids: [UploadID], to targets: [PeerID: Disk]) async -> Set<PeerID> {
         let removed = ids.filter { !isKnown($0) }
         do {
             let saved = try await workers.run { [source] in
@@ -217,12 +263,13 @@ package final class RootMirrors: Sendable {
                     try source.loadBytes(id).map { (id: id, bytes: $0) }
                 }
             }
-            await perform(on: targets) { folder in
+            return await perform(on: targets) { folder in
                 try folder.save(saved)
                 for id in removed { try folder.remove(id) }
             }
         } catch {
-            for disk in targets.keys { fail(disk, with: error) }
+            for (id, disk) in targets { fail(id, disk, with: error) }
+            return []
         }
     }
 
@@ -246,7 +293,7 @@ package final class RootMirrors: Sendable {
         }
         state.withLock { state in
             guard isComplete, state.mirrors.contains(id) == wasMirror else { return }
-            state.auditedAt[id] = .now
+            (state.auditedAt[id], state.errors[id]) = (.now, nil)
             guard wasMirror else {
                 state.followers.insert(id)
                 return
@@ -281,7 +328,7 @@ package final class RootMirrors: Sendable {
             let ids = Array(ordered[start...].prefix(RootRecords.batchCount))
             let working = state.withLock { $0.followers }
             await locks.withLocks(ids) {
-                await copy(ids, to: others.filter { working.contains($0.key) })
+                _ = await copy(ids, to: others.filter { working.contains($0.key) })
             }
         }
         if let (id, disk) = newcomer, informed.contains(id) { try await audit(id, disk) }
@@ -328,7 +375,7 @@ package final class RootMirrors: Sendable {
                         guard done != nil else { throw SlowMirror(path: folder.path) }
                         return id
                     } catch {
-                        if !Task.isCancelled { self.fail(id, with: error) }
+                        if !Task.isCancelled { self.fail(id, disk, with: error) }
                         return nil
                     }
                 }
@@ -337,10 +384,11 @@ package final class RootMirrors: Sendable {
         }
     }
 
-    private func fail(_ id: PeerID, with error: any Error) {
+    private func fail(_ id: PeerID, _ disk: Disk, with error: any Error) {
         state.withLock { state in
             state.drop(id)
             (state.failedAt[id], state.failure) = (.now, error)
+            state.errors[id] = (error, disk.workers)
         }
     }
 
@@ -356,7 +404,18 @@ package final class RootMirrors: Sendable {
 private struct SlowMirror: Error, CustomStringConvertible {
     let path: String
 
-    var description: String { "\(path) did not respond in time; another disk replaces this copy" }
+    var description: String { "\(path) did not respond in time" }
+}
+
+private struct TooFewMirrors: Error, CustomStringConvertible {
+    let count: Int
+    let required: Int
+    let cause: String?
+
+    var description: String {
+        "the root record was saved on \(count) of \(required) required disks"
+            + (cause.map { " (\($0))" } ?? "") + "; check `ingest-cli health` and retry"
+    }
 }
 
 extension RootRecordFile {

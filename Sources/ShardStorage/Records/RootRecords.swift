@@ -109,7 +109,7 @@ package final class RootRecords: Sendable {
         let (ids, files) = (records.map(\.upload), records.map { ($0.upload, $0.encoded) })
         known.uploads.withLock { $0.formUnion(ids) }
         try await workers.run { [ownFolder] in try ownFolder.save(files) }
-        await mirrors.update(ids, strength: strength)
+        try await mirrors.save(ids, strength: strength)
     }
 
     /// Reads the record of an upload.
