@@ -51,7 +51,7 @@ extension UploadMaker {
         guard case .claimed(let result) = outcome else {
             preconditionFailure("`claimRoot` is either refused or results in a claim")
         }
-        await record(root)
+        try await peer.recorder.record(root)
         return result
     }
 
@@ -114,7 +114,7 @@ extension UploadMaker {
             try await peer.driver.perform(
                 .catalog(.updateClaims([claim.id], change, mayRemove: mayRemove)))
         }
-        await record(claim.root)
+        try await peer.recorder.record(claim.root)
     }
 
     /// Removes pins with the default undo window of `ingest-cli pin rm`. The caller must have
@@ -132,7 +132,7 @@ extension UploadMaker {
             )
         }
         for command in commands { try await peer.driver.perform(command) }
-        for root in roots { await record(root) }
+        for root in roots { await recordRemoval(of: root) }
     }
 
     /// - Returns: The cluster time.
@@ -144,7 +144,7 @@ extension UploadMaker {
     }
 
     /// The change is in the log already, and a removal must work on a full disk.
-    private func record(_ root: CID) async {
+    private func recordRemoval(of root: CID) async {
         do {
             try await peer.recorder.record(root)
         } catch {

@@ -142,6 +142,8 @@ extension UploadMaker {
         guard case .committed(let root, _) = try await record(of: id)?.phase,
             let end = try await journalEnd(of: id)
         else { return nil }
+        // The request that committed it may have failed to save the record.
+        try await peer.recorder.record(root)
         let opening = try Self.opening(end.opening)
         var upload = CompleteUpload(root: root, length: end.offset, metadata: opening.metadata)
         if try opening.parameters().target != nil {

@@ -62,10 +62,6 @@ final class CommitDriver {
     private func cleanUp(_ step: CommitMachine.CleanUp) async {
         let (store, workers) = (peer.storage.store, peer.storage.workers)
         switch step {
-        case .recordRoot(let root):
-            await attempt("cannot update the root record; retrying in the background") {
-                try await peer.recorder.record(root)
-            }
         case .makeReadable(let replicas):
             await attempt("cannot index the committed blocks; retrying in the background") {
                 let damage = try await workers.run { try store.makeReadable(replicas) }

@@ -71,16 +71,14 @@ extension CommitMachine {
         let replicas = sealed.map {
             ShardCopyID(shard: $0.description.cid, generation: $0.generation)
         }
-        let steps: [CleanUp] =
-            (isComposed ? [] : [.recordRoot(commit.root)]) + [.makeReadable(replicas)]
-            + Self.completion
+        let steps: [CleanUp] = [.makeReadable(replicas)] + Self.completion
         if defersCommit {
             let root = RootCommit(upload: plan.upload, commit: commit)
             prepared = PreparedCommit(root: root, cleanUp: steps)
             return actions
         }
         actions += [.settle(.commitUpload(plan.upload, commit))] + steps.map(Action.cleanUp)
-        return isComposed ? actions + [.requireRecord(commit.root)] : actions
+        return actions + [.requireRecord(commit.root)]
     }
 
     private mutating func prepareExpiryCheck(_ commit: UploadCommit) -> [Action] {

@@ -123,7 +123,6 @@ extension CommitMachine {
 
     /// Steps after the outcome is decided. A failure is logged, and background workers retry.
     package enum CleanUp: Equatable, Sendable {
-        case recordRoot(CID)
         case makeReadable([ShardCopyID])
         /// Abandons the open file, cancels the deliveries and collects their claims.
         case stopWriting

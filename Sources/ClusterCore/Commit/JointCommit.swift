@@ -26,8 +26,6 @@ package final class JointCommit {
     package func commit() async throws {
         try await state.settle(.commitUploads(members.map(\.prepared.root)))
         for member in members { await member.driver.cleanUp(member.prepared.cleanUp) }
-        for commit in members.map(\.prepared.root.commit) where commit.composition != nil {
-            try await recorder.record(commit.root)
-        }
+        for member in members { try await recorder.record(member.prepared.root.commit.root) }
     }
 }

@@ -113,7 +113,6 @@ final class SimulatedWriter: Adapter {
 
     private func perform(cleanUp step: CommitMachine.CleanUp) async throws {
         switch step {
-        case .recordRoot(let root): try await daemon.reconciler.record(root)
         case .makeReadable(let copies):
             daemon.store.published.formUnion(copies.filter { peer.disk.files[$0] != nil })
         case .stopWriting: try await files.stop()
