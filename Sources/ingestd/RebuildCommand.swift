@@ -241,6 +241,7 @@ struct RebuildCommand: AsyncParsableCommand {
         try await SnapshotFiles(dataDirectory: directory).take(of: store)
         try store.close()
         try PendingRecovery.begin(in: directory)
+        try LocalClock.restoreReading(in: directory, from: facts)
         let former = try setStateAside(in: directory)
         try FileSystem.rename(unfinished, to: path)
         // All shards are read soon.

@@ -142,6 +142,7 @@ struct RecoverCommand: AsyncParsableCommand {
             try discardState(disks: configuration.disks.paths)
             print("this peer will join \(join); start it with: ingestd --data \(data.directory)")
         } else {
+            try LocalClock.restoreReading(in: data.directory, from: configuration.disks.paths)
             let applied =
                 if let fromBackup {
                     try await recover(from: fromBackup, as: identity.peer, etcd, cluster)

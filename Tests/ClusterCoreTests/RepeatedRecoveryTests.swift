@@ -91,6 +91,25 @@ struct RepeatedRecoveryTests {
         }
     }
 
+    @Test func aFastClockEndsNoLateLock() async throws {
+        try await RecordingPeer.run(version: 4) { peer in
+            let root = try await peer.add("a", name: "set")
+            let claim = try #require(try await peer.state().claims(on: root).first)
+            let (stale, end) = (try await Disk(of: peer), Self.days(30))
+            let late = try await Disk(of: peer, after: [.lockClaims([claim.id], until: end)])
+            let first = try peer.recover([stale])
+            let commands = late.records.flatMap {
+                first.commands(forLate: $0, at: Self.days(60), trusted: Self.days(0))
+            }
+            #expect(commands == [.catalog(.lockClaims([claim.id], until: end))])
+
+            var current = try Disk(of: first, on: peer)
+            current.facts.append(Fact(trustedTime: Self.days(0), at: first.appliedIndex))
+            let second = try peer.recover([late, current], at: Self.days(60))
+            #expect(second.claim(claim.id)?.lockedUntil == end)
+        }
+    }
+
     @Test func aLateVersionOfAKnownRootReturns() async throws {
         try await RecordingPeer.run(version: 4) { peer in
             let root = try await peer.add("a", name: "set")
@@ -159,7 +178,7 @@ struct RepeatedRecoveryTests {
 /// The records and facts of one state.
 private struct Disk {
     let records: [RootRecordFile]
-    let facts: [Fact]
+    var facts: [Fact]
 
     init(of state: PinsetState, on peer: RecordingPeer) throws {
         records = try state.savedPins.flatMap(\.record.uploads).compactMap {

@@ -23,6 +23,7 @@ final class DiskEnvironment: Sendable {
     /// The parts of the data directory.
     let daemon: TransferEnvironment
     let revokedTokens: RevokedTokens
+    let clock: LocalClock
     let settings: DiskSettings
     let gauge: CapacityGauge
     let registry: WorkerRegistry
@@ -35,12 +36,13 @@ final class DiskEnvironment: Sendable {
     private let openPaths = Mutex<[PeerID: String]>([:])
 
     init(
-        daemon: TransferEnvironment, revokedTokens: RevokedTokens, settings: DiskSettings,
-        gauge: CapacityGauge,
+        daemon: TransferEnvironment, revokedTokens: RevokedTokens, clock: LocalClock,
+        settings: DiskSettings, gauge: CapacityGauge,
         registry: WorkerRegistry, timers: Timers, isClustered: Bool
     ) {
         self.daemon = daemon
         self.revokedTokens = revokedTokens
+        self.clock = clock
         self.settings = settings
         self.gauge = gauge
         self.registry = registry

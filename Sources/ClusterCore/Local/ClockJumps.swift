@@ -57,6 +57,12 @@ struct ClockJumps: Codable, Equatable {
         if jump.size > 0 { addForward(jump) } else { addBackward(jump) }
     }
 
+    /// Distrusts at least `inherited` milliseconds, as one jump at `index`.
+    mutating func inherit(lag inherited: Int64, at index: LogIndex) {
+        let size = max(lag, inherited)
+        if size > Self.tolerance { forward = [Jump(size: size, index: index.rawValue)] }
+    }
+
     /// Trusts the forward jumps whose probation is over.
     ///
     /// - Parameter hasUndoWindow: Whether a removal up to a log index can still be undone.

@@ -53,6 +53,11 @@ package final class ClusterClock: Sendable {
         return agreed
     }
 
+    /// Gives a new data directory the doubt of the other peers, once a majority responds.
+    func inheritDoubt() async throws {
+        if local.isNew { _ = try await poll() }
+    }
+
     /// The time up to which deadlines have certainly passed. `nil` forbids all automatic
     /// deletions: a recovery is pending on some peer, or too few clocks can be read.
     package func deletionTime() async throws -> LogTime? {
@@ -103,8 +108,14 @@ package final class ClusterClock: Sendable {
                 .advanced(by: received.duration(to: .now))
             return ClockEstimate(earliest: time, latest: time)
         }
+        let peerCount = others.count + 1
+        if local.isNew, samples.count + 1 > peerCount / 2 {
+            // The upper median, so that one peer's downtime delays no large cluster.
+            let lags = samples.compactMap(\.info.clockLag).sorted()
+            local.inherit(lag: lags.isEmpty ? 0 : lags[lags.count / 2])
+        }
         return Poll(
-            time: .majority(of: readings + [local.estimate], peerCount: others.count + 1),
+            time: .majority(of: readings + [local.estimate], peerCount: peerCount),
             isRecovering: recovery.isPending || samples.contains { $0.info.disk?.recovery != nil })
     }
 }

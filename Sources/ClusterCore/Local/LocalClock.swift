@@ -12,6 +12,8 @@ package final class LocalClock: Sendable {
         var jumps = ClockJumps(at: .wallClock())
         var instant = ContinuousClock.now
         var saved: (instant: ContinuousClock.Instant, lag: Int64)?
+        /// The data directory may have missed jumps that the other peers have seen.
+        var isNew = true
     }
 
     /// Below the tolerance, so that a quick restart is not a jump.
@@ -31,9 +33,19 @@ package final class LocalClock: Sendable {
         self.log = log
     }
 
-    /// Gives a new data directory the time of the newest root record on its disks as its last
-    /// reading. No daemon may use them.
+    /// Gives a new data directory the trusted time in the facts as its last reading.
+    package static func restoreReading(in directory: String, from facts: FactTable) throws {
+        guard let time = facts.trustedTime, try FileSystem.loadStatus(path(in: directory)) == nil
+        else { return }
+        try saveReading(time, in: directory)
+    }
+
+    /// Does the same from the disks, which no daemon may use. Before cluster version 4 they have no
+    /// facts, and the time of the newest root record is used.
     package static func restoreReading(in directory: String, from disks: [String]) throws {
+        // A disk that cannot be read must not prevent a recovery, and the others have the same fact.
+        let facts = ([directory] + disks).compactMap { try? FactFolder(in: $0).loadAll([.clock]) }
+        try restoreReading(in: directory, from: FactTable(Array(facts.joined())))
         guard try FileSystem.loadStatus(path(in: directory)) == nil else { return }
         var newest: (sequence: LogIndex, time: LogTime)?
         for folder in [directory] + disks {
@@ -44,10 +56,13 @@ package final class LocalClock: Sendable {
                 newest = (file.sequence, time)
             }
             // Every disk has all records.
-            guard let newest else { continue }
-            let bytes = Array(try JSONEncoder().encode(ClockJumps(at: newest.time)))
-            return try FileSystem.saveFile(path(in: directory), bytes)
+            if let newest { return try saveReading(newest.time, in: directory) }
         }
+    }
+
+    private static func saveReading(_ time: LogTime, in directory: String) throws {
+        let bytes = Array(try JSONEncoder().encode(ClockJumps(at: time)))
+        try FileSystem.saveFile(path(in: directory), bytes)
     }
 
     private static func path(in directory: String) -> String { directory + "/clock" }
@@ -58,20 +73,42 @@ package final class LocalClock: Sendable {
     /// The size of a jump within the last hour; negative if it went backward.
     package var recentJumpMilliseconds: Int64? { read().jumps.recent?.size }
 
+    /// The lag for other peers to inherit; `nil` if this peer cannot tell yet.
+    package var knownLagMilliseconds: Int64? {
+        let current = read()
+        return current.isNew && current.jumps.lag == 0 ? nil : current.jumps.lag
+    }
+
     var estimate: ClockEstimate { read().jumps.estimate }
 
+    /// Whether `inherit` has yet to be called. Until then, `estimate` may be too late.
+    var isNew: Bool { reading.withLock { $0.isNew } }
+
     /// Compares the clock with the last reading of the previous process, or else with the state.
-    func start() async throws {
+    func start(isClustered: Bool) async throws {
         let (time, index) = try await driver.read { ($0.logTime, $0.appliedIndex) }
-        guard var jumps = await load() ?? (time == .zero ? nil : ClockJumps(at: time)) else {
-            return
-        }
+        let saved = await load()
+        var jumps = saved ?? ClockJumps(at: time == .zero ? .wallClock() : time)
         jumps.observe(.wallClock(), after: nil, at: index)
-        reading.withLock { [jumps] in $0 = Reading(jumps: jumps) }
+        let isNew = isClustered && (saved == nil || index == .beforeFirst)
+        reading.withLock { [jumps] in $0 = Reading(jumps: jumps, isNew: isNew) }
+    }
+
+    /// Takes over the doubt of the other peers. The state must be current, so that the probation
+    /// covers all undo windows.
+    func inherit(lag: Int64) {
+        let index = driver.position.applied
+        _ = read()
+        reading.withLock {
+            $0.jumps.inherit(lag: lag, at: index)
+            $0.isNew = false
+        }
     }
 
     /// Ends probations and saves the reading. Call it periodically.
     func maintain() async throws {
+        // A saved reading would keep the next process from inheriting.
+        if isNew { return }
         try await driver.read { state in
             self.reading.withLock {
                 // Trusting a jump would end the locks that it has skipped.

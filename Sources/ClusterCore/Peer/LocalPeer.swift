@@ -63,10 +63,13 @@ package final class LocalPeer: Sendable {
         revokedTokens = RevokedTokens(
             directory: directory, driver: driver, facts: reconciler.facts, workers: storage.workers,
             log: log)
+        let localClock = LocalClock(
+            directory: directory, driver: driver, workers: storage.workers, log: log)
+        reconciler.facts.add(ClockFacts(clock: localClock, driver: driver))
         let disks = DiskSet(
             DiskEnvironment(
-                daemon: transfers, revokedTokens: revokedTokens, settings: settings.disks,
-                gauge: gauge, registry: workers,
+                daemon: transfers, revokedTokens: revokedTokens, clock: localClock,
+                settings: settings.disks, gauge: gauge, registry: workers,
                 timers: settings.timers, isClustered: client != nil))
         self.disks = disks
         liveness = LivenessMonitor(
@@ -74,9 +77,7 @@ package final class LocalPeer: Sendable {
             reconciler: reconciler, diskStatus: { disks.status }, capacity: gauge,
             maxVersion: settings.maxVersion, timers: settings.timers, log: log)
         clock = ClusterClock(
-            id: identity.peer, driver: driver, client: client,
-            local: LocalClock(
-                directory: directory, driver: driver, workers: storage.workers, log: log),
+            id: identity.peer, driver: driver, client: client, local: localClock,
             recovery: reconciler.recovery, log: log)
         versions = VersionGate(driver: driver, maxVersion: settings.maxVersion, log: log)
         receipts = ReceiptIssuer(
@@ -122,7 +123,7 @@ package final class LocalPeer: Sendable {
         defer { transfers.router.remove(id) }
         do {
             try await reconciler.recovery.start()
-            try await clock.local.start()
+            try await clock.local.start(isClustered: client != nil)
             let wasMember = try await hasBeenMember()
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { try await self.history.applyLog() }
@@ -225,7 +226,7 @@ package final class LocalPeer: Sendable {
         try await capacity.restore(from: storage)
         try await join(at: place)
         try await versions.activateVersionAtStart()
-        try await LateHolder(transfers, revokedTokens: revokedTokens).takeIn()
+        try await LateHolder(transfers, revokedTokens: revokedTokens, clock: clock.local).takeIn()
         let resumable = try await check.openJournals()
         for upload in resumable { claims.uploadBegins(upload) }
         // Other uploads cannot go on in another process.

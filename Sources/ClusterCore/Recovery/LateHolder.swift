@@ -12,8 +12,10 @@ struct LateHolder {
 
     private let holder: TransferEnvironment
     private let revokedTokens: RevokedTokens
+    private let clock: LocalClock
 
-    init(_ holder: TransferEnvironment, revokedTokens: RevokedTokens) {
+    init(_ holder: TransferEnvironment, revokedTokens: RevokedTokens, clock: LocalClock) {
+        self.clock = clock
         self.holder = holder
         self.revokedTokens = revokedTokens
     }
@@ -50,8 +52,10 @@ struct LateHolder {
         }
         var commandCount = 0
         for file in records {
-            let now = LogTime.wallClock()
-            let commands = try await driver.read { $0.commands(forLate: file, at: now) }
+            let (now, trusted) = (LogTime.wallClock(), clock.estimate.earliest)
+            let commands = try await driver.read {
+                $0.commands(forLate: file, at: now, trusted: trusted)
+            }
             try await perform(commands)
             commandCount += commands.count
         }

@@ -7,11 +7,15 @@ extension PinsetState {
     private static let undoMilliseconds: UInt64 = 24 * 3600 * 1000
 
     /// Locks, tags and removals.
-    func commands(forLate file: RootRecordFile, at now: LogTime) -> [Command] {
+    ///
+    /// - Parameter trusted: The time by which locks have ended, if that is before `now`.
+    func commands(forLate file: RootRecordFile, at now: LogTime, trusted: LogTime? = nil)
+        -> [Command]
+    {
         file.claims.flatMap { saved -> [CatalogCommand] in
             guard let known = claim(saved.id), known.root == saved.root else { return [] }
             var commands: [CatalogCommand] = []
-            if let end = saved.lockedUntil, end > max(known.lockedUntil ?? .zero, now) {
+            if let end = saved.lockedUntil, end > max(known.lockedUntil ?? .zero, trusted ?? now) {
                 commands.append(.lockClaims([known.id], until: end))
             }
             guard hasMissed(file.sequence), known.isLive else { return commands }

@@ -54,8 +54,9 @@ struct RecoveredFacts {
             guard case .dataset(let saved) = try CatalogFact(fact) else { continue }
             lateByID[saved.dataset.id, default: []].append((saved, fact.sequence))
         }
+        let trusted = min(time, table.trustedTime ?? time)
         for file in records.sorted(by: { $0.sequence < $1.sequence }) {
-            for claim in file.claims { add(claim, recordedAt: file.sequence, now: time) }
+            for claim in file.claims { add(claim, recordedAt: file.sequence, now: trusted) }
         }
     }
 

@@ -73,7 +73,9 @@ package struct StateRebuild {
             builder.state.keepTokens(of: previous)
         }
         if beginsEpoch {
-            let seen = records.map(\.file.sequence) + table.all.map(\.sequence)
+            // The clock's fact says nothing about the command at its position.
+            let seen =
+                records.map(\.file.sequence) + table.all.filter { $0.kind != .clock }.map(\.sequence)
             builder.state.beginEpoch(
                 seen: seen + (facts.cluster?.horizons ?? []) + [
                     backup?.appliedIndex ?? .beforeFirst

@@ -47,6 +47,7 @@ package struct Housekeeper: BackgroundWorker {
     }
 
     private func runOnce() async throws {
+        try await clock.inheritDoubt()
         try await clock.local.maintain()
         try await revokedTokens.record()
         // Every peer checks this, because the first one may be the one with the wrong clock.

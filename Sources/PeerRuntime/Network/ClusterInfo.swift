@@ -8,6 +8,8 @@ package struct ClusterInfo: Codable, Sendable {
     package var stateFormat: UInt64
     /// The peer's clock, in milliseconds.
     package var time: UInt64
+    /// The milliseconds of `time` that the peer does not trust; releases up to 0.3.0 do not report it.
+    package var clockLag: Int64?
     /// Client URLs of etcd's voters.
     package var endpoints: [String]
     /// Peers run these members themselves.
@@ -31,6 +33,7 @@ package struct ClusterInfo: Codable, Sendable {
 
     package enum CodingKeys: String, CodingKey {
         case cluster, time, endpoints, copies, erasure, disk
+        case clockLag = "clock_lag"
         case stateFormat = "state_format"
         case failureDomain = "failure_domain"
         case isManaged = "managed"

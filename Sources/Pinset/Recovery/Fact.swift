@@ -13,6 +13,8 @@ package struct Fact: Equatable, Sendable {
         case cluster
         /// Key: the log index of the entries.
         case audit
+        /// Key: 0. The time that a peer trusts.
+        case clock
         /// The last fact of an epoch about a dataset or the cluster, once a later epoch has one too.
         /// The recovery in between may not have seen it. It stays in the page of its successor.
         case formerDataset, formerCluster
@@ -29,7 +31,8 @@ package struct Fact: Equatable, Sendable {
             switch kind {
             case .catalog: self.init(kind, number: key >> 9)
             case .audit: self.init(kind, number: key >> 12)
-            case .token, .cluster, .formerDataset, .formerCluster: self.init(kind, number: 0)
+            case .token, .cluster, .clock, .formerDataset, .formerCluster:
+                self.init(kind, number: 0)
             }
         }
     }

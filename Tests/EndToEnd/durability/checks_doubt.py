@@ -81,6 +81,23 @@ def a_start_with_a_fast_clock_ends_neither_a_pin_nor_an_undo_window(bench):
     daemon.stop()
 
 
+@mark('ci')
+def a_peer_without_a_clock_reading_inherits_the_doubt_of_the_others(bench):
+    with Cluster(bench, peers=2, environment=PROMPT) as cluster:
+        old, new = (peer.directory / 'clock' for peer in cluster.peers)
+        eventually(lambda: old.exists() and new.exists(), 'the readings are not saved')
+        for peer in cluster.peers:
+            peer.stop()
+        reading, days = json.loads(old.read_text()), 42 * 86_400_000
+        old.write_text(json.dumps(reading | {'wall': reading['wall'] - days}))
+        new.unlink()
+        for peer in cluster.peers:
+            peer.start()
+        eventually(new.exists, 'the reading is not saved')
+        jumps = json.loads(new.read_text())['forward']
+        expect(sum(jump['size'] for jump in jumps) >= days, 'the jumps are %s', jumps)
+
+
 def recover(cluster, backup):
     first, *others = cluster.peers
     for peer in cluster.peers:
@@ -201,6 +218,7 @@ def a_peer_that_was_removed_while_it_was_stopped_does_not_rejoin(bench):
 
 CHECKS = [
     a_start_with_a_slow_clock_loses_no_date, a_start_with_a_fast_clock_ends_neither_a_pin_nor_an_undo_window,
+    a_peer_without_a_clock_reading_inherits_the_doubt_of_the_others,
     a_recovered_cluster_names_newer_versions_and_deletes_only_on_request,
     a_recovery_names_newer_claims_on_known_roots_and_waits_for_compacted_ones,
     a_restore_revives_no_token_and_keeps_files_until_it_is_finished,
