@@ -23,7 +23,9 @@ final class ClockFacts: FactSource {
         if clock.isNew { return }
         let trusted = clock.estimate.earliest
         let time = recorded.withLock { time in
-            if trusted < time || trusted > time.advanced(by: Self.refreshInterval) { time = trusted }
+            if trusted < time || trusted > time.advanced(by: Self.refreshInterval) {
+                time = trusted
+            }
             return time
         }
         try await save([Fact(trustedTime: time, at: driver.position.applied)])

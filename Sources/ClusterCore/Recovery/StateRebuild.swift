@@ -75,7 +75,8 @@ package struct StateRebuild {
         if beginsEpoch {
             // The clock's fact says nothing about the command at its position.
             let seen =
-                records.map(\.file.sequence) + table.all.filter { $0.kind != .clock }.map(\.sequence)
+                records.map(\.file.sequence)
+                + table.all.filter { $0.kind != .clock }.map(\.sequence)
             builder.state.beginEpoch(
                 seen: seen + (facts.cluster?.horizons ?? []) + [
                     backup?.appliedIndex ?? .beforeFirst
