@@ -63,7 +63,7 @@ package final class ClusterClock: Sendable {
     package func deletionTime() async throws -> LogTime? {
         let poll = try await poll()
         if poll.isRecovering { return nil }
-        guard let agreed = poll.time?.earliest else {
+        guard let agreed = poll.time?.earliest, !local.isNew else {
             log.error("postponing deletions: cannot read the clocks of a majority of peers")
             return nil
         }
@@ -87,9 +87,8 @@ package final class ClusterClock: Sendable {
         guard let client else {
             return Poll(time: local.estimate, isRecovering: recovery.isPending)
         }
-        let others = try await driver.read { [id] state in
-            state.members.filter { $0.peer != id && $0.status == .up }
-        }
+        let members = try await driver.read { [id] in $0.members.filter { $0.peer != id } }
+        let others = members.filter { $0.status == .up }
         typealias Sample = (info: ClusterInfo, received: ContinuousClock.Instant)
         let samples = await withTaskGroup(of: Sample?.self, returning: [Sample].self) { group in
             for address in others.compactMap(\.addresses.first) {
@@ -109,7 +108,8 @@ package final class ClusterClock: Sendable {
             return ClockEstimate(earliest: time, latest: time)
         }
         let peerCount = others.count + 1
-        if local.isNew, samples.count + 1 > peerCount / 2 {
+        // Peers that are down may be the only ones that know of a jump.
+        if local.isNew, samples.count + 1 > peerCount / 2, !samples.isEmpty || members.isEmpty {
             // The upper median, so that one peer's downtime delays no large cluster.
             let lags = samples.compactMap(\.info.clockLag).sorted()
             local.inherit(lag: lags.isEmpty ? 0 : lags[lags.count / 2])

@@ -77,6 +77,18 @@ struct InheritedClockTests {
         }
     }
 
+    @Test func aJoiningPeerDeletesNothingWhileAllOthersAreDown() async throws {
+        try await InProcessAPI.run { api in
+            let peer = api.daemon.peer
+            let local = try await startClock(beside: peer, isClustered: true)
+            let clock = try await cluster(of: peer, local, lags: [:])
+            for member in try await peer.driver.read({ $0.members }) where member.peer != peer.id {
+                try await peer.driver.perform(.setPeerStatus(member.peer, .down(since: .zero)))
+            }
+            #expect(try await clock.deletionTime() == nil)
+        }
+    }
+
     @Test func aRestartBeforeTheOthersRespondStillInherits() async throws {
         try await InProcessAPI.run { api in
             let peer = api.daemon.peer
