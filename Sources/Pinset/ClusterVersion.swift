@@ -56,6 +56,7 @@ extension PinsetState {
         if previous < 4, version >= 4 {
             migrateDatasetsToVersion4()
             migrateShardRowsToVersion4()
+            updateSharedShards()
         }
         effects.changes.settings = true
         return .done

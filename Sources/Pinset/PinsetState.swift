@@ -60,6 +60,8 @@ package struct PinsetState: Sendable {
     /// The sum of `LayerStack.draftShardCount`.
     var draftShardCount = 0
     var placements = PlacementIndex()
+    /// Of the holders that are not draining.
+    var spread = Spread()
     var pinOverheads = PinOverheads()
     /// Layouts of pinned roots that need an index and have none.
     var unindexedLayouts = SortedSet<UploadID>()

@@ -24,7 +24,7 @@ package enum AllocationPolicyError: Error, Equatable, Sendable, CustomStringConv
 
 /// How many copies a shard wants and who may hold them; the semantics of ipfs-cluster's
 /// replication factors.
-package struct AllocationPolicy: Equatable, Sendable {
+package struct AllocationPolicy: Hashable, Sendable {
     /// Stands for a copy on every peer, as minimum and maximum together.
     package static let everywhere = -1
 

@@ -4,7 +4,7 @@ package struct ErasureScheme: Hashable, Sendable, CustomStringConvertible {
     package static let smallestShardByteCount = 64 << 10
 
     // Bytes, because every shard record has space for a scheme.
-    private let data: UInt8
+    private var data: UInt8
     private let parity: UInt8
 
     package init(dataCount: Int, parityCount: Int) throws(AllocationPolicyError) {
@@ -26,6 +26,13 @@ package struct ErasureScheme: Hashable, Sendable, CustomStringConvertible {
     package var dataCount: Int { Int(data) }
     package var parityCount: Int { Int(parity) }
     package var fragmentCount: Int { dataCount + parityCount }
+
+    /// The code with one data fragment less; `nil` if that would be replication.
+    var narrower: ErasureScheme? {
+        var scheme = self
+        scheme.data -= 1
+        return scheme.data >= 2 ? scheme : nil
+    }
 
     package var description: String { "\(data)+\(parity)" }
 

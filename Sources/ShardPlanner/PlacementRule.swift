@@ -34,6 +34,11 @@ package struct PlacementRule: Sendable {
         package static func < (left: Strength, right: Strength) -> Bool {
             (left.hosts, left.zones) < (right.hosts, right.zones)
         }
+
+        /// Whether neither number is lower.
+        package func covers(_ other: Strength) -> Bool {
+            hosts >= other.hosts && zones >= other.zones
+        }
     }
 
     private let files: [File]
@@ -261,8 +266,8 @@ package struct PlacementRule: Sendable {
         func limit<Domain: Hashable>(_ domain: (Site) -> Domain) -> Int {
             var domains = Set(core.map { domain($0.site) })
             for site in allowed where domains.count < core.count { domains.insert(domain(site)) }
-            return fatalLossCount(
-                among: (0..<domains.count).map { (core.count + $0) / domains.count })
+            return Self.fatalLossCount(
+                among: (0..<domains.count).map { (core.count + $0) / domains.count }, of: scheme)
         }
         let current = strength(of: core)
         return current.hosts >= limit(\.machine) && current.zones >= limit(\.zone)
@@ -270,13 +275,14 @@ package struct PlacementRule: Sendable {
 
     private func strength(of core: [File]) -> Strength {
         func count<Domain: Hashable>(_ domain: (File) -> Domain) -> Int {
-            fatalLossCount(among: Dictionary(grouping: core, by: domain).values.map(\.count))
+            Self.fatalLossCount(
+                among: Dictionary(grouping: core, by: domain).values.map(\.count), of: scheme)
         }
         return Strength(hosts: count(\.site.machine), zones: count(\.site.zone))
     }
 
     /// The fewest domains, of those with these numbers of files, whose loss leaves too few files.
-    private func fatalLossCount(among fileCounts: [Int]) -> Int {
+    static func fatalLossCount(among fileCounts: [Int], of scheme: ErasureScheme?) -> Int {
         var rest = fileCounts.sorted()
         while rest.reduce(0, +) >= scheme?.dataCount ?? 1 { rest.removeLast() }
         return fileCounts.count - rest.count

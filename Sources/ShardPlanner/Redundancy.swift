@@ -78,7 +78,7 @@ package enum Redundancy: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// The redundancy that satisfies both, in the form of the one that tolerates more failures.
-    /// On a tie, the form that needs fewer peers wins.
+    /// On a tie, the form that needs fewer peers wins. It counts holders; `Spread` adds hosts and zones.
     package func stricter(than other: Redundancy) -> Redundancy {
         let isStronger =
             (targetStrength, other.targetFileCount) >= (other.targetStrength, targetFileCount)

@@ -102,7 +102,10 @@ struct ShardsCommand: AsyncParsableCommand {
                 try Console.shared.printLine(sizes.text)
             }
             if let erasure = table.erasure {
-                try ShardsCommand.print(erasure: erasure, table.toleratedFailures)
+                let stored = Set(table.shards.compactMap(\.erasure)).sorted()
+                try ShardsCommand.print(
+                    erasure: stored.isEmpty ? erasure : stored.joined(separator: ", "),
+                    table.toleratedFailures)
             }
         }
     }

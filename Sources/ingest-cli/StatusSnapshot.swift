@@ -89,6 +89,10 @@ struct StatusSnapshot {
                 redundancy.erasure == nil
                     ? "replicas: \(redundancy)" : "erasure code: \(redundancy)")
         }
+        for shared in dataset?.sharedRedundancy ?? [] {
+            let form = shared.erasure == nil ? "replicas" : "erasure code"
+            lines.append("\(form) in effect for shared shards: \(shared)")
+        }
         if let conversion { lines.append(conversion) }
         if let count = dataset?.pendingCompressionShards {
             lines.append("\(count.counting("shard")) still to compress or decompress")

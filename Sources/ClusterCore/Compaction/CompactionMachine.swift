@@ -287,6 +287,13 @@ package struct CompactionMachine: Sendable {
         let strictest =
             round.layouts.first { $0.policy.redundancy == redundancy } ?? round.layouts[0]
         var options = UploadOptions(policy: strictest.policy, coordinator: coordinator)
+        // Shared shards can have a narrower code than any of their layouts.
+        let isLarge = round.shards.contains {
+            $0.description.fileByteCount >= ErasureScheme.smallestShardByteCount
+        }
+        if redundancy.scheme != nil || isLarge && options.policy.userAllocations.isEmpty {
+            options.policy = options.policy.with(redundancy, on: options.policy.userAllocations)
+        }
         // A reused block may come from a version with larger shards.
         options.shardLimitByteCount = strictest.shardLimitByteCount.map {
             max($0, largestBlockByteCount + 1)

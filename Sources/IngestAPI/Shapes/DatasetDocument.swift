@@ -22,6 +22,8 @@ package struct DatasetDocument: Equatable, Sendable, Codable {
     /// `nil` if the files have not been counted.
     package var files: UInt64?
     package var redundancy: RedundancyDocument
+    /// What is in effect instead for shards that others use too; `nil` if there is no difference.
+    package var sharedRedundancy: [RedundancyDocument]?
     /// `healthy`, `degraded` or `unavailable`.
     package var health: String
     package var shards: HealthReport.ShardCounts
@@ -39,6 +41,7 @@ package struct DatasetDocument: Equatable, Sendable, Codable {
     private enum CodingKeys: String, CodingKey {
         case root, name, owner, version, tags, created, files, redundancy, health, shards
         case ownerName = "owner_name"
+        case sharedRedundancy = "shared_redundancy"
         case expireAt = "expire_at"
         case logicalBytes = "logical_bytes"
         case storedBytes = "stored_bytes"

@@ -212,7 +212,7 @@ extension CatalogRefusal {
         switch self {
         case .versionConflict: .versionConflict
         case .tagged: .versionTagged
-        case .locked, .holdsLockedData: .versionLocked
+        case .locked, .holdsLockedData, .drainWeakensLock: .versionLocked
         case .claimChanged, .numberUnavailable, .tagExists, .tooManyTags, .nameTaken: .conflict
         case .invalidTag, .needsName, .tooLong, .restrictedAdmin: .badParameter
         case .draftChanged, .draftFull, .hasDraft, .editInProgress: .conflict

@@ -19,16 +19,14 @@ extension DatasetDocument {
     init(
         _ record: RootRecord, describing claim: Claim?, in state: PinsetState, offline: Set<PeerID>
     ) {
-        let policy = record.options.policy
-        let coded = policy.erasure.map { RedundancyDocument(erasure: $0.description) }
         let census = state.census(of: record, offline: offline)
         self.init(
             root: record.root.description, name: record.options.name,
             created: WallTime(milliseconds: record.pinnedAt.millisecondsSinceEpoch),
-            redundancy: coded
-                ?? RedundancyDocument(
-                    replicasMin: policy.replicationMin, replicasMax: policy.replicationMax),
+            redundancy: RedundancyDocument(record.options.policy.redundancy),
             health: census.health.rawValue, shards: HealthReport.ShardCounts(census))
+        let shared = state.sharedRedundancies(of: record)
+        sharedRedundancy = shared.isEmpty ? nil : shared.map { RedundancyDocument($0) }
         owner = record.owner
         ownerName = state.ownerName(record.owner)
         version = claim?.version?.number
@@ -49,6 +47,15 @@ extension DatasetDocument {
         pendingCompressionShards = pending == 0 ? nil : pending
         toleratedFailures = state.toleratedFailures(of: record, offline: offline).map {
             ToleratedFailures($0)
+        }
+    }
+}
+
+extension RedundancyDocument {
+    fileprivate init(_ redundancy: Redundancy) {
+        switch redundancy {
+        case .replicas(let low, let high): self.init(replicasMin: low, replicasMax: high)
+        case .erasure(let scheme, _): self.init(erasure: scheme.description)
         }
     }
 }

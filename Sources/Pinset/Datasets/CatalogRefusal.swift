@@ -34,6 +34,7 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
     case locked(reference: String, until: LogTime)
     /// A working peer or disk cannot be given up while any version is locked.
     case holdsLockedData(PeerID)
+    case drainWeakensLock(reference: String)
 
     package var description: String {
         switch self {
@@ -51,9 +52,13 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
                 + "remove the tag with `ingest-cli dataset untag` first"
         case .locked(let reference, _):
             "\(reference) is locked, so it cannot be removed, moved, expired or given less "
-                + "redundancy; `ingest-cli versions` shows when the lock ends"
+                + "redundancy against disk, host or zone failures; `ingest-cli versions` shows when "
+                + "the lock ends"
         case .holdsLockedData(let holder):
             "\(holder) is up and may hold shards of locked versions; drain it instead"
+        case .drainWeakensLock(let reference):
+            "\(reference) is locked, and would survive fewer host or zone failures after this drain; "
+                + "add or start a replacement first"
         case .tagExists(let tag, let reference):
             "the tag '\(tag)' is already on \(reference); choose another tag, or untag that version"
         case .invalidTag(let tag):

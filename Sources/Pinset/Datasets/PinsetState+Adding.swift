@@ -169,7 +169,7 @@ extension PinsetState {
         if request.inheritsAllocations { change.allocations = nil }
         var merged = claim
         merged.options = try change.applied(to: claim.options, in: self)
-        try claim.checkLock(allows: merged.options)
+        try claim.checkLock(allows: merged.options, on: spread)
         if merged.options.policy != claim.options.policy {
             try checkIsSatisfiable(merged.options.policy)
         }

@@ -216,7 +216,7 @@ extension RootRecord {
 
 extension AllocationPolicy {
     /// This policy with a redundancy that has been validated before.
-    func with(_ redundancy: Redundancy, on allocations: [PeerID]) -> AllocationPolicy {
+    package func with(_ redundancy: Redundancy, on allocations: [PeerID]) -> AllocationPolicy {
         do {
             return try AllocationPolicy(redundancy, userAllocations: allocations)
         } catch {

@@ -1,3 +1,4 @@
+import Multiformats
 import ShardPlanner
 
 /// Locks on versions (RFC 0035).
@@ -34,6 +35,34 @@ extension PinsetState {
         settle(due)
     }
 
+    /// Throws if the other holders cannot give a locked version the host and zone failures that it
+    /// survives with these. Holders that are down may always be drained, so that repair can proceed.
+    func checkLocks(allowDraining ids: Set<PeerID>) throws(Refusal) {
+        guard hasLocks else { return }
+        let working = spread.sites.filter { peers[$0.peer]?.isUp == true }
+        let leaving = ids.intersection(working.map(\.peer))
+        // The holders that are down may or may not return.
+        let changes = [spread.sites, working].map { sites in
+            [sites, sites.filter { !leaving.contains($0.peer) }].map {
+                Spread(sites: $0, failureDomain: failureDomain)
+            }
+        }
+        var seen: Set<AllocationPolicy> = []
+        for lock in catalog.locks {
+            guard let claim = claim(lock.key) else { continue }
+            let policy = claim.options.policy
+            guard !policy.isEverywhere, seen.insert(policy).inserted else { continue }
+            for change in changes {
+                let strengths = change.map {
+                    $0.restricted(to: policy.userAllocations).strength(of: policy.redundancy)
+                }
+                guard strengths[1].covers(strengths[0]) else {
+                    throw .catalog(.drainWeakensLock(reference: claim.reference))
+                }
+            }
+        }
+    }
+
     /// Applies the policy `--lock-for` to a version that is being added.
     func applyLockPolicy(to plan: inout PlannedClaim) {
         guard let duration = plan.dataset?.policy.lockDuration else { return }
@@ -58,13 +87,13 @@ extension Claim {
 
     /// Throws if the version is locked and these options would move it, end it sooner, or let it
     /// survive fewer failures.
-    func checkLock(allows new: UploadOptions) throws(Refusal) {
+    func checkLock(allows new: UploadOptions, on spread: Spread) throws(Refusal) {
         guard let end = lockedUntil else { return }
         let (old, policy) = (options.policy, new.policy)
-        let redundancy = policy.redundancy
         let keepsRedundancy =
-            redundancy.requiredStrength >= old.redundancy.requiredStrength
-            && redundancy.targetStrength >= old.redundancy.targetStrength
+            policy == old
+            || spread.restricted(to: policy.userAllocations)
+                .isAtLeastAsStrong(policy.redundancy, as: old.redundancy)
         let keepsPeers =
             policy.userAllocations.isEmpty
             || !old.userAllocations.isEmpty

@@ -120,6 +120,7 @@ extension CatalogRefusal: WireValue {
             case .tooManyEmptyDatasets: [22.wire]
             case .locked(let reference, let end): [30.wire, reference.wire, end.wire]
             case .holdsLockedData(let holder): [31.wire, holder.wire]
+            case .drainWeakensLock(let reference): [32.wire, reference.wire]
             }
         return .array(items)
     }
@@ -155,6 +156,7 @@ extension CatalogRefusal: WireValue {
         case 22: self = .tooManyEmptyDatasets
         case 30: self = try .locked(reference: values.take(), until: values.take())
         case 31: self = try .holdsLockedData(values.take())
+        case 32: self = try .drainWeakensLock(reference: values.take())
         case let number: throw .unknownTag(what: "catalog refusal", tag: UInt64(number.magnitude))
         }
         try values.finish()

@@ -24,6 +24,7 @@ extension PinsetState {
             refreshDisks(of: owner)
         case .setDraining(let holder, let isDraining):
             try checkHolder(holder)
+            if isDraining { try checkLocks(allowDraining: [holder]) }
             updatePeer(holder) { $0.isDraining = isDraining }
         case .remove(let holder, let acceptingLoss):
             try checkHolder(holder)

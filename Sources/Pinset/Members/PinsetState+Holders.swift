@@ -67,6 +67,7 @@ extension PinsetState {
     /// Must follow every change to the records or their labels.
     mutating func updateSites() {
         placements.setSites(holders.map(\.site), failureDomain: declaredFailureDomain)
+        updateSpread()
     }
 
     /// One member cannot weaken the rule that another one asks for explicitly.

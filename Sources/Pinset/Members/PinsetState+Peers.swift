@@ -54,7 +54,10 @@ extension PinsetState {
 
     mutating func setDraining(_ peer: PeerID, _ isDraining: Bool) throws(Refusal) -> Outcome {
         try checkMember(peer)
-        for id in withDisks([peer]) { updatePeer(id) { $0.isDraining = isDraining } }
+        let ids = withDisks([peer])
+        if isDraining { try checkLocks(allowDraining: ids) }
+        for id in ids { updatePeer(id) { $0.isDraining = isDraining } }
+        updateSpread()
         effects.changes.membership = true
         return .done
     }

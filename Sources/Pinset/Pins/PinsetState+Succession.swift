@@ -105,7 +105,7 @@ extension PinsetState {
         guard layout.isDispensable else { return false }
         let held = samples(ofUpload: layout.upload).map { strength(of: $0.shard) }.max()
         let needed = min(held ?? 0, pin.options.policy.redundancy.targetStrength)
-        return leastStrength(of: pin.layout) >= max(1, needed)
+        return leastStrength(of: pin.layout) >= max(1, needed) && isSpread(pin, asWellAs: layout)
     }
 
     /// Empty if the shards of either layout include those of the other.

@@ -166,8 +166,11 @@ extension Claim: MergeableRecord {
         guard let end = lockedUntil else { return claim }
         claim.lock(until: end)
         claim.removal = nil
+        // The hosts are unknown here, and only more data fragments can make them matter.
+        let dataCounts = [self, claim].map { $0.options.policy.erasure?.dataCount ?? 1 }
+        if dataCounts[1] > dataCounts[0] { claim.options.policy = options.policy }
         do {
-            try checkLock(allows: claim.options)
+            try checkLock(allows: claim.options, on: Spread())
         } catch {
             claim.options.policy = options.policy
         }

@@ -78,7 +78,7 @@ extension PinsetState {
 
     private func retirement(of shard: ShardRecord) -> Plan? {
         // An upload that aborts must leave the shard as it found it.
-        guard !placement(of: shard).isInOpenUpload else { return nil }
+        guard !placement(of: shard).isInOpenUpload, !awaitsSpread(shard) else { return nil }
         guard let scheme = shard.redundancy.scheme else {
             let holders = goodHolders(of: shard)
             guard !holders.isEmpty, !isShort(shard, among: peersThatCount(without: downPeers))

@@ -46,7 +46,9 @@ extension PinsetState {
         of file: ShardRecord, lost: Set<PeerID>
     ) -> PlacementRule.Improvement? {
         guard let shard = shards[file.fragmentOf?.shard ?? file.description.cid],
-            !shard.isConverting, !isShort(file, among: peersThatCount(without: lost))
+            !shard.isConverting
+                || file.fragmentOf?.scheme == shard.redundancy.scheme && awaitsSpread(shard),
+            !isShort(file, among: peersThatCount(without: lost))
         else { return nil }
         let all = files(of: shard)
         // A holder that is down may return, and a pending drop changes the best step.
@@ -55,8 +57,9 @@ extension PinsetState {
                 || hasSurplus(other)
         }
         guard !isWaiting else { return nil }
+        let form = all.filter { $0.fragmentOf?.scheme == file.fragmentOf?.scheme }
         let step = rule(for: file, counting: \.isReliable).improvement { number in
-            guard var other = file.fragmentOf == nil ? file : all.dropFirst(number + 1).first
+            guard var other = file.fragmentOf == nil ? file : form.dropFirst(number).first
             else { return [] }
             // A search probes a group with resized files.
             other.description.fileByteCount = file.description.fileByteCount

@@ -23,9 +23,10 @@ extension PinsetState {
 
     func strictestRedundancy(of shard: ShardRecord) -> Redundancy {
         let policies = shard.uses.flatMap { manifests[$0.upload]?.policies ?? [] }
-        let strictest = policies.reduce(Redundancy.replicas(min: 1, max: 1)) {
+        let combined = policies.reduce(Redundancy.replicas(min: 1, max: 1)) {
             $1.redundancy.stricter(than: $0)
         }
+        let strictest = narrowing(combined, for: policies)
         if clusterVersion >= 3, let count = strictest.scheme?.fragmentCount,
             !allocations(of: policies, holdFragments: count)
         {

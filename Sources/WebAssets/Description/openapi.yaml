@@ -2180,6 +2180,7 @@ components:
         unique_bytes: {type: integer, description: The part of stored_bytes in shards that no other root uses.}
         files: {type: integer, description: Absent if the upload did not count them.}
         redundancy: {type: object, properties: {erasure: {type: string}, replicas_min: {type: integer}, replicas_max: {type: integer}}}
+        shared_redundancy: {type: array, description: What is in effect instead for shards that others use too. Absent if there is no difference., items: {type: object, properties: {erasure: {type: string}, replicas_min: {type: integer}, replicas_max: {type: integer}}}}
         health: {$ref: '#/components/schemas/Health'}
         shards: {type: object, required: [total, unavailable, under_replicated, over_replicated], description: Also has misplaced if any shard is.}
         shards_by_peer: {type: object, additionalProperties: {type: integer}}

@@ -110,6 +110,7 @@ function figures({ entry, version, pin, missing }) {
       "Compressed": pin.uncompressed_bytes && `${bytes(pin.uncompressed_bytes)} to ${bytes(pin.stored_bytes)}`,
       "Shards": number(pin.shards.total),
       "Redundancy": redundancy(pin.redundancy),
+      "Shared shards": pin.shared_redundancy?.map((form) => redundancy(form)).join(", "),
       "Converting": pin.converting_shards && counted(pin.converting_shards, "shard"),
       "Changing compression": pin.pending_compression_shards && counted(pin.pending_compression_shards, "shard"),
       "Survives": pin.tolerated_failures && tolerance(pin.tolerated_failures),

@@ -1,0 +1,97 @@
+import Multiformats
+
+/// The hosts and zones over which placement spreads the files of a shard when every holder is
+/// available. It decides whether one redundancy is at least as strong as another (RFC 0030).
+package struct Spread: Sendable {
+    /// More than any code has fragments.
+    private static let fileLimit = 64
+
+    package let sites: [Site]
+    package let failureDomain: FailureDomain
+    /// The host and the zone of each file, numbered from 0, in the order of placement.
+    private var places: [(host: Int, zone: Int)] = []
+
+    /// - Parameter sites: In the same order on every peer.
+    package init(sites: [Site] = [], failureDomain: FailureDomain = .host) {
+        (self.sites, self.failureDomain) = (sites, failureDomain)
+        var hosts = Self.hosts(of: sites, in: failureDomain)
+        var filesInZone = [Int](repeating: 0, count: hosts.count)
+        // The order is that of `Crowding`. Files beyond the last holder assume similar new ones.
+        func rank(_ index: Int) -> (Int, Int, Int) {
+            let host = hosts[index]
+            return (host.fileCount < host.fileLimit ? 0 : 1, host.fileCount, filesInZone[host.zone])
+        }
+        while places.count < Self.fileLimit,
+            let next = hosts.indices.min(by: { rank($0) < rank($1) })
+        {
+            let zone = hosts[next].zone
+            places.append((failureDomain == .disk ? next : places.count, zone))
+            hosts[next].fileCount += 1
+            filesInZone[zone] += 1
+        }
+    }
+
+    /// The spread over the holders that allocations include.
+    package func restricted(to allocations: [PeerID]) -> Spread {
+        guard !allocations.isEmpty else { return self }
+        return Spread(
+            sites: sites.filter { $0.isAllowed(by: allocations) }, failureDomain: failureDomain)
+    }
+
+    /// Whether a redundancy survives as many disk, host and zone failures as another one, both on a
+    /// commit and after repair.
+    package func isAtLeastAsStrong(_ redundancy: Redundancy, as other: Redundancy) -> Bool {
+        redundancy.requiredStrength >= other.requiredStrength && reaches(other, with: redundancy)
+    }
+
+    /// The code with the same parity and the most data fragments, up to those of `redundancy`, that
+    /// survives as many failures as `other`. It is replicas if no code does.
+    ///
+    /// - Parameter redundancy: Must survive as many disk failures as `other`.
+    package func narrowing(_ redundancy: Redundancy, toReach other: Redundancy) -> Redundancy {
+        var result = redundancy
+        while let scheme = result.scheme, !reaches(other, with: result) {
+            result = Redundancy(
+                minimumFactor: result.minimumFactor, maximumFactor: result.maximumFactor,
+                scheme: scheme.narrower)
+        }
+        return result
+    }
+
+    package func strength(of redundancy: Redundancy) -> PlacementRule.Strength {
+        let files = places.prefix(redundancy.targetFileCount)
+        func count(_ domains: [Int]) -> Int {
+            var fileCounts = [Int](repeating: 0, count: (domains.max() ?? 0) + 1)
+            for domain in domains { fileCounts[domain] += 1 }
+            return max(1, PlacementRule.fatalLossCount(among: fileCounts, of: redundancy.scheme))
+        }
+        return .init(hosts: count(files.map(\.host)), zones: count(files.map(\.zone)))
+    }
+
+    private func reaches(_ other: Redundancy, with redundancy: Redundancy) -> Bool {
+        redundancy.targetStrength >= other.targetStrength
+            && strength(of: redundancy).covers(strength(of: other))
+    }
+
+    private struct Host {
+        let zone: Int
+        var fileLimit = 1
+        var fileCount = 0
+    }
+
+    private static func hosts(of sites: [Site], in failureDomain: FailureDomain) -> [Host] {
+        var hosts: [Host] = []
+        var hostNumbers: [Machine: Int] = [:]
+        var zoneNumbers: [String?: Int] = [:]
+        for site in sites {
+            if let known = hostNumbers[site.machine] {
+                if failureDomain == .disk { hosts[known].fileLimit += 1 }
+                continue
+            }
+            let zone = zoneNumbers[site.zone] ?? zoneNumbers.count
+            (zoneNumbers[site.zone], hostNumbers[site.machine]) = (zone, hosts.count)
+            hosts.append(Host(zone: zone))
+        }
+        return hosts
+    }
+}
