@@ -94,7 +94,7 @@ struct Comparison {
 
     private mutating func remove(_ existing: PathChange) async throws {
         version.advance()
-        guard deletes else { return }
+        guard deletes, !objects.hasOmitted(existing.path) else { return }
         // Removing each file spares those that others add before the commit.
         let isFile = if case .put = existing.action { true } else { false }
         if isFile { objects.report.removedCount += 1 }

@@ -28,6 +28,8 @@ final class SortedObjects {
     private var records: SortedRecords?
     private var following: PlanItem?
     private var previous: EditPath?
+    /// Hashes, because these paths are long. A collision only keeps a file.
+    private var overlongPaths: Set<Int> = []
 
     init(
         of source: SourceURL, to target: DatasetPath, cidOptions: String, scratch: any ScratchSpace
@@ -74,6 +76,9 @@ final class SortedObjects {
         return nil
     }
 
+    /// Whether the source has this path although `next` omits it.
+    func hasOmitted(_ path: EditPath) -> Bool { overlongPaths.contains(path.hashValue) }
+
     private func hasEntries(_ directory: EditPath) -> Bool {
         following.map { $0.path != directory && directory.contains($0.path) } ?? false
     }
@@ -104,6 +109,7 @@ final class SortedObjects {
         }
         let item = PlanItem(action: .fetch, path: path, object: object, stamp: stamp(of: object))
         guard path.joined.count <= Self.pathByteLimit else {
+            overlongPaths.insert(path.hashValue)
             return fail(item, "its path has more than \(Self.pathByteLimit) bytes")
         }
         if object.name.isEmpty, object.kind != .directory { scope = path }

@@ -115,6 +115,14 @@ def objects_that_change_or_have_no_valid_path_are_named(bench):
         expect({item['path'] for item in job['failures']} == {'a', 'x/../y', 'p//q'}, 'the failures: %s', job)
         expect(read_tree(daemon.api, job['root']) == {'large': files['large'], 'a/b': b'below'}, 'parts were mixed')
 
+        # A path that only a put can store is not missing from the source.
+        deep = '/'.join(['d' * 240] * 13)
+        files[deep], files['a/b'] = b'new', b'changed'
+        (bench.directory / 'old').write_bytes(b'old')
+        client.run('put', bench.directory / 'old', f'data/{deep}')
+        job = client.job('--delete', '--keep-going', 's3://b/', 'data', status=PARTIAL)
+        expect(read_tree(daemon.api, job['root']).get(deep) == b'old', 'a failed file was removed')
+
         def end_early(handler, key):
             page = b'<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>'
             return 'continuation-token' in handler.path and handler.respond(200, page)
