@@ -15,9 +15,9 @@ package final class BlockPrefetch {
     /// The block of the last call, if that call threw.
     private var failed: CID?
 
-    package init(_ client: ServiceClient, in dataset: CID?, isStrict: Bool = false) {
+    package init(_ client: ServiceClient, in dataset: CID?, scope: ShardScope = .all) {
         requests = Lookahead {
-            try await client.loadVerifiedBlock($0, in: dataset, isStrict: isStrict)
+            try await client.loadVerifiedBlock($0, in: dataset, scope: scope)
         }
     }
 
@@ -72,12 +72,12 @@ package final class BlockPrefetch {
 extension ServiceClient {
     /// One block, verified.
     package func loadVerifiedBlock(
-        _ cid: CID, in dataset: CID? = nil, from peer: String? = nil, isStrict: Bool = false
+        _ cid: CID, in dataset: CID? = nil, from peer: String? = nil, scope: ShardScope = .all
     )
         async throws -> [UInt8]
     {
         if let data = cid.identityData { return data }
-        let block = try await loadBlock(cid, in: dataset, from: peer, isStrict: isStrict)
+        let block = try await loadBlock(cid, in: dataset, from: peer, scope: scope)
         guard try block.withUnsafeBytes({ try BlockVerifier().verify(cid, $0) }) else {
             throw VerificationError.wrongBytes(cid)
         }

@@ -33,16 +33,15 @@ extension ServiceClient {
     /// - Parameters:
     ///   - dataset: The root whose index locates the block, which saves a search.
     ///   - peer: The ID of the peer whose copies are read; `nil` when any will do.
-    ///   - isStrict: Reads only the shards of `dataset`.
     ///   - prefixByteCount: Requests only this many leading bytes. A proxy may return all of them.
     package func loadBlock(
-        _ cid: CID, in dataset: CID? = nil, from peer: String? = nil, isStrict: Bool = false,
+        _ cid: CID, in dataset: CID? = nil, from peer: String? = nil, scope: ShardScope = .all,
         prefixByteCount: Int? = nil
     ) async throws -> [UInt8] {
         var query = [QueryItem(name: "format", value: "raw")]
         if let dataset { query.append(QueryItem(name: "root", value: "\(dataset)")) }
         if let peer { query.append(QueryItem(name: "from", value: peer)) }
-        if isStrict { query.append(QueryItem(name: "strict", value: "true")) }
+        query += scope.queryItems
         var request = request(.GET, APIPath.content(of: cid.description), query)
         if let prefixByteCount {
             request.headers.add(name: "Range", value: "bytes=0-\(prefixByteCount - 1)")
@@ -59,12 +58,10 @@ extension ServiceClient {
     /// Opens a CAR of everything below what a path names, the directories on the way included, in
     /// depth-first order; nothing has been verified.
     ///
-    /// - Parameters:
-    ///   - listsDuplicates: Whether a block that occurs again comes again.
-    ///   - isStrict: Reads only the shards of the pinned root.
+    /// - Parameter listsDuplicates: Whether a block that occurs again comes again.
     package func openArchive(
         _ root: CID, path: [[UInt8]], listsDuplicates: Bool, in dataset: CID? = nil,
-        isStrict: Bool = false
+        scope: ShardScope = .all
     ) async throws -> ContentStream {
         let target = ([APIPath.content(of: root.description)] + path.map(escaped))
             .joined(separator: "/")
@@ -73,7 +70,7 @@ extension ServiceClient {
             QueryItem(name: "car-dups", value: listsDuplicates ? "y" : "n"),
         ]
         if let dataset { query.append(QueryItem(name: "root", value: "\(dataset)")) }
-        if isStrict { query.append(QueryItem(name: "strict", value: "true")) }
+        query += scope.queryItems
         let response = try await execute(request(.GET, target, query))
         return ContentStream(response.body, self)
     }

@@ -26,12 +26,12 @@ package struct VerifiedArchive {
 
     /// Requests a whole DAG in depth-first order without duplicates.
     package init(
-        _ root: CID, in dataset: CID? = nil, isStrict: Bool = false, from client: ServiceClient,
+        _ root: CID, in dataset: CID? = nil, scope: ShardScope = .all, from client: ServiceClient,
         meter: ProgressMeter
     ) async throws {
         let workers = try WorkerPool(name: "verify", threadCount: ProcessorCount.available)
         let stream = try await client.openArchive(
-            root, path: [], listsDuplicates: false, in: dataset, isStrict: isStrict)
+            root, path: [], listsDuplicates: false, in: dataset, scope: scope)
         self.init(stream, workers: workers, meter: meter)
     }
 

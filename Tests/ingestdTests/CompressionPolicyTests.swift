@@ -1,3 +1,4 @@
+import Foundation
 import IngestAPI
 import PeerRuntime
 import Testing
@@ -47,6 +48,35 @@ struct CompressionPolicyTests {
                 #expect(copied == pending.uncompressedBytes.map { Int($0) })
             }
             #expect(try await pin().pendingCompressionShards == nil)
+        }
+    }
+
+    @Test func aCIDMeansTheLayoutOfTheCallersOwner() async throws {
+        try await InProcessAPI.run { api in
+            let text = try #require(files["text"])
+            var tables: [ShardTable] = []
+            var root = ""
+            let teams = [
+                try await Team(api, scopes: "read,ingest"), try await Team(api, scopes: "read,ingest"),
+            ]
+            for (team, compresses) in zip(teams, [true, false]) {
+                root = try await team.add(["text": text], "name=a&compress=\(compresses)")
+            }
+            for team in teams {
+                tables.append(try await team.send(.get, "/shards/" + root).json(ShardTable.self))
+            }
+            #expect(tables.map { $0.shards[0].compressedBytes != nil } == [true, false])
+            #expect(tables.map(\.hasOtherLayouts) == [true, true])
+
+            // A read of one layout does not fall back on the other.
+            let directory = api.daemon.configuration.dataDirectory + "/shards/"
+            for name in try FileManager.default.subpathsOfDirectory(atPath: directory)
+            where name.contains(tables[1].shards[0].cid) {
+                try FileManager.default.removeItem(atPath: directory + name)
+            }
+            let path = "/ipfs/\(root)?format=raw&strict=true&layout="
+            #expect(try await api.send(.get, path + tables[0].clusterDAG).status == 200)
+            #expect(try await api.send(.get, path + tables[1].clusterDAG).status != 200)
         }
     }
 }

@@ -14,6 +14,8 @@ package struct ShardTable: Equatable, Sendable, Codable {
     package var erasure: String?
     /// The root's number of shards, of which `shards` may be a range.
     package var shardCount: Int?
+    /// Set if some owners of the root use other shards.
+    package var hasOtherLayouts: Bool?
     package var toleratedFailures: ToleratedFailures?
 
     package struct Shard: Equatable, Sendable, Codable {
@@ -107,6 +109,7 @@ package struct ShardTable: Equatable, Sendable, Codable {
     private enum CodingKeys: String, CodingKey {
         case root, name, shards, health, erasure
         case shardCount = "shard_count"
+        case hasOtherLayouts = "other_layouts"
         case toleratedFailures = "tolerated_failures"
         case requiredReplicas = "required_replicas"
         case clusterDAG = "cluster_dag"

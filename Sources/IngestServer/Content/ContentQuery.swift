@@ -25,6 +25,8 @@ struct ContentQuery: Sendable {
     private(set) var root: CID?
     /// Only the shards of the pinned root are read; an addition for verifying that root.
     private(set) var isStrict = false
+    /// The cluster DAG of the only layout that a strict read uses.
+    private(set) var layout: CID?
     /// If not empty, the client accepts only these IPLD types. Blocks are never converted.
     private(set) var requiredTypes: [String] = []
     /// The query that selects the same response without an `Accept` header, if the request's does not.
@@ -147,6 +149,7 @@ struct ContentQuery: Sendable {
         case "owner": owner = item.value
         case "root": root = try CID(value)
         case "strict": isStrict = value == "true"
+        case "layout": layout = try CID(value)
         case "from": source = try PeerID(value)
         default: break  // gateways ignore what they do not know
         }

@@ -56,7 +56,7 @@ struct ContentRoute: Sendable {
         let pinned = query.root ?? root
         let dataset =
             query.isStrict && query.source == nil
-            ? try await reader.openStrictly(pinned, startingAt: root)
+            ? try await reader.openStrictly(pinned, startingAt: root, clusterDAG: query.layout)
             : try await reader.open(pinned, startingAt: root, from: query.source)
         let resolution = try await dataset.resolve(below, below: root)
         guard !resolution.endsInsideBlock || query.format == .archive else {

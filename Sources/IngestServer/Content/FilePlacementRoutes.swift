@@ -64,7 +64,8 @@ struct FilePlacementRoutes: Sendable {
         try UnavailableFiles.check(query, accepting: parameters)
         // Released peers serve no ranges, so their shards cannot be indexed.
         try await versions.require(version: 2, for: "placement by file")
-        guard let pin = try await driver.read({ $0.root(root) }) else {
+        let shown = try await driver.read { $0.root(root, as: call.claim, seenBy: call.token) }
+        guard let pin = shown else {
             throw Problem(.pinNotFound, "\(root) is not pinned")
         }
         let text = query.last { $0.name == "path" }?.value ?? ""

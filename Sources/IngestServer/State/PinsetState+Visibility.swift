@@ -16,10 +16,13 @@ extension PinsetState {
             })
     }
 
-    /// A version is judged by its own policy, and a bare CID by the effective one.
+    /// A version is judged by its own policy, and a bare CID by the effective one. A bare CID has the
+    /// layout that the token's owner uses.
     func root(_ cid: CID, as id: ClaimID?, seenBy token: TokenRecord?) -> RootRecord? {
         guard let named = liveClaim(id, on: cid, seenBy: token) else {
-            return root(cid, seenBy: token)
+            var shown = root(cid, seenBy: token)
+            if let own = token.flatMap({ separateLayout(of: cid, usedBy: $0) }) { shown?.layout = own }
+            return shown
         }
         return record(of: named, withOwnPolicy: true)
     }

@@ -67,6 +67,7 @@ extension ShardTable {
         requiredReplicas = healthy.lowerBound
         erasure = policy.erasure?.description
         shardCount = root.shardCount
+        if state.hasSeparateLayouts(root.root) { hasOtherLayouts = true }
         toleratedFailures = state.toleratedFailures(of: root, offline: offline).map {
             ToleratedFailures($0)
         }

@@ -149,6 +149,20 @@ extension PinsetState {
         return record
     }
 
+    /// The layout of a token's owner, if that is not the root's current one.
+    package func separateLayout(of cid: CID, usedBy token: TokenRecord) -> ShardLayout? {
+        root(cid)?.retained.first { layout in
+            (layout.claims?.users ?? []).lazy.compactMap(claim).contains {
+                $0.isLive && $0.owner == token.owner && token.maySee($0.options)
+            }
+        }
+    }
+
+    /// Whether some owners of a pinned root use other shards than the rest.
+    package func hasSeparateLayouts(_ cid: CID) -> Bool {
+        root(cid)?.retained.contains { $0.claims?.users.isEmpty == false } ?? false
+    }
+
     /// A pinned root as a token may see it; `nil` if it may see no claim on it.
     package func root(_ cid: CID, seenBy token: TokenRecord?) -> RootRecord? {
         guard let root = root(cid) else { return nil }

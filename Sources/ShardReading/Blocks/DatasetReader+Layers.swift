@@ -20,11 +20,15 @@ extension BlockReader {
 
     /// Begins a read that uses only the layouts of a pinned root, although others may have its
     /// blocks. The caller requests only `start` and the blocks below it.
-    package func openStrictly(_ root: CID, startingAt start: CID) async throws -> DatasetReader {
+    ///
+    /// - Parameter clusterDAG: Selects one layout, unless compaction has replaced it.
+    package func openStrictly(_ root: CID, startingAt start: CID, clusterDAG: CID? = nil) async throws -> DatasetReader {
         // Layers also list deleted blocks, so the confined read decides on access.
         if restrictedToken != nil { _ = try await open(root, startingAt: start).block(start) }
         return try await open(root) { [restrictedToken] state in
-            let layouts = state.root(root, seenBy: restrictedToken)?.uploads ?? []
+            let all = state.root(root, seenBy: restrictedToken)?.layouts ?? []
+            let selected = all.filter { $0.clusterDAG == clusterDAG }
+            let layouts = (selected.isEmpty ? all : selected).map(\.upload)
             var seen: Set<UploadID> = []
             return layouts.flatMap(state.indexedLayers(of:)).filter { seen.insert($0.id).inserted }
         }

@@ -376,6 +376,7 @@ paths:
         - {name: car-order, in: query, schema: {enum: [dfs, unk], default: dfs}}
         - {name: car-version, in: query, schema: {enum: ['1'], default: '1'}}
         - {name: strict, in: query, description: 'If true, read only the shards of the pinned root, even if another root has the same blocks (an ingestd extension). The from parameter overrides it', schema: {type: boolean}}
+        - {name: layout, in: query, description: 'With strict, read only the shards of the shard table that has this cluster_dag, while it exists', schema: {type: string}}
         - {name: from, in: query, description: 'Read only the replicas on the peer with this ID, to verify them (an ingestd extension)', schema: {type: string}}
         - {name: filename, in: query, schema: {type: string}}
         - {name: download, in: query, description: 'If true, browsers save the file instead of displaying it', schema: {type: boolean}}
@@ -2141,6 +2142,7 @@ components:
         required_replicas: {type: integer, description: Readable replicas that a shard needs to be healthy.}
         erasure: {type: string}
         shard_count: {type: integer, description: Includes the shards outside the requested range.}
+        other_layouts: {type: boolean, description: Present if some owners of the root use other shards.}
         tolerated_failures: {$ref: '#/components/schemas/ToleratedFailures'}
         shards:
           type: array

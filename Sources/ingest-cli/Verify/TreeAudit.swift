@@ -37,13 +37,13 @@ struct TreeAudit {
     /// A lost block may have had links, so the blocks below it were not checked.
     private(set) var isTruncated = false
 
-    init(_ purpose: Purpose, of root: CID, isStrict: Bool = false, _ client: ServiceClient) {
+    init(_ purpose: Purpose, of root: CID, scope: ShardScope = .all, _ client: ServiceClient) {
         let seed = UInt64.random(in: 0...UInt64.max)
         self.purpose = purpose
         stack = [.visit(Link(cid: root, path: [], isLeaf: root.codec == .raw))]
         keys = CIDKeys(seed: seed)
         seen = SpillTable(scratch: ImportWorkshop.makeScratch(), seed: seed)
-        blocks = BlockPrefetch(client, in: root, isStrict: isStrict)
+        blocks = BlockPrefetch(client, in: root, scope: scope)
     }
 
     mutating func run(_ report: inout VerifyReport) async throws {

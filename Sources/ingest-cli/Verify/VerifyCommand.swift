@@ -49,7 +49,7 @@ struct VerifyCommand: AsyncParsableCommand {
     func run() async throws {
         try await service.withClient { client in
             guard let root else { return try await verifyAll(client) }
-            try await verify(try await resolve(root, client), client)
+            try await verify(try await resolve(root, client), named: root, client)
         }
     }
 
@@ -108,8 +108,15 @@ struct VerifyCommand: AsyncParsableCommand {
         if !service.isJSON { try Console.shared.printLine("\(count) roots, all complete") }
     }
 
-    private func makeReport(_ root: CID, _ client: ServiceClient) async throws -> VerifyReport {
+    private func makeReport(_ root: CID, named name: String?, _ client: ServiceClient) async throws
+        -> VerifyReport
+    {
         var table = try await client.shardTable(root.description)
+        if let name, table.hasOtherLayouts == true {
+            // The name may be another owner's, or mean a newer version by now.
+            let named = try await client.shardTable(usedBy: name, owner: rootOptions.owner)
+            if named.root == table.root { table = named }
+        }
         var blocks = Blocks(client: client, root: root)
         if let from { blocks.peer = try Self.restrict(&table, to: from) }
         if sample != nil || from != nil {
@@ -123,10 +130,12 @@ struct VerifyCommand: AsyncParsableCommand {
             if !report.faults.isEmpty { try await audit.run(&report) }
             return report
         }
+        // Another owner's shards must not stand in for these.
+        if table.hasOtherLayouts == true { blocks.scope = .layout(clusterDAG: table.clusterDAG) }
         let report = try await download(root, table, blocks)
-        guard report.isIntact, table.health == "unavailable" else { return report }
+        guard report.isIntact, table.health == "unavailable", blocks.scope == .all else { return report }
         // Other roots may have supplied blocks, which are lost when those roots are removed.
-        blocks.isStrict = true
+        blocks.scope = .root
         return try await download(root, table, blocks)
     }
 
@@ -150,8 +159,8 @@ struct VerifyCommand: AsyncParsableCommand {
         }
     }
 
-    private func verify(_ root: CID, _ client: ServiceClient) async throws {
-        let report = try await makeReport(root, client)
+    private func verify(_ root: CID, named name: String? = nil, _ client: ServiceClient) async throws {
+        let report = try await makeReport(root, named: name, client)
         try report.print(isPartialCheck: sample != nil || from != nil)
         if !report.faults.isEmpty {
             let remedy =
@@ -212,7 +221,7 @@ struct VerifyCommand: AsyncParsableCommand {
         _ root: CID, _ source: Blocks, _ meter: ProgressMeter
     ) async throws -> VerifyReport {
         var archive = try await VerifiedArchive(
-            root, isStrict: source.isStrict, from: source.client, meter: meter)
+            root, scope: source.scope, from: source.client, meter: meter)
         var completeness = try CARImport(
             roots: [root], scratch: ImportWorkshop.makeScratch(),
             seed: UInt64.random(in: 0...UInt64.max))
@@ -237,8 +246,8 @@ struct VerifyCommand: AsyncParsableCommand {
         let root: CID
         /// The ID of the peer whose copies are read; `nil` when any will do.
         var peer: String?
-        /// Whether a walk of the DAG reads only the root's own shards.
-        var isStrict = false
+        /// The shards that a walk of the DAG reads.
+        var scope = ShardScope.all
     }
 
     // MARK: A sample
@@ -289,7 +298,7 @@ struct VerifyCommand: AsyncParsableCommand {
         -> VerifyReport
     {
         var report = VerifyReport(root: root.description, isJSON: service.isJSON)
-        var audit = TreeAudit(.verifyAll, of: root, isStrict: source.isStrict, source.client)
+        var audit = TreeAudit(.verifyAll, of: root, scope: source.scope, source.client)
         do {
             try await audit.run(&report)
         } catch let error as DAGReadError {
