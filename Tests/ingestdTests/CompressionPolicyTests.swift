@@ -1,6 +1,7 @@
 import Foundation
 import IngestAPI
 import PeerRuntime
+import Pinset
 import Testing
 
 @testable import ClusterCore
@@ -77,6 +78,22 @@ struct CompressionPolicyTests {
             let path = "/ipfs/\(root)?format=raw&strict=true&layout="
             #expect(try await api.send(.get, path + tables[0].clusterDAG).status == 200)
             #expect(try await api.send(.get, path + tables[1].clusterDAG).status != 200)
+        }
+    }
+
+    @Test func healthNotesADecompressionThatWaitsForSpace() async throws {
+        try await InProcessAPI.run { api in
+            func isNoted() async throws -> Bool {
+                try await api.send(.get, "/health/report").text.contains("decompression of 1 dataset")
+            }
+            try await api.addTree(files, "compress=true&name=a")
+            try await api.perform(.post, "/catalog/a?compress=false")
+            #expect(try await !isNoted())
+            let peer = api.daemon.peer
+            try await peer.driver.perform(.setCapacity(peer.id, byteCount: 300_000))
+            #expect(try await isNoted())
+            try await api.perform(.post, "/catalog/a?compress=true")
+            #expect(try await !isNoted())
         }
     }
 }

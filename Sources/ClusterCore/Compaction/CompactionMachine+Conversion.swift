@@ -39,6 +39,18 @@ extension CompactionMachine {
         return nil
     }
 
+    /// The number of datasets whose decompression waits for free space or quota. Any peer can tell,
+    /// because a round follows from the state.
+    package static func stalledDatasetCount(seenBy peer: PeerID, in state: PinsetState) -> Int {
+        state.layersToDecompress.count { layers in
+            layers.contains { layer in
+                var machine = CompactionMachine(coordinator: peer)
+                return machine.conversion(of: layer, in: state) == nil
+                    && machine.totals.oversizeShardCount > 0
+            }
+        }
+    }
+
     /// The form of the shard that takes the place of this one.
     func compressesReplacement(of shard: ShardRecord, in round: Round) -> Bool {
         // Only a conversion checks that there is space for the larger form.

@@ -24,7 +24,7 @@ struct HealthModel {
         let issues = groups.joined().sorted { $0.code.severity > $1.code.severity }
         let notes: [[String]] = [
             voterNotes, replicaNotes, placementNotes, recoveryNotes, unknownFileNotes, clockNotes,
-            versionNotes, diskNotes, maintenanceNotes, importNotes,
+            versionNotes, diskNotes, maintenanceNotes, importNotes, decompressionNotes,
         ]
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
@@ -138,6 +138,16 @@ struct HealthModel {
                 message: "peer \(label(observed.observer)) cannot read or write compressed data",
                 remedy: data.failure, peers: [observed.observer], roots: data.roots,
                 drafts: data.drafts)
+        ]
+    }
+
+    /// The data stays readable, so this is no issue.
+    private var decompressionNotes: [String] {
+        let count = observed.stalledDecompressionCount
+        guard count > 0 else { return [] }
+        return [
+            "the decompression of \(count.counting("dataset")) waits for free space or quota; add "
+                + "some, or run `ingest-cli dataset set NAME --compress`"
         ]
     }
 

@@ -127,6 +127,8 @@ struct HealthMonitor: Sendable {
             observed.removedByteCount = state.removedByteCount
             observed.codedShardCount = state.codedShardCount
             observed.drainStalls = state.drainStalls
+            observed.stalledDecompressionCount = CompactionMachine.stalledDatasetCount(
+                seenBy: id, in: state)
             observed.clusterVersion = state.clusterVersion
             observed.isReadOnly = state.modes.contains(.readOnly)
             observed.clusterTimeOffsetMilliseconds =

@@ -46,6 +46,8 @@ struct HealthObservations: Sendable {
     /// Why the observer cannot load the erasure codec, if the cluster uses it.
     var codecFailure: String?
     var unreadableCompressedData: CompressedData?
+    /// The datasets whose decompression waits for free space or quota.
+    var stalledDecompressionCount = 0
     /// Why the observer cannot apply its token file.
     var tokenFileFailure: String?
     /// Cluster time minus the observer's clock.

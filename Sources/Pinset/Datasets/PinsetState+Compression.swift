@@ -54,6 +54,15 @@ extension PinsetState {
         return Set(layouts.flatMap(layersToConvert(ofLayout:))).sorted()
     }
 
+    /// The layers that are yet to be decompressed, for each dataset that has turned compression off.
+    package var layersToDecompress: [[UploadID]] {
+        catalog.datasets.values.filter { $0.policy.compresses == false }.map { dataset in
+            let layouts = versions(of: dataset.id).compactMap { record(of: $0)?.upload }
+            return Set(layouts.filter(hasCompressedShards).flatMap(layersToConvert(ofLayout:)))
+                .sorted()
+        }
+    }
+
     /// The shards of a claim's layout that compaction has yet to compress or decompress.
     package func pendingCompressionCount(of claim: Claim, inLayout id: UploadID) -> Int {
         let wanted = wantsCompression(claim)
