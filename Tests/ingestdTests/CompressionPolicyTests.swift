@@ -58,7 +58,8 @@ struct CompressionPolicyTests {
             var tables: [ShardTable] = []
             var root = ""
             let teams = [
-                try await Team(api, scopes: "read,ingest"), try await Team(api, scopes: "read,ingest"),
+                try await Team(api, scopes: "read,ingest"),
+                try await Team(api, scopes: "read,ingest"),
             ]
             for (team, compresses) in zip(teams, [true, false]) {
                 root = try await team.add(["text": text], "name=a&compress=\(compresses)")
@@ -84,7 +85,8 @@ struct CompressionPolicyTests {
     @Test func healthNotesADecompressionThatWaitsForSpace() async throws {
         try await InProcessAPI.run { api in
             func isNoted() async throws -> Bool {
-                try await api.send(.get, "/health/report").text.contains("decompression of 1 dataset")
+                try await api.send(.get, "/health/report").text.contains(
+                    "decompression of 1 dataset")
             }
             try await api.addTree(files, "compress=true&name=a")
             try await api.perform(.post, "/catalog/a?compress=false")

@@ -21,7 +21,9 @@ extension PinsetState {
     func root(_ cid: CID, as id: ClaimID?, seenBy token: TokenRecord?) -> RootRecord? {
         guard let named = liveClaim(id, on: cid, seenBy: token) else {
             var shown = root(cid, seenBy: token)
-            if let own = token.flatMap({ separateLayout(of: cid, usedBy: $0) }) { shown?.layout = own }
+            if let own = token.flatMap({ separateLayout(of: cid, usedBy: $0) }) {
+                shown?.layout = own
+            }
             return shown
         }
         return record(of: named, withOwnPolicy: true)

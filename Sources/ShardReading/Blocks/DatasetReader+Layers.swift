@@ -22,7 +22,9 @@ extension BlockReader {
     /// blocks. The caller requests only `start` and the blocks below it.
     ///
     /// - Parameter clusterDAG: Selects one layout, unless compaction has replaced it.
-    package func openStrictly(_ root: CID, startingAt start: CID, clusterDAG: CID? = nil) async throws -> DatasetReader {
+    package func openStrictly(_ root: CID, startingAt start: CID, clusterDAG: CID? = nil)
+        async throws -> DatasetReader
+    {
         // Layers also list deleted blocks, so the confined read decides on access.
         if restrictedToken != nil { _ = try await open(root, startingAt: start).block(start) }
         return try await open(root) { [restrictedToken] state in

@@ -133,7 +133,9 @@ struct VerifyCommand: AsyncParsableCommand {
         // Another owner's shards must not stand in for these.
         if table.hasOtherLayouts == true { blocks.scope = .layout(clusterDAG: table.clusterDAG) }
         let report = try await download(root, table, blocks)
-        guard report.isIntact, table.health == "unavailable", blocks.scope == .all else { return report }
+        guard report.isIntact, table.health == "unavailable", blocks.scope == .all else {
+            return report
+        }
         // Other roots may have supplied blocks, which are lost when those roots are removed.
         blocks.scope = .root
         return try await download(root, table, blocks)
@@ -159,7 +161,9 @@ struct VerifyCommand: AsyncParsableCommand {
         }
     }
 
-    private func verify(_ root: CID, named name: String? = nil, _ client: ServiceClient) async throws {
+    private func verify(_ root: CID, named name: String? = nil, _ client: ServiceClient)
+        async throws
+    {
         let report = try await makeReport(root, named: name, client)
         try report.print(isPartialCheck: sample != nil || from != nil)
         if !report.faults.isEmpty {
