@@ -122,7 +122,7 @@ package enum Command: Equatable, Sendable {
 
     /// Applies a command, and names those who proposed it in its audit entries.
     indirect case attributed(Command, by: [AuditActor])
-    /// Only records that an operator ends the pending recoveries, which are not replicated.
+    /// Records that an operator ends the pending recoveries, and undoes `renewRecovery`.
     case noteRecoveryFinish
 }
 

@@ -221,7 +221,7 @@ package struct PinsetState: Sendable {
             case .addToken(let token): return try addToken(token)
             case .removeToken(let digest): return try removeToken(digest: digest)
             case .attributed(let command, _): return perform(command)
-            case .noteRecoveryFinish: return .done
+            case .noteRecoveryFinish: return setRecoveryRenewed(false)
             case .catalog(let command): return try perform(command)
             case .disk(let command): return try perform(command)
             }

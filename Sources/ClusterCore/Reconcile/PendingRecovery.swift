@@ -72,9 +72,26 @@ package final class PendingRecovery: Sendable {
         content.withLock { [updated] in $0 = updated }
     }
 
-    /// Notes what a late disk has that the state lacks. A finished recovery is then pending again.
-    func add(_ findings: [LateFinding]) async throws {
+    /// Notes what a late disk has that the state lacks. A finished recovery is then pending
+    /// again, on all peers.
+    func add(_ findings: [LateFinding], on holder: PeerID, log: Logger) async throws {
         if findings.isEmpty { return }
+        try await save(findings)
+        guard try await driver.read({ $0.clusterVersion >= 4 && !$0.isRecoveryRenewed }) else {
+            return
+        }
+        try await driver.appendPersistently(.disk(.renewRecovery(holder)), logger: log)
+    }
+
+    /// Follows a recovery that another peer has renewed. The state stands in for the file.
+    func followState() async throws {
+        try await driver.read { state in
+            guard state.isRecoveryRenewed else { return }
+            self.content.withLock { $0 = $0 ?? Content(isSurveyed: true) }
+        }
+    }
+
+    private func save(_ findings: [LateFinding]) async throws {
         await lock.lockIgnoringCancellation()
         defer { lock.unlock() }
         var updated = content.withLock { $0 } ?? Content(isSurveyed: true)

@@ -117,6 +117,7 @@ package final class Reconciler: BackgroundWorker {
     /// Call it before anything changes a root record. A standalone state needs no survey, because
     /// it was rebuilt from the records.
     func resumeRecovery(isStateOfOthers: Bool) async throws {
+        try await recovery.followState()
         guard recovery.isPending else { return }
         log.warning("a recovery is pending; nothing is deleted until `ingest-cli recovery finish`")
         if isStateOfOthers {
@@ -178,6 +179,7 @@ package final class Reconciler: BackgroundWorker {
                 for await hints in await self.driver.effects() {
                     let changes = hints.isIncomplete ? nil : hints.changes
                     self.recorder.note(changes)
+                    if changes?.settings != false { try await self.recovery.followState() }
                     if changes?.roots.isEmpty != true { try await self.recovery.refresh() }
                     try await self.notify(.changed(changes))
                 }

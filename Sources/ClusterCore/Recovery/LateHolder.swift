@@ -34,7 +34,8 @@ struct LateHolder {
         try await perform(commands)
         let hasOtherChanges = hasNewerRecords || !commands.isEmpty
         try await holder.reconciler.recovery.add(
-            holder.driver.read { try $0.findings(in: facts, hasOtherChanges: hasOtherChanges) })
+            holder.driver.read { try $0.findings(in: facts, hasOtherChanges: hasOtherChanges) },
+            on: holder.id, log: holder.log)
         try await adoptFiles()
         try await workers.run { try folder.saveEpoch(epoch) }
     }
@@ -66,7 +67,7 @@ struct LateHolder {
             try await workers.run { try RootRecords.keep(file, in: directory) }
             missing += try await driver.read { $0.findings(in: file) }
         }
-        try await holder.reconciler.recovery.add(missing)
+        try await holder.reconciler.recovery.add(missing, on: holder.id, log: holder.log)
         return commandCount > 0 || !missing.isEmpty
     }
 

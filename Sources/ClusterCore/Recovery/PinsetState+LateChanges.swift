@@ -51,15 +51,19 @@ extension PinsetState {
                     })
                 else { return [] }
                 return [.removeDataset(dataset.id, until: Self.undoEnd(after: now))]
-            case .dataset(let saved): return discards(by: saved)
+            case .dataset(let saved): return discards(by: saved, recordedAt: fact.sequence)
             }
         }.map(Command.catalog)
     }
 
     /// A draft that went into a version which the state lacks stays, because it has those files.
-    private func discards(by saved: SavedDataset) -> [CatalogCommand] {
+    private func discards(by saved: SavedDataset, recordedAt sequence: LogIndex) -> [CatalogCommand]
+    {
+        let number = saved.dataset.lastNumber
+        let newest = version(.number(number), of: saved.dataset.id, in: .pinnedOrRemoved)
+        // A later epoch may have given the number to another version.
         guard let dataset = dataset(saved.dataset.id),
-            dataset.lastNumber == saved.dataset.lastNumber
+            number == 0 || newest.map({ max($0.id.rawValue, $0.rank) < sequence.epochEnd }) == true
         else { return [] }
         return userDrafts(of: dataset.id).compactMap { draft in
             guard let last = draft.writes.last, saved.hasEnded(last, of: draft.id, in: dataset)

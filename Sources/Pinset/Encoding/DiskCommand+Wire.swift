@@ -4,7 +4,7 @@ import ShardPlanner
 extension DiskCommand: WireValue {
     private enum Kind: String {
         case configure, attach, setFault, setDraining, remove, markDamaged
-        case adopt, nameFragment, replace
+        case adopt, nameFragment, replace, renewRecovery
     }
 
     var wire: CBOR {
@@ -46,6 +46,7 @@ extension DiskCommand: WireValue {
         case .replace(let former, let successor):
             begin(.replace, former)
             fields.put("successor", successor)
+        case .renewRecovery(let holder): begin(.renewRecovery, holder)
         }
         return fields.wire
     }
@@ -74,6 +75,7 @@ extension DiskCommand: WireValue {
         case .nameFragment:
             self = .nameFragment(try fields.take("position"), try fields.take("cid"), by: holder)
         case .replace: self = .replace(holder, with: try fields.take("successor"))
+        case .renewRecovery: self = .renewRecovery(holder)
         case nil: throw .badValue(what: "disk command.kind")
         }
         try fields.finish()

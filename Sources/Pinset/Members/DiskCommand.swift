@@ -21,4 +21,6 @@ package enum DiskCommand: Equatable, Sendable {
     case nameFragment(FragmentPosition, CID, by: PeerID)
     /// Gives the disks and allocations of a member that is down to another, and removes it.
     case replace(PeerID, with: PeerID)
+    /// Makes a recovery pending on all peers, because this holder has data that the state lacks.
+    case renewRecovery(PeerID)
 }

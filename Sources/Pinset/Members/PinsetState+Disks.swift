@@ -43,6 +43,7 @@ extension PinsetState {
             if shards[position.placeholder] != nil { nameFragment(position, cid) }
             return .done
         case .replace(let former, let successor): try replace(former, with: successor)
+        case .renewRecovery: return setRecoveryRenewed(true)
         }
         updateSites()
         effects.changes.membership = true

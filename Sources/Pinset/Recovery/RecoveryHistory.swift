@@ -21,6 +21,7 @@ struct RecoveryHistory: Equatable, Sendable {
     var horizons: [LogIndex] = []
     /// IDs that may be those of claims and datasets on a disk that was not seen. Ascending.
     var undecided: [ClosedRange<Int>] = []
+    var isRenewed = false
 
     /// The first ID from `id` on that either exists or is known to be deleted.
     func firstDecided(from id: Int) -> Int {
@@ -35,6 +36,7 @@ extension RecoveryHistory: WireValue {
         var fields = FieldWriter()
         fields.put("horizons", horizons)
         fields.put("undecided", undecided.flatMap { [$0.lowerBound, $0.upperBound] })
+        fields.put("renewed", flag: isRenewed)
         return fields.wire
     }
 
@@ -42,6 +44,7 @@ extension RecoveryHistory: WireValue {
         var fields = try FieldReader(wire, "recovery history")
         horizons = try fields.take("horizons")
         let bounds: [Int] = try fields.take("undecided")
+        isRenewed = try fields.takeOptional("renewed") ?? false
         try fields.finish()
         guard bounds.count.isMultiple(of: 2), bounds == bounds.sorted(), bounds.last != .max else {
             throw .badValue(what: "recovery history")
@@ -51,6 +54,17 @@ extension RecoveryHistory: WireValue {
 }
 
 extension PinsetState {
+    /// Whether a late holder has data that the state lacks, and no operator has finished the
+    /// recovery since. Any peer may have files of that data.
+    package var isRecoveryRenewed: Bool { recoveries.isRenewed }
+
+    mutating func setRecoveryRenewed(_ isRenewed: Bool) -> Outcome {
+        guard recoveries.isRenewed != isRenewed else { return .done }
+        (recoveries.isRenewed, dirty.recoveries) = (isRenewed, true)
+        if isRenewed { effects.changes.settings = true }
+        return .done
+    }
+
     /// Whether a position is in an earlier epoch, beyond what the recoveries have seen of it.
     package func hasMissed(_ sequence: LogIndex) -> Bool {
         sequence.epoch < appliedIndex.epoch && sequence.isBeyond(recoveries.horizons)
