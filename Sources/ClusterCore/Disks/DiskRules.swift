@@ -26,6 +26,8 @@ enum DiskRules {
     static let starting = DiskFailure(.starting, detail: "it is being opened")
     static let unlabelled = DiskFailure(
         .missing, detail: "it has no \(DiskLabel.fileName), so it is unmounted, erased or new")
+    static let newerThanState = DiskFailure(
+        .foreign, detail: "it has changes that the state lacks; \(StateRolledBack.remedy)")
 
     /// Why a label is not that of one of this daemon's disks.
     static func failure(of label: DiskLabel, for peer: PeerID, in cluster: String) -> DiskFailure? {
@@ -89,6 +91,20 @@ enum DiskRules {
         }
         if case .failed(let failure) = report.status { return failure }
         return attachment.fault ?? starting
+    }
+}
+
+/// The state and its log are older than these disks.
+struct StateRolledBack: Error, CustomStringConvertible {
+    static let remedy =
+        "run `ingestd recover --from-disks`, as in \"Recover in place\" in the manual"
+
+    let paths: [String]
+
+    var description: String {
+        "the state is older than the disks \(paths.joined(separator: ", ")): the data directory "
+            + "was rolled back or restored from an older copy, and starting would lose the later "
+            + "changes; \(Self.remedy)"
     }
 }
 

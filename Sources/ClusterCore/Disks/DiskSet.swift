@@ -58,6 +58,21 @@ final class DiskSet: Sendable {
     /// Lets the disks serve reads from the saved state.
     func openForReading() { advance(to: .awaitingQuorum) }
 
+    /// Call it before the daemon changes anything. A disk that opens later is refused by itself.
+    ///
+    /// - Throws: `StateRolledBack`.
+    func checkState() async throws {
+        let deadline = ContinuousClock.now + Self.startTimeout
+        while listed.contains(where: { $0.isOpening && $0.report.disk == nil }), .now < deadline {
+            try await Task.sleep(for: .milliseconds(5))
+        }
+        var newer: [String] = []
+        for supervisor in listed where try await supervisor.isNewerThanState() {
+            newer.append(supervisor.path)
+        }
+        guard newer.isEmpty else { throw StateRolledBack(paths: newer) }
+    }
+
     /// Brings the disks online, and reports those that are not. The daemon has joined.
     func start(isStateNew: Bool) async throws {
         try await reporter.configure()

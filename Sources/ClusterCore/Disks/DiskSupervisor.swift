@@ -32,6 +32,8 @@ final class DiskSupervisor: Sendable {
         /// `nil` from the moment that it fails.
         var session: Session?
         var disk: LocalDisk?
+        /// As it was when the disk in `report` was opened.
+        var mark: LogMark?
         var openedAt: ContinuousClock.Instant?
         var hasBeenSwept = false
         var isListed = true
@@ -66,6 +68,16 @@ final class DiskSupervisor: Sendable {
     var isOpening: Bool {
         let (status, workers) = state.withLock { ($0.report.status, $0.session?.workers) }
         return status == .opening && workers?.stallDuration ?? .zero < environment.timers.diskStall
+    }
+
+    /// Whether the disk has recorded a command that the log no longer has.
+    func isNewerThanState() async throws -> Bool {
+        guard let mark = state.withLock({ $0.mark }) else { return false }
+        if daemon.driver.position.applied < mark.index {
+            // The disk may come from a peer that was ahead of this one.
+            try await daemon.driver.catchUp(logger: log)
+        }
+        return try await daemon.driver.read { mark.isMissing(from: $0) }
     }
 
     /// Ends a wait for the daemon's start or for the cluster version.
@@ -176,7 +188,8 @@ final class DiskSupervisor: Sendable {
             throw DiskOffline(path, failure)
         }
         try environment.claim(label.id, at: path)
-        state.withLock { $0.report.disk = label.id }
+        let mark = try await workers.run { [path] in try FactFolder(in: path).loadMark() }
+        state.withLock { ($0.report.disk, $0.mark) = (label.id, mark) }
         // Before the lock, which would keep the operator from adding a removed disk again.
         if case .joined = environment.stage.withLock({ $0 }) { try await checkState(for: label) }
         let (disk, device) = try await workers.run { [self] in
@@ -228,6 +241,7 @@ final class DiskSupervisor: Sendable {
             DiskRules.failure(of: label, in: $0, isRecovering: isRecovering)
         }
         if let failure { throw DiskOffline(path, failure) }
+        if try await isNewerThanState() { throw DiskOffline(path, DiskRules.newerThanState) }
     }
 
     /// Takes the disk out of the tables first, so that those whom the pool fails choose another.

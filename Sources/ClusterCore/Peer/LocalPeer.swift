@@ -217,6 +217,7 @@ package final class LocalPeer: Sendable {
             journals: storage.journals, workers: storage.workers, log: log, isAlone: client == nil,
             hasDisks: !settings.disks.paths.isEmpty)
         try await check.checkState()
+        try await disks.checkState()
         if wasMember, try await driver.read({ [id] in $0.member(id) == nil && !$0.members.isEmpty })
         {
             throw PeerRemoved(peer: id)

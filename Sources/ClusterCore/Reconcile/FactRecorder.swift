@@ -104,9 +104,8 @@ package final class FactRecorder: BackgroundWorker {
     private func update(_ target: Target) async throws {
         await target.lock.lockIgnoringCancellation()
         defer { target.lock.unlock() }
-        let (previous, index) = (
-            target.position.withLock { $0 }, try await driver.read { $0.appliedIndex }
-        )
+        let previous = target.position.withLock { $0 }
+        let index = try await driver.read { $0.appliedIndex }
         guard previous != index else { return }
         let (folder, workers) = (
             FactFolder(in: target.storage.store.dataDirectory), target.storage.workers
@@ -126,6 +125,10 @@ package final class FactRecorder: BackgroundWorker {
                 let (kind, key) = try await source.firstKept()
             else { continue }
             try await workers.runUnlessCancelled { try folder.removePages(kind, below: key) }
+        }
+        // The data directory is rolled back together with its state.
+        if target.storage.store !== storage.store, let mark = try await driver.read({ LogMark($0) }) {
+            try await workers.runUnlessCancelled { try folder.save(mark) }
         }
         target.position.withLock { $0 = index }
     }

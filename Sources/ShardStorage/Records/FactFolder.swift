@@ -18,8 +18,7 @@ package struct FactFolder: Sendable {
         for (page, news) in Dictionary(grouping: facts, by: \.page) {
             var table = FactTable(try load(page) ?? [])
             guard table.update(with: news) else { continue }
-            let bytes = Fact.encoded(table.all)
-            try save(bytes + Self.checksum(of: bytes), as: Self.name(of: page))
+            try save(checksummed: Fact.encoded(table.all), as: Self.name(of: page))
         }
     }
 
@@ -50,6 +49,17 @@ package struct FactFolder: Sendable {
 
     package func saveEpoch(_ epoch: Int) throws { try save(Array("\(epoch)".utf8), as: "epoch") }
 
+    /// `nil` for a missing or corrupt mark, which the next one replaces.
+    package func loadMark() throws -> LogMark? {
+        try load(checksummed: "mark").flatMap { try? LogMark(decoding: $0) }
+    }
+
+    package func save(_ mark: LogMark) throws { try save(checksummed: mark.encoded, as: "mark") }
+
+    private func save(checksummed bytes: [UInt8], as name: String) throws {
+        try save(bytes + Self.checksum(of: bytes), as: name)
+    }
+
     /// Never creates the folder below the mount point of a missing disk.
     private func save(_ bytes: [UInt8], as name: String) throws {
         if try FileSystem.loadStatus(path) == nil {
@@ -71,9 +81,14 @@ package struct FactFolder: Sendable {
 
     /// `nil` for a missing or corrupt page.
     private func load(_ page: Fact.Page) throws -> [Fact]? {
+        // The caller treats a page that cannot be decoded like a corrupt one.
+        try load(checksummed: Self.name(of: page)).flatMap { try? Fact.list(decoding: $0) }
+    }
+
+    private func load(checksummed name: String) throws -> [UInt8]? {
         let file: [UInt8]
         do {
-            file = try FileSystem.loadFile(path + "/" + Self.name(of: page), byteLimit: 1 << 30)
+            file = try FileSystem.loadFile(path + "/" + name, byteLimit: 1 << 30)
         } catch {
             guard error.isNotFound || error.isDamage else { throw error }
             return nil
@@ -82,8 +97,7 @@ package struct FactFolder: Sendable {
         guard file.suffix(Self.checksumByteCount).elementsEqual(Self.checksum(of: bytes)) else {
             return nil
         }
-        // The caller treats a page that cannot be decoded like a corrupt one.
-        return try? Fact.list(decoding: bytes)
+        return bytes
     }
 
     private static func name(of page: Fact.Page) -> String {
