@@ -19,7 +19,9 @@ extension PinsetState {
                 commands.append(.lockClaims([known.id], until: end))
             }
             guard hasMissed(file.sequence), known.isLive else { return commands }
-            guard saved.isLive else { return commands + removal(of: known, at: now) }
+            guard saved.isLive else {
+                return commands + removal(of: known, recordedAt: file.sequence, at: now)
+            }
             guard let dataset = known.version?.dataset else { return commands }
             return commands
                 + (saved.version?.tags ?? []).flatMap { tag -> [CatalogCommand] in
@@ -41,11 +43,15 @@ extension PinsetState {
             switch try CatalogFact(fact) {
             case .claim: return []
             case .deleted:
-                if let known = claim(ClaimID(rawValue: id)) { return removal(of: known, at: now) }
+                if let known = claim(ClaimID(rawValue: id)) {
+                    return removal(of: known, recordedAt: fact.sequence, at: now)
+                }
                 // A dataset that has been written to since the recovery stays.
                 guard let dataset = dataset(DatasetID(rawValue: id)), !dataset.isRemoved,
-                    versions(of: dataset.id).allSatisfy({ $0.id.rawValue < fact.sequence.epochEnd }
-                    ),
+                    versions(of: dataset.id).allSatisfy({
+                        $0.id.rawValue < fact.sequence.epochEnd
+                            && !$0.hasChangedRemoval(after: fact.sequence.epoch)
+                    }),
                     drafts(of: dataset.id).allSatisfy({
                         $0.writes.allSatisfy { $0.sequence < fact.sequence.epochEnd }
                     })
@@ -75,8 +81,10 @@ extension PinsetState {
     }
 
     /// The state refuses it if the version is locked or tagged.
-    private func removal(of claim: Claim, at now: LogTime) -> [CatalogCommand] {
-        claim.isLive
+    private func removal(of claim: Claim, recordedAt sequence: LogIndex, at now: LogTime)
+        -> [CatalogCommand]
+    {
+        claim.isLive && !claim.hasChangedRemoval(after: sequence.epoch)
             ? [.removeClaims([claim.id], until: Self.undoEnd(after: now), keeping: [])] : []
     }
 

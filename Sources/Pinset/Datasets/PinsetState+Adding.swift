@@ -168,6 +168,7 @@ extension PinsetState {
         change.name = nil
         if request.inheritsAllocations { change.allocations = nil }
         var merged = claim
+        merged.noteRepetition(in: appliedIndex.epoch)
         merged.options = try change.applied(to: claim.options, in: self)
         try claim.checkLock(allows: merged.options, on: spread)
         if merged.options.policy != claim.options.policy {

@@ -42,7 +42,8 @@ extension MergeableRecord {
         guard epoch > 0, let previous = previous() else { return self }
         var record = self
         record.changeEpochs = previous.changeEpochs
-        for (index, setting) in Self.settings.enumerated() where setting.differs(previous, self) {
+        for (index, setting) in Self.settings.enumerated()
+        where setting.differs(previous, self) || changeEpoch(at: index) == epoch {
             record.setChangeEpoch(epoch, at: index)
         }
         return record
@@ -64,7 +65,7 @@ extension MergeableRecord {
         return record
     }
 
-    private mutating func setChangeEpoch(_ epoch: Int, at index: Int) {
+    fileprivate mutating func setChangeEpoch(_ epoch: Int, at index: Int) {
         changeEpochs += repeatElement(0, count: max(0, index + 1 - changeEpochs.count))
         changeEpochs[index] = epoch
     }
@@ -95,6 +96,7 @@ extension Dataset: MergeableRecord {
 
 extension Claim: MergeableRecord {
     private static let tagsPosition = 0
+    private static let removalPosition = 2
 
     static let settings: [MergeableSetting<Claim>] = [
         .init(
@@ -139,6 +141,16 @@ extension Claim: MergeableRecord {
 
     package func hasChangedTags(after epoch: Int) -> Bool {
         changeEpoch(at: Self.tagsPosition) > epoch
+    }
+
+    /// Whether a later epoch has added, removed or restored it, which overrides a late removal.
+    package func hasChangedRemoval(after epoch: Int) -> Bool {
+        changeEpoch(at: Self.removalPosition) > epoch
+    }
+
+    /// An add that repeats a claim changes no setting, but confirms that the claim is wanted.
+    mutating func noteRepetition(in epoch: Int) {
+        if epoch > 0 { setChangeEpoch(epoch, at: Self.removalPosition) }
     }
 
     /// Adds the changes in a copy from an earlier epoch, which the recoveries have not seen.
