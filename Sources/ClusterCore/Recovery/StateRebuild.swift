@@ -66,6 +66,10 @@ package struct StateRebuild {
             try builder.build(recovery)
             try builder.finish(former: facts.holders, at: now)
         }
+        if let recorded = table[.cluster, 0], let cluster = facts.cluster {
+            let newer = backup.flatMap { $0.appliedIndex > recorded.sequence ? $0 : nil }
+            builder.state.resumeModesAndDrains(of: newer.map { ClusterFact($0) } ?? cluster)
+        }
         // Without facts, nothing tells which of its tokens were revoked later.
         if let previous, !facts.isEmpty,
             previous.appliedIndex > backup?.appliedIndex ?? .beforeFirst

@@ -63,7 +63,7 @@ package struct TokenEnd: Equatable, Sendable {
     }
 }
 
-/// Which holders there are, and what earlier recoveries have seen.
+/// Which holders there are, the modes and drains, and what earlier recoveries have seen.
 package struct ClusterFact: Equatable, Sendable {
     package struct Holder: Equatable, Sendable {
         package let id: PeerID
@@ -74,16 +74,22 @@ package struct ClusterFact: Equatable, Sendable {
     package let holders: [Holder]
     /// See `RecoveryHistory`.
     package let horizons: [LogIndex]
+    let modes: [ClusterMode]
+    let draining: [PeerID]
 
     package init(_ state: PinsetState) {
         holders = state.holders.map { Holder(id: $0.peer, owner: $0.owner, name: $0.name) }
         horizons = state.recoveries.horizons
+        modes = ClusterMode.allCases.filter(state.modes.contains)
+        draining = state.holders.filter(\.isDraining).map(\.peer)
     }
 
     package func fact(at sequence: LogIndex) -> Fact {
         var fields = FieldWriter()
         fields.put("holders", holders)
         fields.put("horizons", horizons)
+        fields.put("modes", nonEmpty: modes)
+        fields.put("draining", nonEmpty: draining)
         return Fact(.cluster, key: 0, sequence: sequence, value: fields.wire.encoded)
     }
 
@@ -91,6 +97,8 @@ package struct ClusterFact: Equatable, Sendable {
         var fields = try FieldReader(try Wire.decode(fact.value), "cluster fact")
         holders = try fields.take("holders")
         horizons = try fields.take("horizons")
+        modes = try fields.takeOptional("modes") ?? []
+        draining = try fields.takeOptional("draining") ?? []
         try fields.finish()
     }
 }

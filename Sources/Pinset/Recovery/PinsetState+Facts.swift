@@ -44,6 +44,17 @@ extension PinsetState {
         return CatalogFact.dataset(saved).fact(about: id, at: appliedIndex)
     }
 
+    /// Gives a rebuilt state the modes and drains of the lost one, outside the log.
+    package mutating func resumeModesAndDrains(of cluster: ClusterFact) {
+        modes = Set(cluster.modes)
+        for holder in holders {
+            // A peer that continues alone has nowhere to move its shards.
+            let isDraining = holders.count > 1 && cluster.draining.contains(holder.peer)
+            updatePeer(holder.peer) { $0.isDraining = isDraining }
+        }
+        updateSites()
+    }
+
     /// Call it before a draft is replaced.
     mutating func noteEndedWrites(replacedBy draft: Draft) {
         guard clusterVersion >= 4, let first = self.draft(draft.id)?.writes.first,
