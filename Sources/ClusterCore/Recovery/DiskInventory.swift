@@ -82,7 +82,7 @@ package struct DiskInventory {
         return result
     }
 
-    /// The state allows a holder one fragment of a coding. Those with a single file choose first.
+    /// The state allows a holder one fragment of a coding, and a disk may have several.
     private func coding(
         _ scheme: ErasureScheme, of shard: ShardDescription,
         _ files: [[(cid: CID, receipt: Receipt)]]
@@ -93,13 +93,36 @@ package struct DiskInventory {
         var receipts = zip(files, names).map { found, name in
             found.filter { $0.cid == name }.map(\.receipt)
         }
-        var used: Set<PeerID> = []
-        for number in receipts.indices.sorted(by: { receipts[$0].count < receipts[$1].count }) {
-            receipts[number].removeAll { !used.insert($0.peer).inserted }
-        }
+        let numbers = Self.assign(receipts.map { $0.map(\.peer) })
+        for number in receipts.indices { receipts[number].removeAll { numbers[$0.peer] != number } }
         return FoundShard.Coding(
             scheme: scheme,
             fragments: names.map { ShardDescription(fragment: $0, of: shard, scheme) },
             receipts: receipts)
+    }
+
+    /// Chooses each holder's fragment so that the most fragments have a holder: a maximum bipartite
+    /// matching by augmenting paths.
+    ///
+    /// - Parameter holders: By fragment number.
+    private static func assign(_ holders: [[PeerID]]) -> [PeerID: Int] {
+        var numbers: [PeerID: Int] = [:]
+        var visited: Set<PeerID> = []
+        func place(_ number: Int) -> Bool {
+            for holder in holders[number] where visited.insert(holder).inserted {
+                guard numbers[holder].map(place) ?? true else { continue }
+                numbers[holder] = number
+                return true
+            }
+            return false
+        }
+        for number in holders.indices {
+            visited = []
+            _ = place(number)
+        }
+        for (number, all) in holders.enumerated() {
+            for holder in all where numbers[holder] == nil { numbers[holder] = number }
+        }
+        return numbers
     }
 }
