@@ -118,7 +118,12 @@ package final class FactRecorder: BackgroundWorker {
         for source in sources.withLock({ $0 }) {
             try await source.facts(after: previous) { facts in
                 if facts.isEmpty { return }
-                try await workers.runUnlessCancelled { try folder.update(with: facts) }
+                try await workers.runUnlessCancelled {
+                    try folder.update(with: facts, isAfterGap: previous == nil) {
+                        // The next pass then writes all facts.
+                        target.position.withLock { $0 = nil }
+                    }
+                }
             }
             // Listing the folder for every change would cost more than the expired pages.
             guard previous.map({ $0.rawValue / 1024 != index.rawValue / 1024 }) ?? true,
@@ -130,7 +135,7 @@ package final class FactRecorder: BackgroundWorker {
         if target.storage.store !== storage.store, let mark = try await driver.read({ LogMark($0) }) {
             try await workers.runUnlessCancelled { try folder.save(mark) }
         }
-        target.position.withLock { $0 = index }
+        target.position.withLock { if $0 == previous { $0 = index } }
     }
 }
 

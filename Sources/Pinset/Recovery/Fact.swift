@@ -53,10 +53,13 @@ package struct Fact: Equatable, Sendable {
 
     package var page: Page { Page(kind, containing: key) }
 
+    /// Whether it describes a dataset or the cluster, and can therefore return to an earlier value.
+    /// The facts about claims and deletions have at most one byte.
+    fileprivate var isDescription: Bool { kind == .cluster || kind == .catalog && value.count > 1 }
+
     /// What remains of this fact when one from a later epoch holds.
     fileprivate var former: Fact? {
-        // The facts about claims and deletions have at most one byte.
-        guard kind == .cluster || kind == .catalog && value.count > 1 else { return nil }
+        guard isDescription else { return nil }
         return Fact(
             kind == .cluster ? .formerCluster : .formerDataset,
             key: key ^ UInt64(sequence.epoch).byteSwapped, sequence: sequence, value: value)
@@ -115,11 +118,14 @@ package struct FactTable: Sendable {
 
     /// Merges only the facts that say something new.
     ///
+    /// - Parameter isAfterGap: The table may have missed a change and its reversal. An unchanged
+    ///   description then takes the new sequence, to outrank a disk that has only the change.
     /// - Returns: Whether there was one.
-    package mutating func update(with others: [Fact]) -> Bool {
+    package mutating func update(with others: [Fact], isAfterGap: Bool) -> Bool {
         let news = others.filter { fact in
             guard let known = self[fact.kind, fact.key] else { return !fact.value.isEmpty }
-            return known.value != fact.value && known.sequence < fact.sequence
+            return known.sequence < fact.sequence
+                && (known.value != fact.value || isAfterGap && fact.isDescription)
         }
         merge(news)
         return !news.isEmpty

@@ -13,11 +13,19 @@ package struct FactFolder: Sendable {
 
     private var path: String { top + "/facts" }
 
-    /// Writes the pages that these facts change, durably. A corrupt page is replaced.
-    package func update(with facts: [Fact]) throws {
+    /// Writes the pages that these facts change, durably.
+    ///
+    /// - Parameters:
+    ///   - isAfterGap: See `FactTable.update`.
+    ///   - whenCorrupt: Called before a corrupt page is replaced with only these facts.
+    package func update(with facts: [Fact], isAfterGap: Bool, whenCorrupt: () -> Void) throws {
         for (page, news) in Dictionary(grouping: facts, by: \.page) {
-            var table = FactTable(try load(page) ?? [])
-            guard table.update(with: news) else { continue }
+            let saved = try load(page)
+            if saved == nil, try FileSystem.loadStatus(path + "/" + Self.name(of: page)) != nil {
+                whenCorrupt()
+            }
+            var table = FactTable(saved ?? [])
+            guard table.update(with: news, isAfterGap: isAfterGap) else { continue }
             try save(checksummed: Fact.encoded(table.all), as: Self.name(of: page))
         }
     }
