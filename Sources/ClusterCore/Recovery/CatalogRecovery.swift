@@ -130,7 +130,13 @@ struct CatalogRecovery {
         let isNewer = { (left: DatedDataset, right: DatedDataset) in
             facts.age(left.time, left.sequence) > facts.age(right.time, right.sequence)
         }
-        for var dated in (described + stated.filter(isUsed)).sorted(by: isNewer) {
+        let used = (described + stated.filter(isUsed)).sorted(by: isNewer)
+        // A name stays with the dataset that got it last, even if the other was written to later.
+        let epochs = Dictionary(
+            used.map { (DatasetRecovery.Origin($0.dataset), $0.dataset.namingEpoch) }
+        ) { newest, _ in newest }
+        let groups = Dictionary(grouping: used) { epochs[DatasetRecovery.Origin($0.dataset)] ?? 0 }
+        for var dated in groups.sorted(by: { $0.key > $1.key }).flatMap(\.value) {
             let time = max(dated.time, times[DatasetRecovery.Origin(dated.dataset)] ?? .zero)
             dated.dataset.owner = owners.current(dated.dataset.owner)
             datasets.add(dated.dataset, savedAt: time)

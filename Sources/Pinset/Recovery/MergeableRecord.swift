@@ -81,6 +81,11 @@ extension Dataset: MergeableRecord {
         .init(\.policy.lockDuration),
     ]
 
+    /// The epoch in which it got its name and owner.
+    package var namingEpoch: Int {
+        max(LogIndex(rawValue: UInt64(id.rawValue)).epoch, changeEpoch(at: 0), changeEpoch(at: 1))
+    }
+
     /// Adds the changes in a copy from an earlier epoch, which the recoveries have not seen.
     package func merging(late: Dataset, from epoch: Int) -> Dataset {
         guard late.createdAt == createdAt else { return self }
