@@ -2,7 +2,6 @@ import Logging
 import Multiformats
 import Pinset
 import ShardPlanner
-import Spill
 import Testing
 
 @testable import ClusterCore
@@ -63,16 +62,7 @@ struct RecordedCommitsTests {
             _ = apply(.commitUpload(id, commit), to: &lost)
             let record = try RootRecordFile(id, in: lost, on: peer.join.peer)
             try await peer.roots.write(try #require(record))
-            let (directory, store, workers) = (
-                peer.fixture.directory, peer.fixture.store, peer.fixture.workers
-            )
-            let storage = LocalStorage(
-                store: store, roots: peer.roots,
-                received: try ReceivedShards(
-                    dataDirectory: directory, store: store, workers: workers),
-                journals: try UploadJournals(dataDirectory: directory), scratch: MemoryScratch(),
-                workers: workers, hashers: workers)
-            try await PendingRecovery(driver: peer.driver, storage: storage)
+            try await PendingRecovery(driver: peer.driver, storage: peer.makeStorage())
                 .repeatCommits(log: Logger(label: "test"))
             #expect(try await peer.state().claims(on: commit.root).map(\.reference) == ["set@1"])
         }

@@ -2,6 +2,7 @@ import Logging
 import Multiformats
 import Pinset
 import ShardPlanner
+import Spill
 import Testing
 
 @testable import ClusterCore
@@ -42,6 +43,15 @@ struct RecordingPeer {
     }
 
     func state() async throws -> PinsetState { try await driver.read { $0 } }
+
+    func makeStorage() throws -> LocalStorage {
+        let (directory, store, workers) = (fixture.directory, fixture.store, fixture.workers)
+        return LocalStorage(
+            store: store, roots: roots,
+            received: try ReceivedShards(dataDirectory: directory, store: store, workers: workers),
+            journals: try UploadJournals(dataDirectory: directory), scratch: MemoryScratch(),
+            workers: workers, hashers: workers)
+    }
 
     func perform(_ command: Command) async throws {
         let outcome = try await driver.append(command)

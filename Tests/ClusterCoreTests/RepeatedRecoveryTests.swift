@@ -1,10 +1,13 @@
+import Logging
 import Multiformats
+import PeerRuntime
 import ShardPlanner
 import Testing
 
 @testable import ClusterCore
 @testable import Pinset
 @testable import ShardStorage
+@testable import StorageTestSupport
 
 /// A recovery from an outdated disk, and another one after the current disk has turned up.
 struct RepeatedRecoveryTests {
@@ -138,6 +141,74 @@ struct RepeatedRecoveryTests {
         }
     }
 
+    @Test(arguments: [false, true])
+    func aLateDiskDiscardsOnlyADraftThatWasNotCommitted(isCommitted: Bool) async throws {
+        try await RecordingPeer.run(version: 4) { peer in
+            let root = try await peer.add("a", name: "set")
+            let other = try await peer.add("b", name: "other")
+            try await peer.write("w")
+            let draft = try await peer.draft("d")
+            var first = try peer.recover([await Disk(of: peer)])
+            if isCommitted {
+                try await peer.stack("committed", committing: "d")
+            } else {
+                try await peer.perform(.catalog(.discardDraft(draft.id, ifSequence: nil)))
+            }
+            // Both epochs now have a second version, if the draft was committed.
+            try first.add(other, like: root)
+            try first.run(first.commands(forLate: await Disk(of: peer).facts, at: .wallClock()))
+            #expect((first.draft(draft.id) != nil) == isCommitted)
+        }
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func aLateRemovalYieldsToALaterAdd(isAddedAgain: Bool, isPermanent: Bool) async throws {
+        try await RecordingPeer.run(version: 4) { peer in
+            let root = try await peer.add("a", name: "set")
+            let claim = try #require(try await peer.state().claims(on: root).first)
+            var first = try peer.recover([await Disk(of: peer)])
+            let removal = CatalogCommand.removeDataset(
+                try #require(claim.version).dataset, until: isPermanent ? nil : Self.days(1))
+            let late = try await Disk(of: peer, after: [removal])
+            if isAddedAgain { try first.add(root, like: root) }
+            let second = try peer.recover([late, Disk(of: first, on: peer)])
+            _ = try first.takeIn(late)
+            try first.run(first.commands(forLate: late.facts, at: .wallClock()))
+            #expect(first.claim(claim.id)?.isLive == isAddedAgain)
+            if isAddedAgain { #expect(second.claim(claim.id)?.isLive == true) }
+        }
+    }
+
+    @Test func aContestedNameStaysWithTheDatasetThatGotItLast() async throws {
+        try await RecordingPeer.run(version: 4) { peer in
+            let root = try await peer.add("a", name: "old")
+            let old = try #require(try await peer.state().dataset(named: "old", owner: nil)).id
+            var first = try peer.recover([await Disk(of: peer)])
+            let late = try await Disk(of: peer, after: [.renameDataset(old, "new")])
+            try first.add(root, like: root, name: "new")
+            let created = try Disk(of: first, on: peer)
+            var change = DatasetChange()
+            change.autoCommitDelay = 1000
+            try first.run([.catalog(.changeDataset(old, change))])
+            let changed = Disk(records: [], facts: first.catalogFacts(above: 0, limit: old.rawValue))
+            #expect(try peer.recover([late, created, changed]).dataset(old)?.name == "new.recovered")
+        }
+    }
+
+    @Test func aRenewedRecoveryIsPendingOnEveryPeerUntilItIsFinished() async throws {
+        try await RecordingPeer.run(version: 4) { peer in
+            let (late, other) = (try peer.pendingRecovery(), try peer.pendingRecovery())
+            let finding = LateFinding(item: .init(name: "set@2", root: nil), sequence: 1)
+            try await late.add([finding], on: peer.join.peer, log: Logger(label: "test"))
+            try await other.followState()
+            #expect(other.isPending)
+            try await peer.perform(.noteRecoveryFinish)
+            try await other.finish()
+            try await other.followState()
+            #expect(!other.isPending)
+        }
+    }
+
     @Test(arguments: [-100, 500])
     func theClusterTimeComesFromTheRecords(offset: Int) async throws {
         try await RecordingPeer.run(version: 4) { peer in
@@ -180,8 +251,11 @@ private struct Disk {
     let records: [RootRecordFile]
     var facts: [Fact]
 
+    init(records: [RootRecordFile], facts: [Fact]) { (self.records, self.facts) = (records, facts) }
+
     init(of state: PinsetState, on peer: RecordingPeer) throws {
-        records = try state.savedPins.flatMap(\.record.uploads).compactMap {
+        let ids = state.savedPins.flatMap(\.record.uploads) + state.allLayers + state.stackRecordIDs
+        records = try Set(ids).sorted().compactMap {
             try RootRecordFile($0, in: state, on: peer.join.peer)
         }
         facts =
@@ -196,6 +270,10 @@ private struct Disk {
 }
 
 extension RecordingPeer {
+    fileprivate func pendingRecovery() throws -> PendingRecovery {
+        PendingRecovery(driver: driver, storage: try makeStorage())
+    }
+
     fileprivate func recover(
         _ disks: [Disk], previous: PinsetState? = nil, at time: LogTime = .wallClock()
     ) throws -> PinsetState {
@@ -226,6 +304,13 @@ extension PinsetState {
                 logTime: .wallClock(), logIndex: LogIndex(rawValue: index))
             try #require(outcome.refusal == nil)
         }
+    }
+
+    /// Adds a stored root with the options of the claim on another.
+    fileprivate mutating func add(_ root: CID, like model: CID, name: String? = nil) throws {
+        var options = try #require(claims(on: model).first).options
+        (options.name, options.request) = (name ?? options.name, nil)
+        try run([.catalog(.claimRoot(root, options, RecordingPeer.intent))])
     }
 
     fileprivate mutating func takeIn(_ disk: Disk) throws -> [LateFinding] {

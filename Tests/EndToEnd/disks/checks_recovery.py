@@ -311,7 +311,29 @@ def a_repeated_recovery_returns_what_health_lists_of_a_late_disk(bench):
     cli(bench, daemon, 'recovery', 'finish')
 
 
+@mark('ci')
+def a_rolled_back_data_directory_starts_only_after_a_recovery(bench):
+    snapshot = bench.directory / 'snapshot'
+    with server(bench, 3, '--erasure', '2+1', environment=SETTINGS) as daemon:
+        write(daemon.api, 'first', {'first': b'1'})
+        daemon.stop()
+        shutil.copytree(daemon.directory, snapshot)
+        daemon.start().expect_disks()
+        write(daemon.api, 'later', {'later': b'2'})
+        cli(bench, daemon, 'dataset', 'rm', 'first', '--now')
+        before = catalog(daemon)
+        daemon.kill()
+        shutil.rmtree(daemon.directory)
+        snapshot.rename(daemon.directory)
+        daemon.spawn()
+        expect(daemon.wait() != 0 and 'older than the disks' in daemon.log_text, 'it started with an old state')
+        daemon.ingestd('recover', '--from-disks')
+        daemon.start().expect_disks()
+        expect(catalog(daemon) == before, 'the catalog is %s, and was %s', catalog(daemon), before)
+
+
 CHECKS = [
+    a_rolled_back_data_directory_starts_only_after_a_recovery,
     three_servers_that_lose_all_ssds_and_a_disk_are_recovered_in_place,
     a_late_server_brings_what_the_recovery_has_not_seen, a_new_data_directory_adopts_the_disks_of_a_server,
     a_disk_that_returns_after_a_standalone_recovery_is_taken_in,
