@@ -92,7 +92,8 @@ struct DiskFactsTests {
     }
 
     private static func recorder(of peer: RecordingPeer) throws -> FactRecorder {
-        FactRecorder(driver: peer.driver, storage: try peer.makeStorage(), log: Logger(label: "test"))
+        FactRecorder(
+            driver: peer.driver, storage: try peer.makeStorage(), log: Logger(label: "test"))
     }
 
     /// Of the first daemon, without files.

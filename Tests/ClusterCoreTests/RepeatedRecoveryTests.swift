@@ -190,8 +190,10 @@ struct RepeatedRecoveryTests {
             var change = DatasetChange()
             change.autoCommitDelay = 1000
             try first.run([.catalog(.changeDataset(old, change))])
-            let changed = Disk(records: [], facts: first.catalogFacts(above: 0, limit: old.rawValue))
-            #expect(try peer.recover([late, created, changed]).dataset(old)?.name == "new.recovered")
+            let changed = Disk(
+                records: [], facts: first.catalogFacts(above: 0, limit: old.rawValue))
+            #expect(
+                try peer.recover([late, created, changed]).dataset(old)?.name == "new.recovered")
         }
     }
 

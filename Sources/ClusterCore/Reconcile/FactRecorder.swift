@@ -132,7 +132,8 @@ package final class FactRecorder: BackgroundWorker {
             try await workers.runUnlessCancelled { try folder.removePages(kind, below: key) }
         }
         // The data directory is rolled back together with its state.
-        if target.storage.store !== storage.store, let mark = try await driver.read({ LogMark($0) }) {
+        if target.storage.store !== storage.store, let mark = try await driver.read({ LogMark($0) })
+        {
             try await workers.runUnlessCancelled { try folder.save(mark) }
         }
         target.position.withLock { if $0 == previous { $0 = index } }
