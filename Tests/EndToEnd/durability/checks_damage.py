@@ -1,4 +1,5 @@
 """Shard files that rot: what the peers find by themselves, and what they make good."""
+import base64
 import collections
 import concurrent.futures
 import pathlib
@@ -234,10 +235,10 @@ def a_requested_scrub_rereads_what_the_scheduled_one_has_passed(bench):
         # A pass begins at startup.
         daemon.restart()
         eventually(lambda: daemon.api.get_json('/scrub')['whole'] > 0, 'no file is verified')
-        for path in daemon.shard_paths:
-            flip(path, 1000)
+        # Files are verified in the order of their CIDs, so the pass has left this one behind.
+        flip(min(daemon.shard_paths, key=lambda path: base64.b32decode(path.name[1:57].upper())), 1000)
         report = scrub(Client(bench, daemon.api), status=VERIFICATION_FAILED)
-        expect('0 replicas intact, 3 corrupt' in report, 'the scrub reports %s', report)
+        expect('2 replicas intact, 1 corrupt' in report, 'the scrub reports %s', report)
 
 
 @mark('full')
