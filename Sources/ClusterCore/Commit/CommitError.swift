@@ -26,7 +26,7 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
             "token quota of \(ByteCountText.text(allowance.quotaByteCount)) exceeded: its pins, drafts "
                 + "and open uploads leave \(ByteCountText.text(allowance.byteCount)) for this request; "
                 + "abort uploads (ingest-cli uploads), commit or discard drafts (ingest-cli draft ls), "
-                + "or have an admin remove data or issue a larger quota"
+                + "remove old versions (ingest-cli prune), or ask an admin for a larger quota"
         case .holdersLost(let shard):
             "all peers that hold shard \(shard) of this upload are lost; start one of them, or "
                 + "repeat the upload"

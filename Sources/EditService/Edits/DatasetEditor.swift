@@ -86,10 +86,12 @@ package final class DatasetEditor: Sendable {
         for path in paths.sorted() where outermost.last?.contains(path) != true {
             outermost.append(path)
         }
-        let removal = destination.asRemoval
-        return destination.draft == nil
-            ? try await apply(TreeEdit(operation: .remove(outermost)), to: removal, mode)
-            : try await removeInDraft(outermost, in: removal, mode)
+        var removal = destination.asRemoval
+        guard destination.draft == nil else {
+            return try await removeInDraft(outermost, in: removal, mode)
+        }
+        removal.quotaByteCount = try await overdraft(of: destination)
+        return try await apply(TreeEdit(operation: .remove(outermost)), to: removal, mode)
     }
 
     package func move(
@@ -112,6 +114,7 @@ package final class DatasetEditor: Sendable {
     ) async throws -> EditOutcome {
         var committing = destination
         committing.options.request?.commitsDraft = true
+        committing.quotaByteCount = try await overdraft(of: destination)
         let edit = TreeEdit(operation: .commit(skipsLost: skippingLost), selection: selection)
         return try await apply(edit, to: committing, mode)
     }
@@ -119,6 +122,20 @@ package final class DatasetEditor: Sendable {
     /// The result of a request that has been applied, for as long as the state remembers it.
     package func earlierResult(of key: EditKey) async throws -> EditDocument? {
         try await peer.driver.read { $0.editDocument(of: try key.currentUpload(in: $0)) }
+    }
+
+    /// The quota for a version that adds no content, which an owner needs in order to free space.
+    ///
+    /// Each such version stores directory nodes, so there is a limit. It does not apply once the
+    /// dataset has been pruned to one version, because the owner could do nothing more.
+    private func overdraft(of destination: EditDestination) async throws -> Int? {
+        guard let quota = destination.quotaByteCount else { return nil }
+        let versionCount = try await peer.driver.read { state in
+            state.dataset(writtenWith: destination.options).map {
+                state.versionCount(of: $0.id).live
+            }
+        }
+        return versionCount ?? 0 > 1 ? Int(clamping: 2 * Int128(quota) + (1 << 20)) : nil
     }
 
     // MARK: Attempts

@@ -19,9 +19,10 @@ package struct EditDestination: Equatable, Sendable {
     package var owner: String? { options.owner }
     package var draft: String? { options.request?.draft }
 
-    /// For a write that adds no content, and may therefore use the reserved space.
+    /// For a write that adds no content, and may therefore use the reserved space and exceed the quota.
     package var asRemoval: EditDestination {
         var removal = self
+        removal.quotaByteCount = nil
         // Both flags exist from cluster version 4 on.
         removal.options.request?.isRemoval = options.request?.isEdit == true
         return removal

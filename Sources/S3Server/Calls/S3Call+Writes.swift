@@ -130,9 +130,7 @@ extension S3Call {
         }
         var request = DraftRequest(plan)
         request.ignoresMissing = true
-        var destination = try await store.destination(in: dataset, for: token).asRemoval
-        // An owner who is over the quota must be able to free space.
-        destination.quotaByteCount = nil
+        let destination = try await store.destination(in: dataset, for: token).asRemoval
         try await store.drafts.writer.write(request, to: destination)
         return outcome.withLock { $0 }
     }

@@ -102,6 +102,26 @@ import Testing
         }
     }
 
+    @Test func anOwnerBeyondItsQuotaCanRemoveFilesAndCommit() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, query: "name=lab&scopes=read,ingest,manage")
+            _ = try await team.store(Team.content(2_000_000), "name=d&target=large")
+            for path in ["a", "b", "c"] { _ = try await team.store([1], "name=d&target=\(path)") }
+            _ = try await Team(api, query: "name=lab&scopes=read&quota=1MB")
+            #expect(try await team.upload([2], "name=d&target=new").isOverQuota)
+            for edit in ["remove?path=a", "remove?path=b&draft=w", "commit?draft=w"] {
+                let reply = try await team.send(.post, "/edits/\(edit)&name=d")
+                #expect(reply.status == 200, "\(reply.text)")
+            }
+
+            // Far beyond the quota, the owner must prune first.
+            _ = try await Team(api, query: "name=lab&scopes=read&quota=1kB")
+            #expect(try await team.send(.post, "/edits/remove?name=d&path=c").isOverQuota)
+            #expect(try await team.send(.post, "/catalog/d/prune?keep-last=1").status == 200)
+            #expect(try await team.send(.post, "/edits/remove?name=d&path=c").status == 200)
+        }
+    }
+
     @Test func metadataAddedByAnUpdateCounts() async throws {
         try await InProcessAPI.run { api in
             let team = try await Team(api, quota: "1KiB")
