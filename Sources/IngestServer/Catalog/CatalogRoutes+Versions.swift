@@ -119,7 +119,7 @@ extension CatalogRoutes {
     }
 
     private func removeVersion(_ call: APICall, _: CatalogParameters) async throws -> Response {
-        let end = try await editor.end(ofUndoWindow: call.undoWindow())
+        let end = try await editor.end(ofUndoWindow: call.undoWindow(), for: call.token)
         let claim = try await version(
             call.secondArgument, of: datasetToRemove(call),
             in: end == nil ? .pinnedOrRemoved : .pinned)
@@ -183,7 +183,7 @@ extension CatalogRoutes {
                 "every version that would remain is unavailable, so nothing was removed; check "
                     + "ingest-cli health, or remove versions with pin rm")
         }
-        let end = parameters.isDryRun ? nil : try await editor.end(ofUndoWindow: window)
+        let end = parameters.isDryRun ? nil : try await editor.end(ofUndoWindow: window, for: call.token)
         let documents = try await view.describe(plan.verdicts) { verdict, state in
             var document = CatalogVersion(verdict.claim, in: state, offline: view.offline)
             document?.kept = verdict.isKept

@@ -93,7 +93,7 @@ final class RetentionWorker: BackgroundWorker {
             return PrunePlan(id, rules, in: state, offline: offline)
         }
         guard let plan, !plan.isBlocked, !plan.removed.isEmpty else { return plan }
-        let end = try await editor.end(ofUndoWindow: ClaimEditor.defaultUndoWindow)
+        let end = try await editor.end(ofUndoWindow: ClaimEditor.defaultUndoWindow, for: nil)
         try await plan.apply(with: editor, until: end)
         monitor.recordSuccess(count: plan.removed.count)
         for claim in plan.removed {

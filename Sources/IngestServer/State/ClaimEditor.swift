@@ -5,6 +5,7 @@ import Logging
 import Multiformats
 import PeerRuntime
 import Pinset
+import ShardPlanner
 import UploadService
 
 /// Makes the changes to pins and datasets that routes and retention have in common.
@@ -40,13 +41,37 @@ struct ClaimEditor: Sendable {
     }
 
     /// Counts from the cluster's time, because the local clock may be behind it.
-    func end(ofUndoWindow window: Duration?) async throws -> LogTime? {
+    ///
+    /// - Parameter token: Requests the removal; `nil` for the daemon itself.
+    func end(ofUndoWindow window: Duration?, for token: TokenRecord?) async throws -> LogTime? {
         guard let window else { return nil }
         let now = try await clock.synchronizeClusterTime().millisecondsSinceEpoch
         guard let end = WallTime(milliseconds: now).adding(window) else {
             throw Problem(.badParameter, "keep-for is too long; use a duration such as 30m or 7d")
         }
+        if window > Self.defaultUndoWindow, let token { try await checkLongWindows(of: token) }
         return LogTime(end)
+    }
+
+    /// Removed data does not count against a quota, so what stays beyond the default window has a
+    /// limit of the same size.
+    private func checkLongWindows(of token: TokenRecord) async throws {
+        guard !token.isAdmin, let quota = token.quotaByteCount,
+            let horizon = try await end(ofUndoWindow: Self.defaultUndoWindow, for: nil)
+        else { return }
+        let byteCount = try await driver.read { state in
+            let kept = state.removedClaims.filter {
+                $0.owner == token.owner && $0.removal?.until ?? horizon > horizon
+            }
+            return state.charges(ofRestoring: kept)[token.owner]?.byteCount ?? 0
+        }
+        guard byteCount > quota else { return }
+        throw Problem(
+            .quotaExceeded,
+            "the owner's removed data that stays restorable for over 24 hours already takes "
+                + "\(ByteCountText.text(byteCount)), more than its quota of "
+                + "\(ByteCountText.text(quota)); use a keep-for of at most 24h, or delete removed "
+                + "versions with `ingest-cli pin rm --now`")
     }
 
     /// Performs a command that changes these claims or their datasets.

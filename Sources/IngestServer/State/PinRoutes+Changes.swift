@@ -113,7 +113,7 @@ extension PinRoutes {
         let window = try call.undoWindow()
         let target = try await target(of: call, in: window == nil ? .pinnedOrRemoved : .pinned)
         try await editor.checkIsWritable()
-        let end = try await editor.end(ofUndoWindow: window)
+        let end = try await editor.end(ofUndoWindow: window, for: call.token)
         while true {
             do {
                 return try await remove(target, until: end, for: call.token)

@@ -122,6 +122,27 @@ import Testing
         }
     }
 
+    @Test func longUndoWindowsHoldLittleMoreThanTheQuota() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, scopes: "ingest,manage", quota: "100KiB")
+            func add(_ seed: UInt64) async throws -> String {
+                try await team.store(Team.content(90_000, seed: seed), "name=d\(seed)")
+            }
+            for seed in UInt64(0)..<2 {
+                _ = try await add(seed)
+                #expect(try await team.send(.delete, "/catalog/d\(seed)?keep-for=48h").status == 200)
+            }
+            let root = try await add(2)
+            for path in ["/catalog/d2", "/catalog/d2/versions/1", "/pins/\(root)"] {
+                #expect(try await team.send(.delete, path + "?keep-for=48h").isOverQuota)
+            }
+            #expect(try await team.send(.delete, "/catalog/d2?keep-for=24h").status == 200)
+            _ = try await add(3)
+            #expect(try await team.send(.delete, "/catalog/d0").status == 200)
+            #expect(try await team.send(.delete, "/catalog/d3?keep-for=48h").status == 200)
+        }
+    }
+
     @Test func metadataAddedByAnUpdateCounts() async throws {
         try await InProcessAPI.run { api in
             let team = try await Team(api, quota: "1KiB")
