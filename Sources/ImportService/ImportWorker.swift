@@ -16,6 +16,12 @@ final class ImportWorker: BackgroundWorker {
     /// The job has ended, or another peer has the task now.
     private struct LeaseLost: Error {}
 
+    /// What a task belongs to.
+    struct Origin: Equatable {
+        let job: String
+        let owner: String?
+    }
+
     private static let tick = Duration.milliseconds(250)
     private static let ticksPerReport = 20
     private static let pollInterval = Duration.seconds(2)
@@ -34,7 +40,7 @@ final class ImportWorker: BackgroundWorker {
     private let describe: Describe
     private let wake = WakeSignal()
     /// The job of each lease that is being worked on. A lock, because tasks remove their own.
-    private let running = Mutex<[UploadID: String]>([:])
+    private let running = Mutex<[UploadID: Origin]>([:])
 
     init(_ environment: ImportEnvironment, describe: @escaping Describe) {
         self.environment = environment
@@ -95,16 +101,28 @@ final class ImportWorker: BackgroundWorker {
         }
     }
 
-    /// Prefers the job with the fewest tasks on this peer, and removes those that have none for it.
+    /// Prefers the owner, and then the job, with the fewest tasks on this peer.
+    ///
+    /// A throttled task can last for days. An owner without a task therefore gets one even if all
+    /// workers are busy, up to twice their number.
+    static func next(among jobs: [Origin], busy: [Origin], workerCount: Int) -> Origin? {
+        func load(_ origin: Origin) -> (owner: Int, job: Int) {
+            (busy.count { $0.owner == origin.owner }, busy.count { $0 == origin })
+        }
+        guard let next = jobs.min(by: { load($0) < load($1) }) else { return nil }
+        return busy.count < workerCount * (load(next).owner == 0 ? 2 : 1) ? next : nil
+    }
+
+    /// Removes the jobs that have no task for this peer.
     private func claim(among jobs: inout [ImportJob]) async throws -> Claimed? {
         while true {
-            let busy = running.withLock { Array($0.values) }
-            func load(_ job: ImportJob) -> Int { busy.count { $0 == job.id } }
-            guard busy.count < environment.settings.workerCount,
-                let job = jobs.min(by: { load($0) < load($1) })
-            else { return nil }
-            if let claimed = try await claimTask(of: job.id) { return claimed }
-            jobs.removeAll { $0.id == job.id }
+            let next = Self.next(
+                among: jobs.map { Origin(job: $0.id, owner: $0.owner) },
+                busy: running.withLock { Array($0.values) },
+                workerCount: environment.settings.workerCount)
+            guard let id = next?.job else { return nil }
+            if let claimed = try await claimTask(of: id) { return claimed }
+            jobs.removeAll { $0.id == id }
         }
     }
 
@@ -119,7 +137,7 @@ final class ImportWorker: BackgroundWorker {
             let granted = job.leases.first(where: { $0.id == lease })
         else { return nil }
         let authorized = try await AuthorizedImport(job, in: environment)
-        running.withLock { $0[lease] = id }
+        running.withLock { $0[lease] = Origin(job: id, owner: job.owner) }
         return Claimed(job: authorized, lease: granted)
     }
 

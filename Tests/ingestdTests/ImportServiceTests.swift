@@ -44,6 +44,22 @@ struct ImportServiceTests {
         #expect(throws: (any Error).self) { try ListEntry(line: line) }
     }
 
+    @Test func oneOwnersImportsDoNotHoldUpAnothers() {
+        func next(_ jobs: [String], busy: [String]) -> String? {
+            let origin = { (job: String) in
+                ImportWorker.Origin(job: job, owner: String(job.prefix(1)))
+            }
+            return ImportWorker.next(
+                among: jobs.map(origin), busy: busy.map(origin), workerCount: 2)?.job
+        }
+        #expect(next(["a1", "a2"], busy: ["a1"]) == "a2")
+        #expect(next(["a1", "a2", "b1"], busy: ["a1"]) == "b1")
+        #expect(next(["a3"], busy: ["a1", "a2"]) == nil)
+        #expect(next(["a3", "b1"], busy: ["a1", "a2"]) == "b1")
+        #expect(next(["a3", "b1"], busy: ["a1", "a2", "b1"]) == nil)
+        #expect(next(["d1"], busy: ["a1", "a2", "b1", "c1"]) == nil)
+    }
+
     @Test func onlyAnImportsDraftIsDiscardedAndOnlyWhenItIsOld() async throws {
         try await InProcessAPI.run { api in
             let maker = api.daemon.api.maker

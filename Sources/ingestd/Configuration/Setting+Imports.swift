@@ -16,8 +16,8 @@ extension Setting {
     static let importWorkers = Setting(
         name: "import.workers", defaultValue: "4",
         help: """
-            Units of imports that this peer fetches concurrently, 1 to 64. Each may use 32 requests
-            and 30 MiB of memory.
+            Concurrent import units, 1 to 64; up to double for waiting owners. Each may use 32
+            requests and 30 MiB.
             """)
     static let importUnitSize = Setting(
         name: "import.unit-size", defaultValue: "10GiB",
