@@ -48,6 +48,37 @@ struct DiskFactsTests {
         #expect(state.checkInvariants() == [])
     }
 
+    @Test(arguments: [false, true])
+    func quotasSurviveARecoveryAndTheReplacementOfLostTokens(hasBackup: Bool) throws {
+        var cluster = try ClusterOfDisks(diskCounts: [3])
+        func token(_ text: String, _ name: String, quota: Int? = nil) -> TokenRecord {
+            TokenRecord(text, name: name, scopes: [.ingest], quotaByteCount: quota)
+        }
+        let lifted = token("1", "lifted", quota: 5)
+        for old in [lifted, token("2", "lowered", quota: 900), token("3", "set")] {
+            cluster.apply(.addToken(old))
+        }
+        let backup = cluster.state
+        cluster.apply(.removeToken(digest: lifted.digest))
+        cluster.apply(.addToken(token("4", "lifted")))
+        for name in ["lowered", "set", "new"] {
+            cluster.apply(.addToken(token(name, name, quota: 100)))
+        }
+        let fact = ClusterFact(cluster.state).fact(at: cluster.state.appliedIndex)
+        var state = try StateRebuild(
+            PeerJoin(peer: cluster.peers[0], name: "", storageID: .random(), capacityByteCount: 0),
+            records: [], facts: FactTable([fact]), backup: hasBackup ? backup : nil,
+            inventory: DiskInventory([Self.survey(of: cluster)]), beginsEpoch: true,
+            at: .wallClock()
+        ).state
+        for name in ["lowered", "set", "new", "lifted"] {
+            _ = try state.addToken(token("again " + name, name))
+            let owner = try #require(state.owner(named: name))
+            #expect(owner.quotaByteCount == (name == "lifted" ? nil : 100))
+        }
+        #expect(state.checkInvariants() == [])
+    }
+
     @Test func fragmentsThatShareTheirDisksGetOneEach() throws {
         let cluster = try ClusterOfDisks(diskCounts: [2])
         let scheme = try ErasureScheme(dataCount: 2, parityCount: 1)

@@ -76,6 +76,12 @@ package struct StateRebuild {
         {
             builder.state.keepTokens(of: previous)
         }
+        if let recorded = table[.cluster, 0], let cluster = facts.cluster {
+            let newer = [backup, previous].compactMap(\.self)
+                .filter { $0.appliedIndex > recorded.sequence }
+                .max { $0.appliedIndex < $1.appliedIndex }
+            builder.state.resumeQuotas(of: newer.map { ClusterFact($0) } ?? cluster)
+        }
         if beginsEpoch {
             // The clock's fact says nothing about the command at its position.
             let seen =

@@ -112,7 +112,8 @@ package struct APIService: Sendable {
             CompactionRoutes(compactor: compactor).routes,
             TokenRoutes(
                 driver: driver, liveness: peer.liveness, versions: peer.versions,
-                revoked: peer.revokedTokens, isAuthenticationEnabled: access != nil
+                revoked: peer.revokedTokens, facts: peer.reconciler.facts,
+                isAuthenticationEnabled: access != nil
             ).routes,
             MonitoringRoutes(
                 monitor: monitor, collector: collector, isVoterReady: etcd.isVoterReady

@@ -14,6 +14,7 @@ struct TokenRoutes: Sendable {
     let liveness: LivenessMonitor
     let versions: VersionGate
     let revoked: RevokedTokens
+    let facts: FactRecorder
     let isAuthenticationEnabled: Bool
 
     var routes: [Route] {
@@ -69,6 +70,8 @@ struct TokenRoutes: Sendable {
         token.datasets = parameters.datasets.map(NamePattern.init)
         token.sources = parameters.sources
         try await driver.perform(.addToken(token))
+        // The token may have changed its owner's quota.
+        await facts.record()
         return try await document(ofNew: token, secret: secret)
     }
 

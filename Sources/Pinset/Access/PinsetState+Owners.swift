@@ -12,6 +12,8 @@ package struct OwnerRecord: Equatable, Sendable {
     package var tokens: [String]
     /// Set by cluster-wide tokens; `nil` for no limit.
     package var quotaByteCount: Int?
+    /// A recovery has kept the quota but not all tokens, so the next token replaces a lost one.
+    var hasLostTokens = false
 }
 
 /// The table of owners with its indexes.
@@ -65,15 +67,15 @@ extension PinsetState {
     }
 
     /// Gives a new token the owner of its name. Without a quota of its own it keeps the owner's,
-    /// unless the owner has no valid token left.
+    /// unless all of the owner's tokens have ended.
     mutating func assignOwner(of token: TokenRecord) {
         guard !token.name.isEmpty else { return }
         var record = owner(named: token.name) ?? newOwner(named: token.name, token: token.id)
-        if token.quotaByteCount != nil
-            || !record.tokens.contains(where: { tokens[$0]?.isValid(at: logTime) == true })
-        {
-            record.quotaByteCount = token.quotaByteCount
-        }
+        let isInUse =
+            record.hasLostTokens
+            || record.tokens.contains { tokens[$0]?.isValid(at: logTime) == true }
+        if token.quotaByteCount != nil || !isInUse { record.quotaByteCount = token.quotaByteCount }
+        record.hasLostTokens = false
         add(token: token.id, to: record)
     }
 

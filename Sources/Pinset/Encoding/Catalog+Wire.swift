@@ -205,6 +205,7 @@ extension OwnerRecord: WireValue {
         fields.put("name", name)
         fields.put("tokens", tokens)
         fields.put("quota", optional: quotaByteCount)
+        fields.put("hasLostTokens", flag: hasLostTokens)
         return fields.wire
     }
 
@@ -214,6 +215,7 @@ extension OwnerRecord: WireValue {
         name = try fields.take("name")
         tokens = try fields.take("tokens")
         quotaByteCount = try fields.takeOptional("quota")
+        hasLostTokens = try fields.takeOptional("hasLostTokens") ?? false
         try fields.finish()
     }
 }

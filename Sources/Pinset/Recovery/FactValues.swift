@@ -63,7 +63,7 @@ package struct TokenEnd: Equatable, Sendable {
     }
 }
 
-/// Which holders there are, the modes and drains, and what earlier recoveries have seen.
+/// Which holders there are, the modes, drains and quotas, and what earlier recoveries have seen.
 package struct ClusterFact: Equatable, Sendable {
     package struct Holder: Equatable, Sendable {
         package let id: PeerID
@@ -76,12 +76,16 @@ package struct ClusterFact: Equatable, Sendable {
     package let horizons: [LogIndex]
     let modes: [ClusterMode]
     let draining: [PeerID]
+    /// The owners that have a quota.
+    let limited: [OwnerRecord]
 
     package init(_ state: PinsetState) {
         holders = state.holders.map { Holder(id: $0.peer, owner: $0.owner, name: $0.name) }
         horizons = state.recoveries.horizons
         modes = ClusterMode.allCases.filter(state.modes.contains)
         draining = state.holders.filter(\.isDraining).map(\.peer)
+        limited = state.owners.records.values.filter { $0.quotaByteCount != nil }
+            .sorted { $0.id < $1.id }
     }
 
     package func fact(at sequence: LogIndex) -> Fact {
@@ -90,6 +94,7 @@ package struct ClusterFact: Equatable, Sendable {
         fields.put("horizons", horizons)
         fields.put("modes", nonEmpty: modes)
         fields.put("draining", nonEmpty: draining)
+        fields.put("limited", nonEmpty: limited)
         return Fact(.cluster, key: 0, sequence: sequence, value: fields.wire.encoded)
     }
 
@@ -99,6 +104,7 @@ package struct ClusterFact: Equatable, Sendable {
         horizons = try fields.take("horizons")
         modes = try fields.takeOptional("modes") ?? []
         draining = try fields.takeOptional("draining") ?? []
+        limited = try fields.takeOptional("limited") ?? []
         try fields.finish()
     }
 }

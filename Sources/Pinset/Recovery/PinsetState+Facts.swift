@@ -55,6 +55,22 @@ extension PinsetState {
         updateSites()
     }
 
+    /// Gives a rebuilt state the quotas of the lost one, outside the log.
+    package mutating func resumeQuotas(of cluster: ClusterFact) {
+        for var record in allOwners where record.quotaByteCount != nil {
+            record.quotaByteCount = nil
+            owners.save(record)
+        }
+        for saved in cluster.limited {
+            var record = owner(saved.id) ?? owner(named: saved.name) ?? saved
+            record.tokens = record.tokens.filter { [nil, record.id].contains(owners.byToken[$0]) }
+            record.quotaByteCount = saved.quotaByteCount
+            record.hasLostTokens = saved.tokens.contains { tokens[$0] == nil }
+            owners.save(record)
+            for token in record.tokens { tokens[token]?.owner = record.id }
+        }
+    }
+
     /// Call it before a draft is replaced.
     mutating func noteEndedWrites(replacedBy draft: Draft) {
         guard clusterVersion >= 4, let first = self.draft(draft.id)?.writes.first,
