@@ -12,8 +12,8 @@ import Spill
 /// Applies an edit to one version, and stores and commits the result.
 struct EditAttempt {
     /// A flat version takes the blocks of shards up to this size into its own, so that repeated
-    /// small edits do not leave a shard each.
-    static let copiedShardByteLimit = 64 << 10
+    /// small edits do not leave a shard each. Each edit stores half of this again on average.
+    static let copiedShardByteLimit = 16 << 10
     /// Keeps the sizes that a DAG declares from overflowing a sum.
     private static let largestEstimate = 1 << 56
 

@@ -183,7 +183,8 @@ extension CatalogRoutes {
                 "every version that would remain is unavailable, so nothing was removed; check "
                     + "ingest-cli health, or remove versions with pin rm")
         }
-        let end = parameters.isDryRun ? nil : try await editor.end(ofUndoWindow: window, for: call.token)
+        let end =
+            parameters.isDryRun ? nil : try await editor.end(ofUndoWindow: window, for: call.token)
         let documents = try await view.describe(plan.verdicts) { verdict, state in
             var document = CatalogVersion(verdict.claim, in: state, offline: view.offline)
             document?.kept = verdict.isKept

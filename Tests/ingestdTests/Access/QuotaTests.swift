@@ -130,7 +130,8 @@ import Testing
             }
             for seed in UInt64(0)..<2 {
                 _ = try await add(seed)
-                #expect(try await team.send(.delete, "/catalog/d\(seed)?keep-for=48h").status == 200)
+                #expect(
+                    try await team.send(.delete, "/catalog/d\(seed)?keep-for=48h").status == 200)
             }
             let root = try await add(2)
             for path in ["/catalog/d2", "/catalog/d2/versions/1", "/pins/\(root)"] {
@@ -140,6 +141,17 @@ import Testing
             _ = try await add(3)
             #expect(try await team.send(.delete, "/catalog/d0").status == 200)
             #expect(try await team.send(.delete, "/catalog/d3?keep-for=48h").status == 200)
+        }
+    }
+
+    @Test func smallEditsStoreFewEarlierFilesAgain() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api)
+            for seed in UInt64(0)..<32 {
+                _ = try await team.store(Team.content(4000, seed: seed), "name=d&target=\(seed)")
+            }
+            let charge = try await api.daemon.peer.driver.read { $0.charge(ofOwner: team.id) }
+            #expect(charge.blockByteCount < 32 * 16_000)
         }
     }
 
