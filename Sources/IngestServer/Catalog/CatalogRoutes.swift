@@ -191,6 +191,13 @@ struct CatalogRoutes: Sendable {
         change.name = try PinParameters(parsing: [QueryItem(name: "name", value: name)], now: .now)
             .name
         let dataset = try await dataset(of: call, requiring: .change)
+        let isLocked = try await driver.read { $0.usesLocks(dataset) }
+        if isLocked, !Permission.remove.isGranted(to: call.token, name: dataset.name, owner: dataset.owner) {
+            throw Problem(
+                .forbidden,
+                "cannot rename the dataset '\(dataset.name)': it has locked versions or locks new "
+                    + "ones, so this requires the manage or admin scope")
+        }
         // An empty dataset with the new name is deleted.
         let forgetsHistory = try await driver.read { state in
             state.dataset(named: name, owner: dataset.owner).map {

@@ -14,6 +14,12 @@ extension PinsetState {
         return later.next().map { $0.time <= end } ?? false
     }
 
+    /// Whether another dataset under this name would escape a lock or the policy `--lock-for`.
+    package func usesLocks(_ dataset: Dataset) -> Bool {
+        dataset.policy.lockDuration != nil
+            || hasLocks && versions(of: dataset.id).contains { $0.lockedUntil != nil }
+    }
+
     /// Also restores removed versions, because a recovery can learn of a lock late.
     mutating func lock(_ claims: [Claim], until end: LogTime) throws(Refusal) {
         guard claims.allSatisfy({ $0.version != nil }) else { throw .catalog(.needsName) }

@@ -112,7 +112,8 @@ extension PinsetState {
             root: claim.root, name: name, owner: owner, claim: claim, path: reading.path)
     }
 
-    /// An exact name wins over the same owner's `NAME@VERSION`. It competes with another owner's.
+    /// An exact name wins over the same owner's `NAME@VERSION`, unless that version is locked. It
+    /// competes with another owner's.
     private func reading(
         _ split: (head: String, path: String), owner: String?, for token: TokenRecord?,
         in scope: VersionScope
@@ -132,9 +133,15 @@ extension PinsetState {
             let selector = VersionSelector(
                 String(decoding: bytes[at...].dropFirst(), as: UTF8.self))
         {
-            readings.append(make(String(decoding: bytes[..<at], as: UTF8.self), selector))
+            let name = String(decoding: bytes[..<at], as: UTF8.self)
+            readings[0]?.owners.removeAll { owner in
+                token?.maySee(name: name, owner: owner) != false
+                    && dataset(named: name, owner: owner)
+                        .flatMap { version(selector, of: $0.id) }?.lockedUntil != nil
+            }
+            readings.append(make(name, selector))
         }
-        let found = readings.compactMap(\.self)
+        let found = readings.compactMap(\.self).filter { !$0.owners.isEmpty }
         if let own = found.first(where: { $0.owners.contains(token?.owner) }) { return own }
         guard var exact = found.first, let versioned = found.dropFirst().first else {
             return found.first

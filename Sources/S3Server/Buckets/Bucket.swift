@@ -13,7 +13,8 @@ enum Bucket: Sendable {
     static let region = "us-east-1"
 
     /// A CID always means a root. Otherwise the caller's own dataset wins, and among the datasets of
-    /// one owner, an exact name wins over `NAME--VERSION`. No owner can shadow another's version.
+    /// one owner, an exact name wins over `NAME--VERSION`, unless that version is locked. No owner
+    /// can shadow another's version.
     ///
     /// - Returns: `nil` if there is no such bucket, or the token may not see it.
     init?(named name: String, for token: TokenRecord?, in state: PinsetState) throws {
@@ -25,7 +26,7 @@ enum Bucket: Sendable {
         var meanings =
             try Self.dataset(named: name, for: token, in: state).map { [Self.current($0)] } ?? []
         func isOwn(_ bucket: Bucket) -> Bool { bucket.dataset?.owner == token?.owner }
-        for reading in BucketName.versionReadings(of: name) where !meanings.contains(where: isOwn) {
+        for reading in BucketName.versionReadings(of: name) {
             guard let selector = VersionSelector(reading.version) else { continue }
             let visible = state.datasets(named: reading.name).filter {
                 token?.maySee(name: $0.name, owner: $0.owner) != false
@@ -47,7 +48,7 @@ enum Bucket: Sendable {
         guard isOwn(meaning) || meanings.allSatisfy({ $0.owner == meaning.owner }) else {
             throw Self.ambiguity(of: name)
         }
-        self = meaning
+        self = meanings.first { $0.owner == meaning.owner && $0.isLocked } ?? meaning
     }
 
     static func root(named name: String) -> CID? {
@@ -63,6 +64,10 @@ enum Bucket: Sendable {
     }
 
     var owner: String { dataset?.owner ?? PinsetState.noOwner }
+
+    private var isLocked: Bool {
+        if case .version(let claim, _) = self { claim.lockedUntil != nil } else { false }
+    }
 
     private static func dataset(named name: String, for token: TokenRecord?, in state: PinsetState)
         throws -> Dataset?

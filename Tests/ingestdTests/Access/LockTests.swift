@@ -116,6 +116,55 @@ struct LockTests {
         }
     }
 
+    @Test func onlyTheManageScopeRenamesADatasetWithLocks() async throws {
+        try await InProcessAPI.run { api in
+            let bot = try await Team(api, query: "scopes=ingest&name=lab")
+            let owner = try await Team(api, query: "scopes=manage&name=lab")
+            for name in ["free", "locked", "policy"] { _ = try await bot.add(["f": "1"], "name=" + name) }
+            #expect(try await owner.send(.put, "/catalog/locked/versions/1/lock?for=1d").status == 200)
+            #expect(try await owner.send(.post, "/catalog/policy?lock-for=1d").status == 200)
+            #expect(try await bot.send(.post, "/catalog/free/rename?to=new").status == 200)
+            for name in ["locked", "policy"] {
+                let rename = "/catalog/\(name)/rename?to=old-\(name)"
+                #expect(try await bot.send(.post, rename).isProblem(.forbidden))
+                #expect(try await owner.send(.post, rename).status == 200)
+            }
+        }
+    }
+
+    @Test func noDatasetNameHidesALockedVersion() async throws {
+        try await InProcessAPI.run { api in
+            _ = try await api.add(["f": "genuine"], "name=data")
+            let root = try await api.firstVersion().pin.root
+            let other = try await api.add(["f": "other"], "name=data@1")
+            _ = try await api.add(["f": "other"], "name=data--1")
+            func resolve(_ reference: String) async throws -> String {
+                try await api.send(.get, "/resolve?ref=" + reference).json(ResolutionDocument.self).root
+            }
+            #expect(try await resolve("data@1") == other)
+            #expect(try await api.signed("GET /data--1/f").text == "other")
+            try await api.perform(.put, "/catalog/data/versions/1/lock?for=1d")
+            #expect(try await resolve("data@1") == root)
+            #expect(try await resolve("data@1@latest") == other)
+            #expect(try await api.signed("GET /data--1/f").text == "genuine")
+        }
+    }
+
+    @Test func onlyTheManageScopeTakesAVersionOutOfAHistory() async throws {
+        try await InProcessAPI.run { api in
+            let bot = try await Team(api, query: "scopes=ingest&name=lab")
+            let owner = try await Team(api, query: "scopes=manage&name=lab")
+            for text in ["1", "2"] { _ = try await bot.add(["f": text], "name=logs") }
+            _ = try await bot.add(["f": "3"], "name=single")
+            for target in ["logs@2?name=", "logs@1?name=other", "single?name="] {
+                #expect(try await bot.send(.post, "/pins/\(target)&update=true").isProblem(.forbidden))
+            }
+            #expect(try await bot.send(.post, "/pins/single?name=logs&update=true").status == 200)
+            #expect(try await owner.send(.post, "/pins/logs@2?name=&update=true").status == 200)
+            #expect(try await api.versionNumbers(of: "logs") == [3, 1])
+        }
+    }
+
     @Test func locksNeedTheManageScopeAndAValidEnd() async throws {
         try await InProcessAPI.run { api in
             try await api.addVersions("1", to: "data", as: "ingest")
