@@ -1,6 +1,6 @@
 extension PinsetState {
     /// Moves the cluster time back after a fast clock advanced it, together with the timestamps
-    /// of past events. Deadlines never move, so nothing expires earlier.
+    /// of past events. Expiries and undo windows never move, so nothing is deleted earlier.
     mutating func resetTime(to time: LogTime) -> Outcome {
         guard time < logTime else { return .done }
         logTime = time
@@ -11,6 +11,7 @@ extension PinsetState {
         }
         if clusterVersion >= 4 {
             correctDates(after: time)
+            correctLocks(at: time)
             // An internal draft keeps its date, from which a multipart upload expires.
             for var draft in allDrafts where draft.updatedAt > time && !draft.isInternal {
                 draft.updatedAt = time

@@ -162,7 +162,7 @@ struct RecoveredFacts {
         guard let other = locks[saved.id], other.root == saved.root, let end = other.lockedUntil
         else { return saved }
         var claim = saved
-        claim.lock(until: end)
+        if end != saved.lockedUntil { claim.lock(until: end) }
         claim.removal = nil
         return claim
     }

@@ -1,6 +1,8 @@
 /// The query of `PUT /catalog/{name}/versions/{version}/lock`.
 package struct LockParameters: Equatable, Sendable {
     package let end: WallTime
+    /// `nil` if the end was given as a date.
+    package let durationMilliseconds: Int?
 
     /// - Parameter limit: How far after `now` a lock may end.
     package init(parsing items: [QueryItem], now: WallTime, limit: Duration) throws(ParameterError)
@@ -16,6 +18,7 @@ package struct LockParameters: Equatable, Sendable {
                 throw .invalid(name: "for", value: span ?? "", expected: "an end before 10000")
             }
             self.end = end
+            durationMilliseconds = Int(duration / .milliseconds(1))
             return
         }
         let latest = now.adding(limit) ?? now
@@ -25,6 +28,7 @@ package struct LockParameters: Equatable, Sendable {
                 expected: "an RFC 3339 timestamp after \(now), up to \(latest) (locks.max)")
         }
         self.end = end
+        durationMilliseconds = nil
     }
 
     /// The policy `lock-for` in milliseconds, where 0 turns it off.

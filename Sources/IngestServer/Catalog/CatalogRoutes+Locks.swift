@@ -19,13 +19,13 @@ extension CatalogRoutes {
     private func lock(_ call: APICall) async throws -> Response {
         try await editor.versions.require(version: 4, for: "locking")
         let now = try await editor.clock.synchronizeClusterTime().millisecondsSinceEpoch
-        let end = try LockParameters(
+        let parameters = try LockParameters(
             parsing: call.query(), now: WallTime(milliseconds: now), limit: lockLimit
-        ).end
+        )
         let claim = try await version(
             call.secondArgument, of: dataset(of: call, requiring: .remove), in: .pinned)
         try await editor.perform(
-            .lockClaims([claim.id], until: LogTime(end)), changing: [claim], by: call.caller)
+            .lockClaims([claim.id], until: LogTime(parameters.end), duration: parameters.durationMilliseconds), changing: [claim], by: call.caller)
         return try .json(await document(of: claim))
     }
 }

@@ -14,7 +14,9 @@ package enum CatalogCommand: Equatable, Sendable {
     case removeClaims([ClaimID], until: LogTime?, keeping: [ClaimID])
     case restoreClaims([ClaimID])
     /// Locks versions or extends their locks. Needs cluster version 4.
-    case lockClaims([ClaimID], until: LogTime)
+    ///
+    /// `duration` is in milliseconds, and set if `until` was computed from it.
+    case lockClaims([ClaimID], until: LogTime, duration: Int? = nil)
     /// Tags a version and makes it permanent.
     case addTag(ClaimID, String)
     case removeTag(DatasetID, String)
@@ -82,7 +84,8 @@ extension PinsetState {
             return .unpinned(try remove(try existingClaims(ids), until: end))
         case .importing(let command): try perform(command)
         case .restoreClaims(let ids): restore(try existingClaims(ids))
-        case .lockClaims(let ids, let end): try lock(try existingClaims(ids), until: end)
+        case .lockClaims(let ids, let end, let duration):
+            try lock(try existingClaims(ids), until: end, duration: duration)
         case .addTag(let id, let tag): try addTag(tag, to: id)
         case .removeTag(let id, let tag): try removeTag(tag, from: id)
         case .changeDataset(let id, let change): try changeDataset(id, change)

@@ -36,6 +36,14 @@ package struct Claim: Equatable, Sendable {
         package var index: LogIndex
     }
 
+    /// What the requests for a lock have asked for.
+    struct LockTerms: Equatable, Sendable {
+        /// The longest duration, in milliseconds.
+        var duration: Int
+        /// The latest end that was given as a date.
+        var fixedEnd: LogTime?
+    }
+
     /// What an upload counted. A client can state these figures, so they belong to its claim.
     struct Content: Equatable, Sendable {
         var byteCount: Int
@@ -58,6 +66,8 @@ package struct Claim: Equatable, Sendable {
     package var removal: Removal?
     /// Set while the version is locked, which can be a little longer than until this time.
     package var lockedUntil: LogTime?
+    /// Set if a lock was requested as a duration, so that `lockedUntil` depends on a clock.
+    var lockTerms: LockTerms?
     /// Before cluster version 3, the root was also added under another name or token, which was not
     /// recorded. Retention keeps such a version.
     package var wasShared = false

@@ -21,11 +21,11 @@ extension PinsetState {
     }
 
     /// Also restores removed versions, because a recovery can learn of a lock late.
-    mutating func lock(_ claims: [Claim], until end: LogTime) throws(Refusal) {
+    mutating func lock(_ claims: [Claim], until end: LogTime, duration: Int?) throws(Refusal) {
         guard claims.allSatisfy({ $0.version != nil }) else { throw .catalog(.needsName) }
         restore(claims)
         for var claim in claims.compactMap({ self.claim($0.id) }) {
-            claim.lock(until: end)
+            claim.lock(until: end, duration: duration)
             catalog.save(claim)
         }
         settle(claims)
@@ -35,10 +35,24 @@ extension PinsetState {
         let due = catalog.locks.prefix { $0.time <= time }.compactMap { claim($0.key) }
         guard !due.isEmpty else { return }
         for var claim in due {
-            claim.lockedUntil = nil
+            (claim.lockedUntil, claim.lockTerms) = (nil, nil)
             catalog.save(claim)
         }
         settle(due)
+    }
+
+    /// Restarts the locks whose duration was counted from a clock that was far ahead of `time`.
+    ///
+    /// The clocks may instead be slow now. A lock therefore moves only by more than its duration:
+    /// the jump that corrects them then skips its end, and is not trusted until the lock has run.
+    mutating func correctLocks(at time: LogTime) {
+        for var claim in catalog.locks.compactMap({ self.claim($0.key) }) {
+            guard let terms = claim.lockTerms, let old = claim.lockedUntil else { continue }
+            let end = max(terms.fixedEnd ?? .zero, time.adding(milliseconds: terms.duration))
+            guard end.adding(milliseconds: terms.duration) < old else { continue }
+            claim.lockedUntil = end
+            saveDate(of: claim)
+        }
     }
 
     /// Throws if the other holders cannot give a locked version the host and zone failures that it
@@ -72,15 +86,24 @@ extension PinsetState {
     /// Applies the policy `--lock-for` to a version that is being added.
     func applyLockPolicy(to plan: inout PlannedClaim) {
         guard let duration = plan.dataset?.policy.lockDuration else { return }
-        plan.claim.lock(
-            until: LogTime(
-                millisecondsSinceEpoch: logTime.millisecondsSinceEpoch &+ UInt64(duration)))
+        plan.claim.lock(until: logTime.adding(milliseconds: duration), duration: duration)
     }
 }
 
 extension Claim {
+    /// - Parameter duration: The milliseconds from which `end` was computed; `nil` for a date.
+    package mutating func lock(until end: LogTime, duration: Int? = nil) {
+        if let duration {
+            let known = lockTerms ?? LockTerms(duration: duration, fixedEnd: lockedUntil)
+            lockTerms = LockTerms(duration: max(known.duration, duration), fixedEnd: known.fixedEnd)
+        } else if let known = lockTerms {
+            lockTerms?.fixedEnd = max(known.fixedEnd ?? end, end)
+        }
+        extendLock(to: end)
+    }
+
     /// Never shortens a lock. An earlier expiry moves to the end of the lock.
-    package mutating func lock(until end: LogTime) {
+    mutating func extendLock(to end: LogTime) {
         lockedUntil = max(lockedUntil ?? end, end)
         options.expireAt = options.expireAt.map { max($0, end) }
     }
@@ -106,5 +129,11 @@ extension Claim {
                 && old.userAllocations.allSatisfy(policy.userAllocations.contains)
         guard new.name == options.name, new.expireAt ?? end >= end, keepsRedundancy, keepsPeers
         else { throw .catalog(.locked(reference: reference, until: end)) }
+    }
+}
+
+extension LogTime {
+    fileprivate func adding(milliseconds count: Int) -> LogTime {
+        LogTime(millisecondsSinceEpoch: millisecondsSinceEpoch &+ UInt64(count))
     }
 }

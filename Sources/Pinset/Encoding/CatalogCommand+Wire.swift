@@ -12,7 +12,8 @@ extension CatalogCommand: WireValue {
             case .removeClaims(let ids, let end, let kept):
                 [3.wire, ids.wire, end?.wire ?? .null, kept.wire]
             case .restoreClaims(let ids): [4.wire, ids.wire]
-            case .lockClaims(let ids, let end): [30.wire, ids.wire, end.wire]
+            case .lockClaims(let ids, let end, let duration):
+                [30.wire, ids.wire, end.wire, duration?.wire ?? .null]
             case .addTag(let id, let tag): [5.wire, id.wire, tag.wire]
             case .removeTag(let id, let tag): [6.wire, id.wire, tag.wire]
             case .changeDataset(let id, let change): [7.wire, id.wire, change.wire]
@@ -73,7 +74,7 @@ extension CatalogCommand: WireValue {
             self = try .claimVersion(values.take(), values.take(), values.take(), values.take())
         case 22: self = try .setAttributes(values.take(), values.take())
         case 38: self = try .importing(values.take())
-        case 30: self = try .lockClaims(values.take(), until: values.take())
+        case 30: self = try .lockClaims(values.take(), until: values.take(), duration: (values.takeNullable() as ClaimID?)?.rawValue)
         case let number: throw .unknownTag(what: "catalog command", tag: UInt64(number.magnitude))
         }
         try values.finish()

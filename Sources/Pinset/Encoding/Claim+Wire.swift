@@ -16,6 +16,8 @@ extension Claim: WireValue {
         fields.put("removalIndex", optional: removal?.index)
         fields.put("shared", flag: wasShared)
         fields.put("lockedUntil", optional: lockedUntil)
+        fields.put("lockFor", optional: lockTerms?.duration)
+        fields.put("lockFixedEnd", optional: lockTerms?.fixedEnd)
         fields.put("content", optional: content?.byteCount)
         fields.put("files", optional: content?.fileCount)
         fields.put("epochs", nonEmpty: changeEpochs)
@@ -36,6 +38,9 @@ extension Claim: WireValue {
             removal = Removal(until: end, index: try fields.take("removalIndex"))
         }
         lockedUntil = try fields.takeOptional("lockedUntil")
+        if let duration = try fields.takeSerial("lockFor") {
+            lockTerms = LockTerms(duration: duration, fixedEnd: try fields.takeOptional("lockFixedEnd"))
+        }
         wasShared = try fields.takeOptional("shared") ?? false
         if let byteCount: Int = try fields.takeOptional("content") {
             content = Content(byteCount: byteCount, fileCount: try fields.takeOptional("files"))

@@ -181,7 +181,7 @@ extension Claim: MergeableRecord {
         var claim = takingSettings(of: late, from: epoch, onlyComparable: onlyComparable)
         if claim.isTagged { (claim.options.expireAt, claim.removal) = (nil, nil) }
         guard let end = lockedUntil else { return claim }
-        claim.lock(until: end)
+        claim.extendLock(to: end)
         claim.removal = nil
         // The hosts are unknown here, and only more data fragments can make them matter.
         let dataCounts = [self, claim].map { $0.options.policy.erasure?.dataCount ?? 1 }

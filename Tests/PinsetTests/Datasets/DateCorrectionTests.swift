@@ -60,6 +60,24 @@ struct DateCorrectionTests {
         #expect(cluster.state.checkInvariants() == [])
     }
 
+    @Test mutating func aResetRestartsALockWithItsLongestDuration() throws {
+        add(on: [7300])
+        let (id, day) = (try #require(try versions().first).id, Int(Self.day))
+        for days in [30, 1] {
+            let end = cluster.state.logTime.millisecondsSinceEpoch + UInt64(days * day)
+            let command = Command.catalog(
+                .lockClaims([id], until: LogTime(millisecondsSinceEpoch: end), duration: days * day))
+            #expect(try Command(decoding: command.encoded) == command)
+            cluster.run(command)
+        }
+        resetTime()
+        #expect(
+            try versions().map(\.lockedUntil?.millisecondsSinceEpoch)
+                == [slowTime.millisecondsSinceEpoch + 30 * Self.day])
+        #expect(try versions().map { try Claim(wire: $0.wire) } == versions())
+        #expect(cluster.state.checkInvariants() == [])
+    }
+
     @Test mutating func doubtEndsOnceNewerVersionsFillTheRule() throws {
         add(on: 0..<7)
         resetTime()

@@ -165,6 +165,37 @@ struct LockTests {
         }
     }
 
+    /// Version 1 gets a date, 2 a duration, 3 the policy, and 4 a date and two durations.
+    @Test(arguments: [7300, 1] as [Int64])
+    func aResetOfTheTimeRestartsLocksThatAreFarAhead(leadDays: Int64) async throws {
+        try await InProcessAPI.run { api in
+            let (driver, day) = (api.daemon.peer.driver, Int64(86_400_000))
+            let now = LogTime.wallClock().milliseconds
+            func time(_ days: Int64) -> LogTime {
+                LogTime(millisecondsSinceEpoch: UInt64(now + days * day))
+            }
+            try await api.addVersions("1", "2", to: "data")
+            try await api.perform(.post, "/catalog/data?lock-for=2d")
+            try await api.addVersions("3", "4", to: "data")
+            let date = WallTime(milliseconds: time(60).millisecondsSinceEpoch)
+            for lock in ["1/lock?until=\(date)", "2/lock?for=30d", "4/lock?until=\(date)", "4/lock?for=1d"] {
+                try await api.perform(.put, "/catalog/data/versions/" + lock)
+            }
+            func claims() async throws -> [Claim] {
+                try await driver.read { state in
+                    state.datasets(named: "data").flatMap { state.versions(of: $0.id).reversed() }
+                }
+            }
+            let before = try await claims()
+            // The same locks now seem to come from a fast clock.
+            try await driver.perform(.resetTime(to: time(-leadDays)))
+            let ends = try await claims().map(\.lockedUntil)
+            let fixed = before[0].lockedUntil
+            let restarted = [fixed, time(30 - leadDays), time(2 - leadDays), fixed]
+            #expect(ends == (leadDays == 1 ? before.map(\.lockedUntil) : restarted))
+        }
+    }
+
     @Test func locksNeedTheManageScopeAndAValidEnd() async throws {
         try await InProcessAPI.run { api in
             try await api.addVersions("1", to: "data", as: "ingest")
