@@ -297,6 +297,23 @@ import Testing
         }
     }
 
+    @Test func anotherOwnersNameDoesNotMakeATargetAmbiguous() async throws {
+        try await InProcessAPI.run { api in
+            let first = try await Team(api, query: "scopes=read,ingest&name=a")
+            let second = try await Team(api, query: "scopes=read,ingest&name=b")
+            _ = try await first.add(["2025/x": "1"], "name=photos")
+            _ = try await second.add(["x": "2"], "name=photos/2025")
+            let target = "/edits/target?ref=photos/2025/x"
+            for (team, query, name) in [
+                (first, "", "photos"), (second, "", "photos/2025"), (first, "&owner=b", "photos/2025"),
+            ] {
+                let found = try await team.send(.get, target + query).json(EditTargetDocument.self)
+                #expect(found.dataset == name && found.entry?.type == .file)
+            }
+            #expect(try await api.send(.get, target).isProblem(.ambiguousReference))
+        }
+    }
+
     @Test func theTargetRouteSplitsAReferenceAndFindsItsEntry() async throws {
         try await InProcessAPI.run { api in
             let root = try await api.addTree(["sub/f": "1"], "name=a/b")

@@ -104,12 +104,25 @@ struct EditRoutes: Sendable {
                     throw Problem(error, resolving: name, owner: selected)
                 }
             }
+            func isOwn(_ name: String) -> Bool {
+                guard case .success(let dataset?) = Result(catching: { try find(name) }) else { return false }
+                return dataset.owner == token?.owner
+            }
+            func split(_ text: String) throws -> DatasetLocation {
+                do throws(DatasetLocation.Failure) {
+                    let location = try DatasetLocation(text, isDataset: isOwn)
+                    if isOwn(location.name) { return location }
+                } catch {
+                    // Another owner's dataset may have a name that looks like a URL.
+                    guard case .url = error else { throw error }
+                }
+                // A name with several owners is a dataset. The error follows below.
+                return try DatasetLocation(text) { name in Result { try find(name) }.isDataset }
+            }
             let location =
                 switch parameters.subject {
                 case .location(let location): location
-                case .reference(let text):
-                    // A name with several owners is a dataset. The error follows below.
-                    try DatasetLocation(text) { name in Result { try find(name) }.isDataset }
+                case .reference(let text): try split(text)
                 }
             return (location, try find(location.name))
         }
