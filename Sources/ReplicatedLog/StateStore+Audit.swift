@@ -120,7 +120,10 @@ extension StateStore {
             terms.append("dataset_key IN (\(keys.joined(separator: " UNION ALL ")))")
         }
         if let owners = query.owners {
-            terms.append(keys.isEmpty ? "owner IN \(owners)" : "+owner IN \(owners)")
+            terms.append(
+                keys.isEmpty
+                    ? "owner IN \(owners)"
+                    : "(+owner IN \(owners) OR +dataset_key IN \(query.ownedKeys))")
         }
         let order: SQL = query.isNewestFirst ? "DESC" : "ASC"
         return

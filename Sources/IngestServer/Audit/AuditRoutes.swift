@@ -48,6 +48,10 @@ struct AuditRoutes: Sendable {
         query.owners = owners?.sorted().flatMap(state.recordedIDs(ofOwner:))
         query.datasetName = parameters.dataset
         query.datasetKeys = parameters.dataset.map(state.auditKeys(ofDatasetsNamed:)) ?? []
+        if let name = parameters.dataset, let owners {
+            query.ownedKeys = state.datasets(named: name)
+                .filter { owners.contains($0.owner ?? PinsetState.noOwner) }.map(\.auditKey)
+        }
         return query
     }
 }

@@ -224,6 +224,20 @@ struct AuditRouteTests {
         }
     }
 
+    @Test func theNewOwnerOfADatasetSeesItsHistory() async throws {
+        try await InProcessAPI.run { api in
+            let old = try await Team(api, query: "scopes=read,ingest&name=old")
+            let new = try await Team(api, query: "scopes=read,ingest&name=new")
+            _ = try await old.add(["f": "1"], "name=d")
+            try await api.perform(.post, "/catalog/d/transfer?to=new")
+            _ = try await new.add(["f": "2"], "name=d")
+            let before = ["dataset.create", "version.add", "dataset.transfer"]
+            #expect(try await old.audit("dataset=d").map(\.action) == before)
+            _ = try await old.add(["f": "3"], "name=d")
+            #expect(try await new.audit("dataset=d").map(\.action) == before + ["version.add"])
+        }
+    }
+
     @Test(arguments: ["oldest", "newest"])
     func pagesReturnEveryEntryOnce(order: String) async throws {
         try await InProcessAPI.run { api in
