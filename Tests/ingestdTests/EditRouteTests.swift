@@ -305,7 +305,8 @@ import Testing
             _ = try await second.add(["x": "2"], "name=photos/2025")
             let target = "/edits/target?ref=photos/2025/x"
             for (team, query, name) in [
-                (first, "", "photos"), (second, "", "photos/2025"), (first, "&owner=b", "photos/2025"),
+                (first, "", "photos"), (second, "", "photos/2025"),
+                (first, "&owner=b", "photos/2025"),
             ] {
                 let found = try await team.send(.get, target + query).json(EditTargetDocument.self)
                 #expect(found.dataset == name && found.entry?.type == .file)

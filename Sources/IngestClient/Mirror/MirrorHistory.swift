@@ -16,6 +16,12 @@ struct MirrorHistory {
         number > lastNumber || skipped.contains { $0.contains(number) }
     }
 
+    /// Whether one of these live versions is locked, while `other` has no lock on its root.
+    func hasLock(at positions: Set<Int>, missingFrom other: MirrorHistory) -> Bool {
+        let locked = Set(other.live.filter(\.isLocked).map(\.root.asV1))
+        return positions.contains { live[$0].isLocked && !locked.contains(live[$0].root.asV1) }
+    }
+
     /// Whether a version with one of these numbers has been deleted permanently.
     func hasDeletedVersion(from first: Int, through last: Int) -> Bool {
         let known = Set((live + removed).map(\.number))

@@ -24,6 +24,7 @@ struct MirroredPin {
     /// The number is `nil` for a plain pin, and before cluster version 3.
     var version = VersionParameters()
     var tags: [String] = []
+    var isLocked = false
     var options: Options?
     /// Known even where `options` is not.
     var listedExpiry: WallTime?
@@ -50,6 +51,7 @@ extension MirroredPin {
         version.batch = document.batch
         version.cidOptions = document.cidOptions
         tags = document.tags
+        isLocked = document.lockedUntil != nil
         attributes = document.attributes
         hasProvisionalAttributes = document.hasProvisionalAttributes == true
         options = Options(metadata: document.metadata, expiry: document.pin.expireAt)

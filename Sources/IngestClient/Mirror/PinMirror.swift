@@ -129,6 +129,11 @@ package struct PinMirror {
                 "the destination is ahead: \(name)@\(newest.number) stays its newest version; "
                     + "mirror in the other direction to update the source")
         }
+        if history.hasLock(at: positions, missingFrom: existing) {
+            context.notify(
+                "\(name) has locked versions, but locks are not mirrored; run "
+                    + "`ingest-cli dataset lock` at the destination to protect the copies")
+        }
         var attributes = AttributeCopy(to: destination)
         for entry in plan.entries {
             let step = plan.step(for: entry)

@@ -25,7 +25,9 @@ extension CatalogRoutes {
         let claim = try await version(
             call.secondArgument, of: dataset(of: call, requiring: .remove), in: .pinned)
         try await editor.perform(
-            .lockClaims([claim.id], until: LogTime(parameters.end), duration: parameters.durationMilliseconds), changing: [claim], by: call.caller)
+            .lockClaims(
+                [claim.id], until: LogTime(parameters.end),
+                duration: parameters.durationMilliseconds), changing: [claim], by: call.caller)
         return try .json(await document(of: claim))
     }
 }

@@ -192,7 +192,9 @@ struct CatalogRoutes: Sendable {
             .name
         let dataset = try await dataset(of: call, requiring: .change)
         let isLocked = try await driver.read { $0.usesLocks(dataset) }
-        if isLocked, !Permission.remove.isGranted(to: call.token, name: dataset.name, owner: dataset.owner) {
+        if isLocked,
+            !Permission.remove.isGranted(to: call.token, name: dataset.name, owner: dataset.owner)
+        {
             throw Problem(
                 .forbidden,
                 "cannot rename the dataset '\(dataset.name)': it has locked versions or locks new "

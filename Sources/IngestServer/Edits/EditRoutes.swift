@@ -105,7 +105,9 @@ struct EditRoutes: Sendable {
                 }
             }
             func isOwn(_ name: String) -> Bool {
-                guard case .success(let dataset?) = Result(catching: { try find(name) }) else { return false }
+                guard case .success(let dataset?) = Result(catching: { try find(name) }) else {
+                    return false
+                }
                 return dataset.owner == token?.owner
             }
             func split(_ text: String) throws -> DatasetLocation {

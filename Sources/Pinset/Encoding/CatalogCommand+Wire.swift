@@ -74,7 +74,10 @@ extension CatalogCommand: WireValue {
             self = try .claimVersion(values.take(), values.take(), values.take(), values.take())
         case 22: self = try .setAttributes(values.take(), values.take())
         case 38: self = try .importing(values.take())
-        case 30: self = try .lockClaims(values.take(), until: values.take(), duration: (values.takeNullable() as ClaimID?)?.rawValue)
+        case 30:
+            self = try .lockClaims(
+                values.take(), until: values.take(),
+                duration: (values.takeNullable() as ClaimID?)?.rawValue)
         case let number: throw .unknownTag(what: "catalog command", tag: UInt64(number.magnitude))
         }
         try values.finish()

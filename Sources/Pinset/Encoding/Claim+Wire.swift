@@ -39,7 +39,8 @@ extension Claim: WireValue {
         }
         lockedUntil = try fields.takeOptional("lockedUntil")
         if let duration = try fields.takeSerial("lockFor") {
-            lockTerms = LockTerms(duration: duration, fixedEnd: try fields.takeOptional("lockFixedEnd"))
+            lockTerms = LockTerms(
+                duration: duration, fixedEnd: try fields.takeOptional("lockFixedEnd"))
         }
         wasShared = try fields.takeOptional("shared") ?? false
         if let byteCount: Int = try fields.takeOptional("content") {

@@ -109,6 +109,17 @@ def a_mirror_reproduces_versions_for_an_owner_of_its_own(bench):
 
 
 @mark('ci')
+def a_mirror_reports_locks_until_the_copies_have_them(bench):
+    with bench.daemon() as source, bench.daemon() as destination:
+        client = Client(bench, source.api)
+        add(source.api, [Entry('f', b'a')], name='data')
+        for daemon, is_reported in (source, True), (destination, False):
+            call(daemon.api, 'PUT', '/catalog/data/versions/1/lock', **{'for': '1d'})
+            _, notices = client.run('mirror', '--from', source.api.url, '--to', destination.api.url)
+            expect(('locks are not mirrored' in notices) == is_reported, 'the notices are %r', notices)
+
+
+@mark('ci')
 def a_mirror_continues_past_a_corrupt_pin(bench):
     tree = write_tree(bench.directory / 'tree', {name: random_bytes(name, 2 * MIB) for name in 'ab'})
     with bench.daemon() as source, bench.daemon() as destination:
@@ -158,4 +169,5 @@ def a_mirror_survives_kills_of_both_clusters_and_the_client(bench):
 
 CHECKS = [
     a_mirror_copies_pins_and_then_only_their_changes, a_mirror_continues_past_a_corrupt_pin,
+    a_mirror_reports_locks_until_the_copies_have_them,
     a_mirror_reproduces_versions_for_an_owner_of_its_own, a_mirror_survives_kills_of_both_clusters_and_the_client]

@@ -66,7 +66,8 @@ struct DateCorrectionTests {
         for days in [30, 1] {
             let end = cluster.state.logTime.millisecondsSinceEpoch + UInt64(days * day)
             let command = Command.catalog(
-                .lockClaims([id], until: LogTime(millisecondsSinceEpoch: end), duration: days * day))
+                .lockClaims([id], until: LogTime(millisecondsSinceEpoch: end), duration: days * day)
+            )
             #expect(try Command(decoding: command.encoded) == command)
             cluster.run(command)
         }

@@ -120,8 +120,11 @@ struct LockTests {
         try await InProcessAPI.run { api in
             let bot = try await Team(api, query: "scopes=ingest&name=lab")
             let owner = try await Team(api, query: "scopes=manage&name=lab")
-            for name in ["free", "locked", "policy"] { _ = try await bot.add(["f": "1"], "name=" + name) }
-            #expect(try await owner.send(.put, "/catalog/locked/versions/1/lock?for=1d").status == 200)
+            for name in ["free", "locked", "policy"] {
+                _ = try await bot.add(["f": "1"], "name=" + name)
+            }
+            #expect(
+                try await owner.send(.put, "/catalog/locked/versions/1/lock?for=1d").status == 200)
             #expect(try await owner.send(.post, "/catalog/policy?lock-for=1d").status == 200)
             #expect(try await bot.send(.post, "/catalog/free/rename?to=new").status == 200)
             for name in ["locked", "policy"] {
@@ -139,7 +142,8 @@ struct LockTests {
             let other = try await api.add(["f": "other"], "name=data@1")
             _ = try await api.add(["f": "other"], "name=data--1")
             func resolve(_ reference: String) async throws -> String {
-                try await api.send(.get, "/resolve?ref=" + reference).json(ResolutionDocument.self).root
+                try await api.send(.get, "/resolve?ref=" + reference).json(ResolutionDocument.self)
+                    .root
             }
             #expect(try await resolve("data@1") == other)
             #expect(try await api.signed("GET /data--1/f").text == "other")
@@ -157,7 +161,8 @@ struct LockTests {
             for text in ["1", "2"] { _ = try await bot.add(["f": text], "name=logs") }
             _ = try await bot.add(["f": "3"], "name=single")
             for target in ["logs@2?name=", "logs@1?name=other", "single?name="] {
-                #expect(try await bot.send(.post, "/pins/\(target)&update=true").isProblem(.forbidden))
+                #expect(
+                    try await bot.send(.post, "/pins/\(target)&update=true").isProblem(.forbidden))
             }
             #expect(try await bot.send(.post, "/pins/single?name=logs&update=true").status == 200)
             #expect(try await owner.send(.post, "/pins/logs@2?name=&update=true").status == 200)
@@ -178,7 +183,9 @@ struct LockTests {
             try await api.perform(.post, "/catalog/data?lock-for=2d")
             try await api.addVersions("3", "4", to: "data")
             let date = WallTime(milliseconds: time(60).millisecondsSinceEpoch)
-            for lock in ["1/lock?until=\(date)", "2/lock?for=30d", "4/lock?until=\(date)", "4/lock?for=1d"] {
+            for lock in [
+                "1/lock?until=\(date)", "2/lock?for=30d", "4/lock?until=\(date)", "4/lock?for=1d",
+            ] {
                 try await api.perform(.put, "/catalog/data/versions/" + lock)
             }
             func claims() async throws -> [Claim] {
