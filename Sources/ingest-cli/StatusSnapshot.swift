@@ -1,5 +1,6 @@
 import IngestAPI
 import IngestClient
+import ShardPlanner
 
 /// What `status` shows, for the cluster or for one pin.
 struct StatusSnapshot {
@@ -9,6 +10,8 @@ struct StatusSnapshot {
     private var disks: [DiskDocument] = []
     private var dataset: DatasetDocument?
     private var report: HealthReport?
+    /// Has the caller's quota.
+    private var identity: PeerDocument?
     /// `nil` for the pin of a shard or cluster DAG, which has no shard table.
     private var shards: HealthReport.ShardCounts?
 
@@ -22,6 +25,11 @@ struct StatusSnapshot {
             if peers.haveDisks { disks = try await client.disks() }
             shards = report?.shards
             if report == nil { count(try await client.shardTables()) }
+            do {
+                identity = try await client.identity()
+            } catch ClientError.refused(let document) where document.status == 503 {
+                // A peer that is not a member still reports the cluster's status.
+            }
             return
         }
         // Listing the peers makes the daemon probe them, so the pin's status is current.
@@ -111,6 +119,10 @@ struct StatusSnapshot {
             lines.append(
                 "distinct shards: \(distinct), counting shared shards once and including uploads "
                     + "and removed pins")
+        }
+        if let quota = identity?.quotaBytes, let used = identity?.quotaUsedBytes {
+            let texts = [used, quota].map { ByteCountText.text(Int(clamping: $0)) }
+            lines.append("quota: \(texts[0]) of \(texts[1]) used")
         }
         return lines
     }

@@ -32,9 +32,9 @@ struct TokensCommand: AsyncParsableCommand {
                 return
             }
             var table = TextTable([
-                "TOKEN", "NAME", "FOR", "UNTIL", "QUOTA", "OWNER", "DATASETS", "LABEL",
+                "TOKEN", "NAME", "FOR", "UNTIL", "QUOTA", "OWNER", "DATASETS", "LABEL", "USED",
             ])
-            table.rightAligned = [4]
+            table.rightAligned = [4, 8]
             for token in tokens {
                 table.add([
                     token.id, token.name, token.scopes.joined(separator: ","),
@@ -42,6 +42,7 @@ struct TokensCommand: AsyncParsableCommand {
                     token.quotaBytes.map { ByteCountText.text(Int(clamping: $0)) } ?? "-",
                     token.owner ?? token.id, token.datasets?.joined(separator: " ") ?? "*",
                     token.label ?? "-",
+                    token.quotaUsedBytes.map { ByteCountText.text(Int(clamping: $0)) } ?? "-",
                 ])
             }
             try table.print()

@@ -18,6 +18,9 @@ package struct PeerDocument: Equatable, Sendable, Codable {
     /// `true` if the peer is excluded from voting, and otherwise absent.
     package var isDemoted: Bool?
     package var maintenanceUntil: WallTime?
+    /// The quota of the caller's owner, and what counts against it. Only in `GET /id`.
+    package var quotaBytes: UInt64?
+    package var quotaUsedBytes: UInt64?
 
     /// Where ipfs-cluster shows the IPFS daemon behind a peer. There is none here.
     package struct IPFS: Equatable, Sendable, Codable {
@@ -80,6 +83,8 @@ package struct PeerDocument: Equatable, Sendable, Codable {
     private enum CodingKeys: String, CodingKey {
         case id, addresses, version, commit, error, ipfs, peername, storage
         case isVoter = "voter"
+        case quotaBytes = "quota_bytes"
+        case quotaUsedBytes = "quota_used_bytes"
         case isDemoted = "demoted"
         case maintenanceUntil = "maintenance_until"
         case clusterPeers = "cluster_peers"

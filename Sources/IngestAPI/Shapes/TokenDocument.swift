@@ -10,6 +10,8 @@ package struct TokenDocument: Equatable, Sendable, Codable {
     package var expireAt: WallTime?
     /// The owner's quota; nil for no limit.
     package var quotaBytes: UInt64?
+    /// What counts against that quota; nil without one.
+    package var quotaUsedBytes: UInt64?
     /// The owner's ID. Releases up to 0.2.0 omit it.
     package var owner: String?
     /// The patterns of the dataset names that the token is restricted to; nil for no restriction.
@@ -23,6 +25,7 @@ package struct TokenDocument: Equatable, Sendable, Codable {
         case id, name, label, scopes, token, owner, datasets, sources
         case expireAt = "expire_at"
         case quotaBytes = "quota_bytes"
+        case quotaUsedBytes = "quota_used_bytes"
     }
 
     package init(

@@ -19,7 +19,7 @@ struct MemberRoutes: Sendable {
                 .get, "/id", scopes: [.read, .ingest], freshness: .local, availability: .always,
                 traits: .filtersByToken
             ) {
-                _ in try .json(await identity())
+                try .json(await identity(for: $0.token))
             },
             Route(.get, "/peers", scopes: [.read], traits: .filtersByToken) { _ in
                 try .lines(await members())
@@ -39,13 +39,17 @@ struct MemberRoutes: Sendable {
         ]
     }
 
-    private func identity() async throws -> PeerDocument {
+    private func identity(for token: TokenRecord?) async throws -> PeerDocument {
         let sign = liveness.lifeSigns[localID]
         let own = try await driver.read { state in
             state.member(localID).map { PeerDocument($0, sign, members: state.members, in: state) }
         }
-        guard let own else {
+        guard var own else {
             throw Problem(.unavailable, "this peer has not joined the cluster yet; retry later")
+        }
+        if let token, let quota = token.quotaByteCount {
+            let used = try await driver.read { $0.charge(ofOwner: token.owner).byteCount }
+            (own.quotaBytes, own.quotaUsedBytes) = (UInt64(quota), UInt64(clamping: used))
         }
         return own
     }

@@ -2020,6 +2020,8 @@ components:
         id: {type: string}
         peername: {type: string}
         voter: {type: boolean, description: Absent if the voters are unknown or peers do not manage etcd.}
+        quota_bytes: {type: integer, description: The quota of the caller's owner. Only in GET /id.}
+        quota_used_bytes: {type: integer, description: What counts against that quota.}
         demoted: {type: boolean, description: Absent unless the peer is excluded from voting.}
         maintenance_until: {type: string, format: date-time, description: Absent unless the peer is in maintenance.}
         error: {type: string, description: Why the responding peer cannot reach this peer. Empty if it is reachable.}

@@ -155,6 +155,18 @@ import Testing
         }
     }
 
+    @Test func theOwnerAndAnAdminSeeTheUsage() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, quota: "5000")
+            _ = try await team.store(Team.content(1000), "cid-version=1")
+            let own = try await team.send(.get, "/id").json(PeerDocument.self)
+            #expect(own.quotaBytes == 5000 && own.quotaUsedBytes == 1000)
+            let tokens = try await api.send(.get, "/tokens").lines(TokenDocument.self)
+            #expect(tokens.map(\.quotaUsedBytes) == [1000])
+            #expect(try await api.send(.get, "/id").json(PeerDocument.self).quotaBytes == nil)
+        }
+    }
+
     @Test func metadataAddedByAnUpdateCounts() async throws {
         try await InProcessAPI.run { api in
             let team = try await Team(api, quota: "1KiB")
