@@ -73,6 +73,8 @@ package final class RootMirrors: Sendable {
         mutating func drop(_ disk: PeerID) {
             filling.remove(disk)
             followers.remove(disk)
+            // Saving the manifest again also replaces a folder that has been deleted.
+            informed.remove(disk)
             change { $0.current.remove(disk) }
         }
     }

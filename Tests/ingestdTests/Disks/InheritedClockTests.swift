@@ -34,7 +34,8 @@ struct InheritedClockTests {
         for number: UInt8 in [1, 2] {
             let join = PeerJoin(
                 peer: try PeerID(publicKey: Array(repeating: number, count: 32)),
-                name: "p\(number)", addresses: ["p\(number):1"], storageID: .random(),
+                name: "p\(number)", addresses: ["p\(number):1"],
+                storageID: StorageID(high: 1, low: UInt64(number)),
                 capacityByteCount: 0)
             try await peer.driver.perform(.joinPeer(join))
         }
