@@ -74,7 +74,11 @@ struct CompressionPolicyTests {
             let directory = api.daemon.configuration.dataDirectory + "/shards/"
             for name in try FileManager.default.subpathsOfDirectory(atPath: directory)
             where name.contains(tables[1].shards[0].cid) {
-                try FileManager.default.removeItem(atPath: directory + name)
+                let file = try FileHandle(forUpdating: URL(fileURLWithPath: directory + name))
+                let size = try file.seekToEnd()
+                try file.seek(toOffset: 0)
+                try file.write(contentsOf: Data(count: Int(size)))
+                try file.close()
             }
             let path = "/ipfs/\(root)?format=raw&strict=true&layout="
             #expect(try await api.send(.get, path + tables[0].clusterDAG).status == 200)
