@@ -80,6 +80,13 @@ struct CommitMachineTests {
         #expect(actions == [.startWriter(number: 0, .replace)])
     }
 
+    @Test func aCommitSucceedsOnlyWithItsRootRecord() throws {
+        var upload = try Upload()
+        let root = try CID("bafkqaaa")
+        let content = CommitMachine.Content(root: root, contentByteCount: 0, storedByteCount: 0)
+        #expect(try upload.run(.commit(content)).last == .requireRecord(root))
+    }
+
     @Test func aJournaledShardMustBeInTheState() throws {
         var upload = try Upload()
         #expect(throws: CommitError.notReserved(shard: 0)) {
