@@ -76,7 +76,7 @@ def catalog(peer):
     """{name: (policy, the versions)}, without what depends on the layout."""
     fields = 'version', 'tags', 'locked_until', 'message'
     return {
-        entry['name']: (entry['owner'], entry['policy'], [
+        entry['name']: (entry.get('owner'), entry['policy'], [
             [version['pin']['root'], *map(version.get, fields)]
             for version in call(peer.api, 'GET', f'/catalog/{entry["name"]}/versions').lines])
         for entry in call(peer.api, 'GET', '/catalog').lines}
