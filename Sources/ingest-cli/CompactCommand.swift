@@ -48,7 +48,8 @@ struct CompactCommand: AsyncParsableCommand {
         guard report.postponedShards > 0 else { return }
         throw CommandOutcome(
             .partial,
-            "shards skipped because an open upload or a draft uses them or a version needs repair: "
+            "shards skipped because an open upload or a draft uses them, a version needs repair, "
+                + "or a changed policy needs more space than is free: "
                 + "\(report.postponedShards); check ingest-cli uploads, draft ls and health")
     }
 

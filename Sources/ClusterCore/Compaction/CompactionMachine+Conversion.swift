@@ -58,6 +58,24 @@ extension CompactionMachine {
         return shard.description.isCompressed
     }
 
+    /// A replacement has the form that its policy asks for. If a policy change makes that larger
+    /// than the files it replaces, it needs free space, because it would stay in the reserve.
+    func canReplace(
+        _ shard: ShardRecord, keeping liveByteCount: Int, in round: Round, _ state: PinsetState
+    ) -> Bool {
+        guard shard.isConverting, state.clusterVersion >= 4 else { return true }
+        let fileCount = shard.redundancy.scheme?.fragmentCount ?? shard.redundancy.requiredStrength
+        let overhead = Double(fileCount) / Double(shard.redundancy.scheme?.dataCount ?? 1)
+        let share = Double(liveByteCount) / Double(max(1, shard.description.payloadByteCount))
+        let occupied = state.files(of: shard).reduce(0) {
+            $0 + $1.description.fileByteCount * $1.copies.count
+        }
+        return overhead * share * Double(shard.description.fileByteCount) <= Double(occupied)
+            || round.layouts.allSatisfy {
+                state.hasSpace(for: 2 * (round.copiedByteCount + liveByteCount), $0.policy, 0)
+            }
+    }
+
     /// The first shards that one round can convert.
     ///
     /// Compressing frees space, so it may use the reserve like any compaction. Decompressing leaves

@@ -244,6 +244,11 @@ package struct CompactionMachine: Sendable {
                 if layers.isEmpty { dense[cid] = users }
                 continue
             }
+            guard canReplace(shard, keeping: usage.liveByteCount, in: round, state) else {
+                totals.postponedShardCount += 1
+                postpone([cid], of: round.seed)
+                continue
+            }
             let added = layers.filter { !replaced.contains($0) }
             let named = added.reduce(namedCount) { $0 + stackCounts[$1, default: 0] }
             let fitsSwitch =

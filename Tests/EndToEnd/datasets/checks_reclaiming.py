@@ -6,7 +6,7 @@ import threading
 
 import s3_clients
 from catalog import mark
-from client import Client
+from client import PARTIAL, Client
 from cluster import Cluster, copies, dataset
 from daemon import eventually, expect
 from datasets.checks_compaction import compact
@@ -99,6 +99,26 @@ def a_full_coded_cluster_can_delete_commit_and_compact(bench):
     delete_from_full_cluster(bench, overhead=1.5, erasure='2+1')
 
 
+@mark('ci')
+def compaction_does_not_fill_the_reserve_with_a_larger_form(bench):
+    with Cluster(bench, peers=0) as cluster:
+        for number in range(3):
+            cluster.peers.append(
+                cluster.make_peer(f'p{number}', '--capacity', '2MiB', environment={'INGESTD_CLUSTER_REPAIR_RATE': '0'})
+            )
+        daemon = cluster.start().peers[0]
+        client = Client(bench, daemon.api)
+        upload(daemon.api, dataset('wider', *[300 * KIB] * 10), name='photos', shard_size=4 * MIB, erasure='2+1')
+        client.run('rm', 'photos/file-0')
+        client.run('prune', 'photos', '--keep-last', 1, '--now')
+        client.run('dataset', 'set', 'photos', '--rmin', 3, '--rmax', 3)
+        _, error = client.run('compact', '--all', status=PARTIAL)
+        expect('changed policy' in error, 'compact reports: %s', error)
+        expect(used_bytes(daemon) <= 6 * MIB, '%d bytes are used', used_bytes(daemon))
+        client.run('dataset', 'set', 'photos', '--erasure', '2+1')
+        compact(bench, daemon, '--all')
+
+
 def compact_during_edits(bench, file_count, shard_size):
     files = first_version(count=file_count, size=4 * KIB)
     with bench.daemon(environment={'INGESTD_CLUSTER_REPAIR_RATE': '0'}) as daemon:
@@ -144,6 +164,7 @@ CHECKS = [
     a_daemon_that_has_filled_its_disk_can_delete_commit_and_compact,
     a_full_replicated_cluster_can_delete_commit_and_compact,
     a_full_coded_cluster_can_delete_commit_and_compact,
+    compaction_does_not_fill_the_reserve_with_a_larger_form,
     compaction_finishes_while_a_flat_dataset_is_edited,
     compaction_finishes_while_a_layered_dataset_is_edited,
 ]
