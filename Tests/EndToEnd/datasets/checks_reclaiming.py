@@ -109,9 +109,10 @@ def compaction_does_not_fill_the_reserve_with_a_larger_form(bench):
         daemon = cluster.start().peers[0]
         client = Client(bench, daemon.api)
         upload(daemon.api, dataset('wider', *[300 * KIB] * 10), name='photos', shard_size=4 * MIB, erasure='2+1')
-        client.run('rm', 'photos/file-0')
+        client.run('dataset', 'set', 'photos', '--rmin', 2, '--rmax', 2)
+        client.run('rm', '--draft', 's3', 'photos/file-0')
+        client.run('commit', 'photos')
         client.run('prune', 'photos', '--keep-last', 1, '--now')
-        client.run('dataset', 'set', 'photos', '--rmin', 3, '--rmax', 3)
         _, error = client.run('compact', '--all', status=PARTIAL)
         expect('changed policy' in error, 'compact reports: %s', error)
         expect(used_bytes(daemon) <= 6 * MIB, '%d bytes are used', used_bytes(daemon))
