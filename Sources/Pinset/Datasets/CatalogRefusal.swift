@@ -75,8 +75,8 @@ package enum CatalogRefusal: Equatable, Sendable, CustomStringConvertible {
         case .tooLong(let field, let byteCount, let limit):
             "the \(field) has \(byteCount) bytes, but the limit is \(limit); shorten it"
         case .needsManageScope(let reference):
-            "this change can shorten the lifetime of \(reference) or remove it from its dataset; "
-                + "use a token with the manage or admin scope"
+            "this change can shorten the lifetime of \(reference); use a token with the manage or "
+                + "admin scope"
         case .unknownToken(let id):
             "there is no valid token \(id); `ingest-cli tokens ls` lists them"
         case .draftChanged: "the draft has changed concurrently; repeat the command"

@@ -125,21 +125,13 @@ extension PinsetState {
         }
         try claim.checkLock(allows: new, on: spread)
         if new.expireAt != nil || new.name != old.name { try claim.checkIsUntagged() }
-        if new.name != old.name, !mayRemove, isRemoval(moving: claim, to: new.name) {
+        if new.name != old.name, !mayRemove,
+            dataset(named: new.name, owner: claim.owner)?.policy.retention.isEmpty == false
+        {
             throw .catalog(.needsManageScope(reference: claim.reference))
         }
         if new.policy != old.policy { try checkIsSatisfiable(new.policy) }
         return updated
-    }
-
-    /// Whether a move exposes a claim to retention, or takes a version out of its dataset's history.
-    /// Giving the only version another name is how clients rename a pin.
-    private func isRemoval(moving claim: Claim, to name: String) -> Bool {
-        if dataset(named: name, owner: claim.owner)?.policy.retention.isEmpty == false {
-            return true
-        }
-        guard clusterVersion >= 4, let id = claim.version?.dataset else { return false }
-        return name.isEmpty || versionCount(of: id).live > 1
     }
 
     /// Cannot fail, because the next number of a dataset is always available.

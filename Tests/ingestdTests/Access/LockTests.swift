@@ -154,22 +154,6 @@ struct LockTests {
         }
     }
 
-    @Test func onlyTheManageScopeTakesAVersionOutOfAHistory() async throws {
-        try await InProcessAPI.run { api in
-            let bot = try await Team(api, query: "scopes=ingest&name=lab")
-            let owner = try await Team(api, query: "scopes=manage&name=lab")
-            for text in ["1", "2"] { _ = try await bot.add(["f": text], "name=logs") }
-            _ = try await bot.add(["f": "3"], "name=single")
-            for target in ["logs@2?name=", "logs@1?name=other", "single?name="] {
-                #expect(
-                    try await bot.send(.post, "/pins/\(target)&update=true").isProblem(.forbidden))
-            }
-            #expect(try await bot.send(.post, "/pins/single?name=logs&update=true").status == 200)
-            #expect(try await owner.send(.post, "/pins/logs@2?name=&update=true").status == 200)
-            #expect(try await api.versionNumbers(of: "logs") == [3, 1])
-        }
-    }
-
     /// Version 1 gets a date, 2 a duration, 3 the policy, and 4 a date and two durations.
     @Test(arguments: [7300, 1] as [Int64])
     func aResetOfTheTimeRestartsLocksThatAreFarAhead(leadDays: Int64) async throws {
