@@ -29,7 +29,7 @@ package struct AuditQuery: Sendable {
     package var datasetKeys: [String] = []
     /// The IDs of the subject's owner; `nil` for any.
     package var owners: [String]?
-    /// The keys of datasets whose entries match `owners`, whoever owned them at the time.
+    /// The keys of datasets whose entries match `owners`, regardless of their owner at the time.
     package var ownedKeys: [String] = []
     package var action: String?
     package var isIncluded: @Sendable (AuditEntry) -> Bool = { _ in true }
