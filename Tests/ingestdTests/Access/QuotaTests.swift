@@ -109,8 +109,10 @@ import Testing
             for path in ["a", "b", "c"] { _ = try await team.store([1], "name=d&target=\(path)") }
             _ = try await Team(api, query: "name=lab&scopes=read&quota=1MB")
             #expect(try await team.upload([2], "name=d&target=new").isOverQuota)
-            for edit in ["remove?path=a", "remove?path=b&draft=w", "commit?draft=w"] {
-                let reply = try await team.send(.post, "/edits/\(edit)&name=d")
+            for route in [
+                "/edits/remove?path=a", "/edits/remove?path=b&draft=w", "/drafts/commit?draft=w",
+            ] {
+                let reply = try await team.send(.post, "\(route)&name=d")
                 #expect(reply.status == 200, "\(reply.text)")
             }
 
