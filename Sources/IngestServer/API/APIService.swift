@@ -78,7 +78,7 @@ package struct APIService: Sendable {
         let editor = ClaimEditor(
             driver: driver, clock: peer.clock, versions: peer.versions,
             recorder: peer.reconciler.recorder, facts: peer.reconciler.facts, owners: owners,
-            log: log)
+            undoLimit: settings.undoLimit, log: log)
         let requestLog = RequestLog(log: log)
         listenerServices = ListenerServices(
             maker: maker, reader: content, slots: slots, slabs: slabs, access: access, rates: rates,

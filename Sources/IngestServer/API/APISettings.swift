@@ -24,6 +24,8 @@ package struct APISettings: Sendable {
     package var fetch = FetchSettings()
     /// How far ahead a lock may end.
     package var lockLimit = Duration.seconds(3653 * 86_400)
+    /// The longest undo window of a token with a quota; `nil` for no limit.
+    package var undoLimit: Duration?
     package var imports = ImportSettings()
     /// Requests per second and client; `nil` for no limit.
     package var requestRate: Int?

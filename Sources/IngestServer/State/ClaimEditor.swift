@@ -5,7 +5,6 @@ import Logging
 import Multiformats
 import PeerRuntime
 import Pinset
-import ShardPlanner
 import UploadService
 
 /// Makes the changes to pins and datasets that routes and retention have in common.
@@ -24,6 +23,8 @@ struct ClaimEditor: Sendable {
     let recorder: RootRecorder
     let facts: FactRecorder
     let owners: Owners
+    /// Applies to tokens with a quota, which does not count removed data.
+    let undoLimit: Duration?
     let log: Logger
 
     func checkIsWritable() async throws {
@@ -49,29 +50,14 @@ struct ClaimEditor: Sendable {
         guard let end = WallTime(milliseconds: now).adding(window) else {
             throw Problem(.badParameter, "keep-for is too long; use a duration such as 30m or 7d")
         }
-        if window > Self.defaultUndoWindow, let token { try await checkLongWindows(of: token) }
-        return LogTime(end)
-    }
-
-    /// Removed data does not count against a quota, so what stays beyond the default window has a
-    /// limit of the same size.
-    private func checkLongWindows(of token: TokenRecord) async throws {
-        guard !token.isAdmin, let quota = token.quotaByteCount,
-            let horizon = try await end(ofUndoWindow: Self.defaultUndoWindow, for: nil)
-        else { return }
-        let byteCount = try await driver.read { state in
-            let kept = state.removedClaims.filter {
-                $0.owner == token.owner && $0.removal?.until ?? horizon > horizon
-            }
-            return state.charges(ofRestoring: kept)[token.owner]?.byteCount ?? 0
+        if let undoLimit, window > undoLimit, let token, !token.isAdmin, token.quotaByteCount != nil
+        {
+            throw Problem(
+                .badParameter,
+                "keep-for exceeds the daemon's api.max-keep-for; use at most "
+                    + "\(undoLimit.components.seconds / 3600)h")
         }
-        guard byteCount > quota else { return }
-        throw Problem(
-            .quotaExceeded,
-            "the owner's removed data that stays restorable for over 24 hours already takes "
-                + "\(ByteCountText.text(byteCount)), more than its quota of "
-                + "\(ByteCountText.text(quota)); use a keep-for of at most 24h, or delete removed "
-                + "versions with `ingest-cli pin rm --now`")
+        return LogTime(end)
     }
 
     /// Performs a command that changes these claims or their datasets.

@@ -14,6 +14,7 @@ extension APISettings {
         if configuration.s3.address != nil { s3Credentials = s3.credentials }
         fetch = configuration.fetch
         lockLimit = configuration.lockLimit
+        undoLimit = configuration.undoLimit
         imports = configuration.imports
         corsOrigins = configuration.corsOrigins
         listing = configuration.listing

@@ -77,6 +77,7 @@ struct DaemonConfiguration: Sendable {
     var scrubBytesPerSecond: Int?
     var scrubPeriod: Duration
     var lockLimit: Duration
+    var undoLimit: Duration?
     var auditRetention: Duration
     /// `nil` if this peer moves no data in the background.
     var repairBytesPerSecond: Int?
@@ -128,6 +129,9 @@ struct DaemonConfiguration: Sendable {
         maxUploads = try values.integer(.maxUploads, in: 1...256)
         let rate = try values.integer(.requestRate, in: 0...1_000_000)
         requestRate = rate == 0 ? nil : rate
+        undoLimit =
+            values.text(.undoLimit).isEmpty
+            ? nil : try values.duration(.undoLimit, in: .seconds(86_400)...(.seconds(315_360_000)))
         let name = values.text(.peerName)
         peerName = name.isEmpty ? machineName : name
         capacityByteCount = try values.byteCount(.capacity)

@@ -66,6 +66,12 @@ struct Setting: Sendable {
             Maximum requests per second per token, or per client address without authentication;
             further requests get HTTP 429, or are delayed on gateway.listen. 0: unlimited.
             """)
+    static let undoLimit = Setting(
+        name: "api.max-keep-for", defaultValue: "",
+        help: """
+            Longest undo window (--keep-for) that a token with a quota may request, at least 24h.
+            Quotas do not count removed data. Empty: unlimited.
+            """)
     static let peerName = Setting(
         name: "peer.name", defaultValue: "",
         help: "Display name of this peer. Empty: the host name.")
@@ -254,7 +260,7 @@ struct Setting: Sendable {
 
     private static let general = [
         listen, tlsCertificate, tlsKey, tokenFile, apiNames, idleTimeout, uploadLease, maxUploads,
-        requestRate, compatibilityListen, corsOrigins, peerName,
+        requestRate, undoLimit, compatibilityListen, corsOrigins, peerName,
         zone, hostTag,
         clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdUser, etcdPasswordFile,
         etcdCompact, etcdClientListen,

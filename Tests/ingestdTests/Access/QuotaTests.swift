@@ -124,25 +124,28 @@ import Testing
         }
     }
 
-    @Test func longUndoWindowsHoldLittleMoreThanTheQuota() async throws {
+    @Test func undoWindowsAreUnlimitedByDefault() async throws {
         try await InProcessAPI.run { api in
             let team = try await Team(api, scopes: "ingest,manage", quota: "100KiB")
-            func add(_ seed: UInt64) async throws -> String {
-                try await team.store(Team.content(90_000, seed: seed), "name=d\(seed)")
+            for seed in UInt64(0)..<3 {
+                _ = try await team.store(Team.content(90_000, seed: seed), "name=d\(seed)")
+                let reply = try await team.send(.delete, "/catalog/d\(seed)?keep-for=720h")
+                #expect(reply.status == 200, "\(reply.text)")
             }
-            for seed in UInt64(0)..<2 {
-                _ = try await add(seed)
-                #expect(
-                    try await team.send(.delete, "/catalog/d\(seed)?keep-for=48h").status == 200)
+        }
+    }
+
+    @Test func theUndoLimitAppliesToTokensWithAQuota() async throws {
+        try await InProcessAPI.run(settings: "api:\n  max-keep-for: 2d\n") { api in
+            let team = try await Team(api, scopes: "ingest,manage", quota: "100KiB")
+            let root = try await team.store([1], "name=a")
+            for path in ["/catalog/a", "/catalog/a/versions/1", "/pins/\(root)"] {
+                let reply = try await team.send(.delete, path + "?keep-for=49h")
+                #expect(reply.status == 400 && reply.text.contains("use at most 48h"))
             }
-            let root = try await add(2)
-            for path in ["/catalog/d2", "/catalog/d2/versions/1", "/pins/\(root)"] {
-                #expect(try await team.send(.delete, path + "?keep-for=48h").isOverQuota)
-            }
-            #expect(try await team.send(.delete, "/catalog/d2?keep-for=24h").status == 200)
-            _ = try await add(3)
-            #expect(try await team.send(.delete, "/catalog/d0").status == 200)
-            #expect(try await team.send(.delete, "/catalog/d3?keep-for=48h").status == 200)
+            #expect(try await team.send(.delete, "/catalog/a?keep-for=48h").status == 200)
+            _ = try await team.store([2], "name=b")
+            #expect(try await api.send(.delete, "/catalog/b?keep-for=49h").status == 200)
         }
     }
 

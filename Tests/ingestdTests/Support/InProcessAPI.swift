@@ -54,11 +54,15 @@ struct InProcessAPI {
     /// The token that has only this scope.
     static func token(_ scope: String) -> String { "token-with-the-scope-\(scope)" }
 
-    static func run(_ body: (InProcessAPI) async throws -> Void) async throws {
+    /// - Parameter settings: Replaces the contents of `ingestd.yaml`.
+    static func run(
+        settings: String? = nil, _ body: (InProcessAPI) async throws -> Void
+    ) async throws {
         let directory = NSTemporaryDirectory() + "api-" + UUID().uuidString
         // A leftover directory does not affect other tests.
         defer { try? FileManager.default.removeItem(atPath: directory) }
         try await InitCommand.parse(["--data", directory]).run()
+        try settings?.write(toFile: directory + "/ingestd.yaml", atomically: true, encoding: .utf8)
         let tokens = ["admin", "read", "ingest", "manage", "metrics"].map { "\(token($0)) \($0)" }
         try (tokens + ["\(token("import")) import source=s3://bucket/"]).joined(separator: "\n")
             .write(toFile: directory + "/tokens", atomically: true, encoding: .utf8)
