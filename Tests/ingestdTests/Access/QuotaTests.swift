@@ -144,8 +144,10 @@ import Testing
                 #expect(reply.status == 400 && reply.text.contains("use at most 48h"))
             }
             #expect(try await team.send(.delete, "/catalog/a?keep-for=48h").status == 200)
-            _ = try await team.store([2], "name=b")
-            #expect(try await api.send(.delete, "/catalog/b?keep-for=49h").status == 200)
+            let unlimited = try await Team(api, scopes: "ingest,manage")
+            _ = try await unlimited.store([2], "name=b")
+            let reply = try await unlimited.send(.delete, "/catalog/b?keep-for=49h")
+            #expect(reply.status == 200, "\(reply.text)")
         }
     }
 
