@@ -114,11 +114,12 @@ def archives_of_other_programs_give_the_root_of_kubo(bench):
             found = client.add('--format', 'tar', *PRESERVE, archive), post(daemon, archive.read_bytes()).lines[-1]
             expect((found[0], found[1].get('cid')) == (preserved, plain), '%s gives %s', command, found)
         # A zip has no entry for its root, so only the directory inside it can have a mode and a time.
-        wrapped = kubo_root(kubo, tree, '-w', *PRESERVE)
-        for command in ('zip -qry a.zip tree', 'zip -qry0 -fz a.zip tree', 'zip -qry - tree | cat > a.zip',
-                        'bsdtar --format=zip -cf - tree > a.zip'):
+        for command in ('zip -qry a.zip tree', 'zip -qry0 -fz a.zip tree', 'bsdtar --format=zip -cf - tree > a.zip',
+                        # Some builds of Info-ZIP cannot write a symlink to a pipe.
+                        'rm tree/link; touch -r tree/empty tree; zip -qr - tree | cat > a.zip'):
             shell(bench.directory, f'rm -f a.zip; {command}')
             found = client.add('--format', 'zip', *PRESERVE, bench.directory / 'a.zip')
+            wrapped = kubo_root(kubo, tree, '-w', *PRESERVE)
             expect(found == wrapped, '%s gives %s, not %s', command, found, wrapped)
 
 
