@@ -59,9 +59,14 @@ class Ending:
         first, *others = peers = self._cluster.peers
 
         def recover(peer, *words):
-            settings = [] if isinstance(self._cluster, VotingCluster) else [
-                '--etcd', self._cluster.etcd.url, '--cluster-secret', self._cluster.secret_file]
-            return run(peer, 'recover', *settings, *words)
+            if not isinstance(self._cluster, VotingCluster):
+                return run(
+                    peer, 'recover', '--etcd', self._cluster.etcd.url, '--cluster-secret', self._cluster.secret_file,
+                    *words)
+            # The addresses of its etcd are in the peer's environment.
+            status, output = peer.command('recover', *words)
+            expect(status == 0, 'recover exited with %d: %s', status, output)
+            return output
         for peer in peers:
             peer.stop()
             forget_state(peer)
