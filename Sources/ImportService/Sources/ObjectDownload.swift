@@ -28,10 +28,11 @@ struct ObjectDownload {
         }
         (self.object, self.source, self.retries, self.meter) = (object, source, retries, meter)
         (position, body) = (range?.lowerBound ?? 0, head)
+        // The listed length is only a minimum, because some servers answer HEAD with a wrong one.
+        end = range?.upperBound ?? head.byteCount
         if head.byteCount == nil, head.version != nil, head.version == object.version {
             head.byteCount = object.byteCount
         }
-        end = range?.upperBound ?? head.byteCount
         head.next = { nil }
         if range == nil, object.sha256 != nil { hash = SHA256() }
         guard range == nil || isListedVersion else { throw SourceFault.changed }
@@ -73,7 +74,9 @@ struct ObjectDownload {
                 throw SourceFault(.permanent, "the server sent another range than was requested")
             }
             guard var piece = try await current.next() else {
-                if end == nil, current.offset == position { return nil }
+                if end == nil, current.offset == position, position >= head.byteCount ?? 0 {
+                    return nil
+                }
                 throw SourceFault(.temporary, "the response ended early")
             }
             try await meter.spend(piece.readableBytes)
@@ -92,9 +95,9 @@ struct ObjectDownload {
     }
 
     private func reopen() async throws -> OpenedObject {
+        let isWhole = position == 0 && (end == nil || end == head.byteCount)
         let opened = try await source.open(
-            object, range: position == 0 && end == head.byteCount ? nil : position..<(end ?? .max),
-            version: head.version)
+            object, range: isWhole ? nil : position..<(end ?? .max), version: head.version)
         guard opened.version == head.version,
             opened.byteCount == nil || head.byteCount == nil || opened.byteCount == head.byteCount
         else { throw SourceFault.changed }

@@ -35,7 +35,10 @@ struct ObjectFetcher: Sendable {
             guard !isFile || fits(download.head.byteCount) else { return nil }
             var bytes = ByteBuffer()
             bytes.reserveCapacity(download.head.byteCount ?? 0)
-            while let piece = try await download.next() { bytes.writeImmutableBuffer(piece) }
+            while let piece = try await download.next() {
+                bytes.writeImmutableBuffer(piece)
+                guard !isFile || fits(bytes.readableBytes) else { return nil }
+            }
             let (metadata, scratch) = (
                 download.head.metadata, environment.maker.peer.storage.scratch
             )
