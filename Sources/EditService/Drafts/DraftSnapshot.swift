@@ -85,6 +85,7 @@ package struct DraftSnapshot: Sendable {
     package var position: DraftPosition { basis.position }
     /// The root of the newest version. An internal draft has none.
     package var root: CID? { basis.root }
+    package var version: Claim? { basis.attributes?.claim }
 }
 
 extension PinsetState {

@@ -106,16 +106,20 @@ package final class DatasetEditor: Sendable {
     ///
     /// - Parameters:
     ///   - skippingLost: Drops the writes whose list of changes has no intact copy.
+    ///   - mayChangeKinds: Whether files and directories replace each other.
     ///   - selection: Derives the changes to apply from the draft's, the same on every call. They
     ///     put only files of the draft.
     package func commit(
         _ destination: EditDestination, skippingLost: Bool = false, _ mode: Mode = .apply,
+        mayChangeKinds: Bool = true,
         selection: @escaping @Sendable (any ChangeSource) -> any ChangeSource = { $0 }
     ) async throws -> EditOutcome {
         var committing = destination
         committing.options.request?.commitsDraft = true
         committing.quotaByteCount = try await overdraft(of: destination)
-        let edit = TreeEdit(operation: .commit(skipsLost: skippingLost), selection: selection)
+        let edit = TreeEdit(
+            operation: .commit(skipsLost: skippingLost), selection: selection,
+            mayChangeKinds: mayChangeKinds)
         return try await apply(edit, to: committing, mode)
     }
 

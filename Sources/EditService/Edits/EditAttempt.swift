@@ -146,7 +146,7 @@ struct EditAttempt {
         let (tree, root) = (editor.tree(blocks), basis.base?.root)
         let treeEditor = TreeEditor(
             reader: tree, options: try destination.importOptions(),
-            conflicts: isCommit ? .overwrite : .refuse)
+            conflicts: edit.mayChangeKinds ? .overwrite : .refuse)
         let changes: any ChangeSource
         switch edit.operation {
         case .put(let entry, let path):

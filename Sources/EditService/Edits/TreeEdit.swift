@@ -31,6 +31,8 @@ struct TreeEdit: Sendable {
     var copy: NewVersion.Copy?
     /// Derives what a commit applies from the changes of its draft.
     var selection: @Sendable (any ChangeSource) -> any ChangeSource = { $0 }
+    /// Whether files and directories replace each other. Otherwise that is an error.
+    var mayChangeKinds = false
 
     /// The size of the payload's DAG.
     var addedByteCount: Int {

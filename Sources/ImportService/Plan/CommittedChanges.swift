@@ -9,8 +9,11 @@ struct CommittedChanges: ChangeSource {
     var draft: ChangeCursor
     /// The plan does not list an archive's members, so all rows of the job are taken.
     var isArchive = false
+    /// Runs before the first change, when the commit has chosen its base.
+    var condition: (@Sendable () async throws -> Void)?
 
     mutating func next() async throws -> PathChange? {
+        try await condition.take()?()
         while isArchive {
             guard var row = try await draft.peek() else { return nil }
             draft.advance()

@@ -54,10 +54,6 @@ extension AuthorizedImport {
         let newest = try await snapshot(of: "", in: destination)
         let version = newest.view
         let losses = VersionLosses(shards: try await lostShards(), content: newest.content)
-        // Even without a change, a commit applies the storage options and restores lost directories.
-        let hasOptions =
-            destination.options.request?.deferred != nil || parameters.add.pin.expiry != nil
-        let needsCommit = version.root != nil && (hasOptions || !losses.shards.isEmpty)
         let hasScope =
             try await version.root != nil ? version.entry(at: objects.scope) != nil : false
         let draft = try await intactDraft(in: destination)
@@ -81,7 +77,11 @@ extension AuthorizedImport {
             } else {
                 try await plan.add(archive(in: objects))
             }
-            let run = try await plan.finish(counting: &objects.report, needsCommit: needsCommit)
+            if objects.report.unchangedCount > 0 { objects.report.compared = newest.version?.id }
+            // Even without a change, a commit applies the options and the dataset's policy, and
+            // restores lost directories.
+            let run = try await plan.finish(
+                counting: &objects.report, needsCommit: version.root != nil)
             guard let run else {
                 await layer.abort(reason: "the import has nothing to change")
                 return try await environment.perform(
@@ -191,10 +191,24 @@ extension AuthorizedImport {
         destination.options.request?.draft = job.draft.name
         let table = try await snapshot(of: job.table.name, in: destination)
         let plan = try PlanReader(units: 1...job.totals.unitCount, in: table.view)
-        _ = try await environment.maker.editor.commit(destination) {
-            [id = job.id, isArchive = parameters.archive != nil] in
-            CommittedChanges(job: id, plan: plan, draft: ChangeCursor($0), isArchive: isArchive)
+        let isArchive = parameters.archive != nil
+        // The listing has compared the kinds of all paths, except those of an archive's members.
+        _ = try await environment.maker.editor.commit(destination, mayChangeKinds: !isArchive) {
+            CommittedChanges(
+                job: job.id, plan: plan, draft: ChangeCursor($0), isArchive: isArchive,
+                condition: checkComparedVersion)
         }
+    }
+
+    /// The plan omits the unchanged files, which an older version may lack.
+    @Sendable private func checkComparedVersion() async throws {
+        guard let id = job.totals.compared,
+            try await environment.driver.read({ $0.claim(id)?.isLive != true })
+        else { return }
+        throw ImportFailure(
+            .conflict,
+            "the version that has the unchanged files was removed or has expired during the "
+                + "import; import again")
     }
 
     /// The job names only the first failures, and the log all of them.

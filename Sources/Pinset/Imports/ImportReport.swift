@@ -55,6 +55,8 @@ package struct ImportReport: Equatable, Sendable {
     package var fetched = ImportCount()
     /// Objects that the newest version or the draft already has.
     package var unchangedCount = 0
+    /// The version in which the listing has found unchanged objects.
+    package var compared: ClaimID?
     package var removedCount = 0
     package var failed = ImportOmissions()
     /// Devices, sockets and FIFOs. They are no failure.

@@ -8,8 +8,8 @@ import time
 from calls import bearer, with_token
 from catalog import mark
 from client import DONE, REFUSED, VERIFICATION_FAILED
-from daemon import CheckSkipped, expect
-from imports.sources import Importer, Source, expect_fields, settings
+from daemon import CheckSkipped, eventually, expect
+from imports.sources import Importer, Source, etag, expect_fields, settings
 from trees import read_tree, synchronize
 
 ADMIN = 'a-token-of-the-operator'
@@ -129,7 +129,74 @@ def blocks_that_the_dataset_has_need_no_quota(bench):
         client.run('verify', 'data')
 
 
+@mark('ci')
+def an_import_without_changes_protects_the_version_as_an_add_does(bench):
+    with Source({'file': b'text'}) as source, bench.daemon(
+            environment=settings(bench, source.url, 's3://b')) as daemon:
+        client = Importer(bench, daemon)
+        client.job('s3://b/', 'data')
+        client.run('pin', 'update', 'data', '--expire-in', '1h')
+        client.run('dataset', 'set', 'data', '--lock-for', '1m')
+        expect_fields(client.job('s3://b/', 'data'), version=1, changed=False, objects=0)
+        client.run('dataset', 'rm', 'data@1', status=REFUSED)
+        version = client.run('versions', '--enc=json', 'data')[0]
+        expect('expire' not in version, 'the version still expires: %s', version)
+
+
+@mark('ci')
+def an_import_fails_if_its_unchanged_files_were_removed_meanwhile(bench):
+    files = {'file': b'old'}
+    with Source(files) as source, bench.daemon(environment=settings(bench, source.url, 's3://b')) as daemon:
+        client = Importer(bench, daemon)
+        client.job('s3://b/', 'data')
+        files['file'] = b'new'
+        client.job('s3://b/', 'data')
+        files['added'] = b'added'
+        source.fetched()
+        source.hook = lambda _, key: bool(key) and not source.released.wait()
+        job = client.detach('s3://b/', 'data')
+        eventually(source.fetched, 'the import fetches nothing')
+        client.run('dataset', 'rm', 'data@2')
+        source.released.set()
+        error = client.watch(job, status=REFUSED)['error']
+        expect('import again' in error, 'the import ends with: %s', error)
+        job = client.job('s3://b/', 'data')
+        expect(read_tree(daemon.api, job['root']) == files and set(source.fetched()) == {'file'}, 'the rerun: %s', job)
+
+
+@mark('ci')
+def an_archive_replaces_no_directory_with_a_file(bench):
+    share = synchronize(bench.directory / 'share', {'old/data/a': b'1', 'new/data': b'2'})
+    subprocess.run(['tar', '-C', 'new', '-cf', 'new.tar', 'data'], cwd=share, check=True)
+    with Source({}) as source, bench.daemon(environment=settings(bench, source.url, share.as_uri())) as daemon:
+        client = Importer(bench, daemon)
+        client.job((share / 'old').as_uri(), 'set')
+        job = client.job('--format', 'tar', (share / 'new.tar').as_uri(), 'set', status=REFUSED)
+        expect('directory' in job['error'] and client.run('cat', 'set/data/a')[0] == '1', 'the import: %s', job)
+
+
+@mark('ci')
+def the_length_in_a_head_response_truncates_no_file(bench):
+    files = {'empty': b'', 'short': b'x' * 1000}
+    content = bench.random.randbytes(3_000_000)
+
+    def send_without_length(handler, key):
+        handler.send_response(200)
+        handler.send_header('ETag', etag(files[key]))
+        handler.send_header('Connection', 'close')
+        handler.end_headers()
+        return bool(handler.wfile.write(content))
+    with Source(files) as source, bench.daemon(environment=settings(bench, source.url, source.url)) as daemon:
+        source.hook = send_without_length
+        for name in files:
+            job = Importer(bench, daemon).job(f'{source.url}/b/{name}', name + '/')
+            expect(read_tree(daemon.api, job['root']) == {name: content}, 'the content differs: %s', job)
+
+
 CHECKS = [
+    an_import_without_changes_protects_the_version_as_an_add_does,
+    an_import_fails_if_its_unchanged_files_were_removed_meanwhile, an_archive_replaces_no_directory_with_a_file,
+    the_length_in_a_head_response_truncates_no_file,
     a_repeated_import_fetches_the_files_of_a_lost_shard, lost_attributes_fail_an_import_before_it_fetches,
     a_directory_that_replaces_one_with_equal_times_is_fetched,
     directories_that_become_empty_are_removed_without_empty_dirs,
