@@ -170,7 +170,7 @@ extension PinsetState {
         var merged = claim
         merged.noteRepetition(in: appliedIndex.epoch)
         merged.options = try change.applied(to: claim.options, in: self)
-        try claim.checkLock(allows: merged.options, on: spread)
+        try checkLock(of: claim, allows: merged.options)
         if merged.options.policy != claim.options.policy {
             try checkIsSatisfiable(merged.options.policy)
         }

@@ -123,7 +123,7 @@ extension PinsetState {
         guard mayRemove || UploadOptions.later(old.expireAt, new.expireAt) == new.expireAt else {
             throw .lifetimeNeedsAdmin(claim.root)
         }
-        try claim.checkLock(allows: new, on: spread)
+        try checkLock(of: claim, allows: new)
         if new.expireAt != nil || new.name != old.name { try claim.checkIsUntagged() }
         if new.name != old.name, !mayRemove,
             dataset(named: new.name, owner: claim.owner)?.policy.retention.isEmpty == false

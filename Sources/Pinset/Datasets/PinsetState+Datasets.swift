@@ -60,7 +60,7 @@ extension PinsetState {
             claim.options.policy = try updated(claim.options.policy)
             claim.options.metadata = try pin.mergedMetadata(
                 claim.options.metadata, countsOwner: false)
-            try original.checkLock(allows: claim.options, on: spread)
+            try checkLock(of: original, allows: claim.options)
             if claim != original { changed.append(claim) }
         }
         save(dataset)

@@ -73,14 +73,24 @@ extension PinsetState {
             let policy = claim.options.policy
             guard !policy.isEverywhere, seen.insert(policy).inserted else { continue }
             for change in changes {
-                let strengths = change.map {
-                    $0.restricted(to: policy.userAllocations).strength(of: policy.redundancy)
-                }
-                guard strengths[1].covers(strengths[0]) else {
+                let allowed = change.map { $0.restricted(to: policy.userAllocations) }
+                let strengths = allowed.map { $0.strength(of: policy.redundancy) }
+                // A spread assumes holders for the remaining files, which may turn up anywhere.
+                let fileCount = min(allowed[0].sites.count, policy.redundancy.targetFileCount)
+                guard strengths[1].covers(strengths[0]), allowed[1].sites.count >= fileCount else {
                     throw .catalog(.drainWeakensLock(reference: claim.reference))
                 }
             }
         }
+    }
+
+    /// Throws unless a lock allows these options, whether or not the draining holders stay.
+    func checkLock(of claim: Claim, allows new: UploadOptions) throws(Refusal) {
+        guard claim.lockedUntil != nil else { return }
+        try claim.checkLock(allows: new, on: spread)
+        guard holders.count > spread.sites.count else { return }
+        try claim.checkLock(
+            allows: new, on: Spread(sites: holders.map(\.site), failureDomain: failureDomain))
     }
 
     /// Applies the policy `--lock-for` to a version that is being added.

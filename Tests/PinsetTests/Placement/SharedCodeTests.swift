@@ -125,6 +125,25 @@ struct SharedCodeTests {
         try single.setCode("7+2")
     }
 
+    @Test func aLockRefusesAWeakerCodeWhileAServerIsDraining() throws {
+        var cluster = try DatasetCluster(servers: "abc", disks: 4)
+        try cluster.addLocked("4+2")
+        let end = try #require(cluster.state.version(.latest, of: cluster.dataset)?.lockedUntil)
+        try cluster.stop([c])
+        try cluster.run(.drainPeer(c))
+        #expect(throws: Refusal.catalog(.locked(reference: "dataset@1", until: end))) {
+            try cluster.setCode("5+2")
+        }
+    }
+
+    @Test func aLockRefusesADrainThatLeavesFewerDisksThanFragments() throws {
+        var cluster = try DatasetCluster(servers: "abc", disks: 2)
+        try cluster.addLocked("4+2")
+        #expect(throws: Refusal.catalog(.drainWeakensLock(reference: "dataset@1"))) {
+            try cluster.run(.disk(.setDraining(DatasetCluster.disk("c1"), true)))
+        }
+    }
+
     @Test func aLockRefusesADrainThatCostsAServerFailure() throws {
         let refusal = Refusal.catalog(.drainWeakensLock(reference: "dataset@1"))
         var cluster = try DatasetCluster(servers: "abcd", disks: 3)
