@@ -137,6 +137,8 @@ struct RecoveryReport {
             "conflict: an older record does not fit in as\(quoted(reference)); it is now\(quoted(new))"
         case .tagTaken(let tag, let reference):
             "conflict: tag\(quoted(tag)) is on two versions; removed it from\(quoted(reference))"
+        case .draftContinued(let draft, let dataset, let new):
+            "conflict: draft\(quoted(draft)) of\(quoted(dataset)) has continued without some older writes; they are now in draft\(quoted(new))"
         case .ownerJoined(let old, let new):
             "conflict: owners\(quoted(old)) and\(quoted(new)) have one name; joined them as\(quoted(new))"
         case .layerMissing(let layer, let root, let name, nil):

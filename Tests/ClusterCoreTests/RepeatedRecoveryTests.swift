@@ -161,6 +161,51 @@ struct RepeatedRecoveryTests {
         }
     }
 
+    enum Meanwhile: CaseIterable { case nothing, version, write, discard }
+
+    @Test(arguments: Meanwhile.allCases)
+    func aLateDraftWriteReturns(after change: Meanwhile) async throws {
+        try await RecordingPeer.run(version: 4) { peer in
+            let root = try await peer.add("a", name: "set")
+            let other = try await peer.add("b", name: "other")
+            try await peer.write("known", to: "e")
+            let known = try await peer.draft("e")
+            var first = try peer.recover([await Disk(of: peer)])
+            try await peer.write("missed")
+            let (late, missed) = (try await Disk(of: peer), try await peer.draft("d").writes)
+            var expected = missed.map(\.id)
+            switch change {
+            case .nothing: break
+            case .version: try first.add(other, like: root)
+            case .write: expected.append(try first.write(to: "d", like: root, on: peer.join))
+            case .discard: try first.run([.catalog(.discardDraft(known.id, ifSequence: nil))])
+            }
+            let id = DraftID(
+                dataset: known.id.dataset, name: change == .discard ? "d.recovered" : "d")
+            let second = try peer.recover([late, Disk(of: first, on: peer)])
+            #expect(second.draft(id)?.writes.map(\.id) == expected)
+            #expect((second.draft(known.id) == nil) == (change == .discard))
+            let third = try peer.recover([late, Disk(of: second, on: peer)])
+            #expect(third.allDrafts == second.allDrafts)
+        }
+    }
+
+    @Test func withoutFactsABackupRevivesNoCommittedWrite() async throws {
+        try await RecordingPeer.run(version: 4) { peer in
+            try await peer.add("a", name: "set")
+            try await peer.write("w")
+            var restored = try await peer.state()
+            try await peer.stack("committed", committing: "d")
+            let (current, newest) = (try await Disk(of: peer), try await peer.state())
+            restored.beginEpoch(complete: restored.appliedIndex, after: newest.appliedIndex)
+            let later = Self.days(1)
+            try restored.run([.setMode(.balancing, isOn: true)], at: later)
+            let records = try current.records + Disk(of: restored, on: peer).records
+            let state = try peer.recover([Disk(records: records, facts: [])], at: later)
+            #expect(state.allDrafts.isEmpty)
+        }
+    }
+
     @Test(arguments: [false, true], [false, true])
     func aLateRemovalYieldsToALaterAdd(isAddedAgain: Bool, isPermanent: Bool) async throws {
         try await RecordingPeer.run(version: 4) { peer in
@@ -217,6 +262,32 @@ struct RepeatedRecoveryTests {
             try await peer.add("a", name: "set")
             let disk = try await Disk(of: peer)
             #expect(try peer.recover([disk], at: Self.days(offset)).logTime == disk.records[0].time)
+        }
+    }
+
+    @Test func anUnseenServerKeepsItsAllocationsForItsSuccessor() async throws {
+        try await RecordingPeer.run(version: 4) { peer in
+            let (unseen, own) = (try ClusterOfDisks.id(7), peer.join.peer)
+            let join = PeerJoin(
+                peer: unseen, name: "late", storageID: .random(), capacityByteCount: 1 << 30)
+            let root = try await peer.add("a", name: "set")
+            try await peer.perform(.joinPeer(join))
+            var change = PinChange()
+            change.allocations = [unseen]
+            let ids = try await peer.state().claims(on: root).map(\.id)
+            let disk = try await Disk(
+                of: peer, after: [.updateClaims(ids, change, mayRemove: true)])
+            let survey = ServerSurvey(cluster: "", membership: [.joinPeer(peer.join)])
+            var state = try StateRebuild(
+                peer.join,
+                records: disk.records.map { StoredRootRecord(file: $0, writtenAt: .zero) },
+                facts: FactTable(disk.facts), inventory: DiskInventory([survey]),
+                beginsEpoch: true, at: .wallClock()
+            ).state
+            #expect(state.claim(ids[0])?.options.policy.userAllocations == [unseen])
+            try state.run([.disk(.replace(unseen, with: own))])
+            #expect(state.claim(ids[0])?.options.policy.userAllocations == [own])
+            #expect(state.checkInvariants() == [])
         }
     }
 
@@ -298,12 +369,12 @@ extension RecordingPeer {
 }
 
 extension PinsetState {
-    fileprivate mutating func run(_ commands: [Command]) throws {
+    fileprivate mutating func run(_ commands: [Command], at time: LogTime = .wallClock()) throws {
         for command in commands {
             let index = appliedIndex.rawValue + 1
             let (outcome, _) = apply(
                 command, requestID: RequestID(proposerIndex: appliedIndex, high: 9, low: index),
-                logTime: .wallClock(), logIndex: LogIndex(rawValue: index))
+                logTime: time, logIndex: LogIndex(rawValue: index))
             try #require(outcome.refusal == nil)
         }
     }
@@ -313,6 +384,27 @@ extension PinsetState {
         var options = try #require(claims(on: model).first).options
         (options.name, options.request) = (name ?? options.name, nil)
         try run([.catalog(.claimRoot(root, options, RecordingPeer.intent))])
+    }
+
+    /// Appends a write to a draft of the dataset that has this root.
+    fileprivate mutating func write(to draft: String, like root: CID, on join: PeerJoin) throws
+        -> UploadID
+    {
+        var options = try #require(claims(on: root).first).options
+        options.request = ClaimRequest()
+        options.request?.draft = draft
+        let (id, cid) = (UploadID.random(), try StoreFixture.block("later").cid)
+        let shard = ShardDescription(
+            cid: cid, blockCount: 1, payloadByteCount: 5, fileByteCount: 50, depth: 1)
+        let receipt = Receipt(
+            peer: join.peer, storageID: join.storageID, generation: 0, fileByteCount: 50)
+        let commit = DraftCommit(upload: id, run: cid, shardCount: 1, changeCount: 1, byteCount: 5)
+        try run([
+            .openUpload(id, options), .reserveShard(id, number: 0, byteCount: 50),
+            .sealShard(id, number: 0, shard, receipts: [receipt]),
+            .catalog(.writeDraft(commit, after: nil)),
+        ])
+        return id.stackID
     }
 
     fileprivate mutating func takeIn(_ disk: Disk) throws -> [LateFinding] {

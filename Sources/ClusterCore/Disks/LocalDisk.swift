@@ -65,7 +65,7 @@ struct LocalDisk: Sendable {
             disk: id, owner: label.owner, storageID: label.storageID, path: path,
             epoch: Int(clamping: label.epoch), capacityByteCount: 0, fault: DiskRules.starting)
         if let former = label.replaces,
-            try await driver.read({ $0.member(former)?.status ?? .up != .up })
+            try await driver.read({ $0.member(former)?.status != .up })
         {
             // If another disk was faster, or the former peer has shards of its own, only this disk moves.
             try await driver.appendPersistently(

@@ -20,6 +20,7 @@ struct CatalogRecovery {
     /// The sources' pins with the IDs of the recovered claims in their layouts.
     private(set) var pins: [SavedPin] = []
     private(set) var drafts: [Draft] = []
+    private let draftConflicts: [RecoveryConflict]
     private var owners = OwnerRecovery()
     private var datasets: DatasetRecovery
     private var claims: [CID: [Claim]] = [:]
@@ -43,7 +44,7 @@ struct CatalogRecovery {
         return owners.aliases.sorted { $0.key < $1.key }.map {
             .ownerJoined($0.key, with: $0.value)
         }
-            + datasets.conflicts.filter { seen.insert($0).inserted }
+            + datasets.conflicts.filter { seen.insert($0).inserted } + draftConflicts
     }
 
     /// - Parameter sources: No two have a claim or a layout in common.
@@ -60,7 +61,9 @@ struct CatalogRecovery {
             facts.age($0.saved.time, $0.saved.sequence)
                 > facts.age($1.saved.time, $1.saved.sequence)
         }
-        let pending = DraftRecovery(writes, versions: parts.map(\.saved), facts: facts).drafts
+        let recovered = DraftRecovery(writes, versions: parts.map(\.saved), facts: facts)
+        let pending = recovered.drafts
+        draftConflicts = recovered.conflicts
         let written = pending.joined().sorted { $0.saved.write.id < $1.saved.write.id }
         let catalogs = parts.map(\.saved.catalog)
         let stated = facts.datasets(besides: backup)

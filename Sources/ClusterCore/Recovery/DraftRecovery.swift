@@ -10,15 +10,22 @@ struct DraftRecovery {
         var saved: SavedWrite
         var time: LogTime
         var sequence: LogIndex
+
+        /// Of the command that made the write.
+        var position: LogIndex { LogIndex(rawValue: UInt64(saved.write.sequence)) }
+        fileprivate var key: Key {
+            Key(dataset: DatasetRecovery.Origin(saved.dataset), name: saved.draft.id.name)
+        }
     }
 
-    private struct Key: Hashable {
+    fileprivate struct Key: Hashable {
         let dataset: DatasetRecovery.Origin
         let name: String
     }
 
     /// The writes of each draft, oldest first.
-    let drafts: [[Source]]
+    private(set) var drafts: [[Source]] = []
+    private(set) var conflicts: [RecoveryConflict] = []
 
     /// - Parameter versions: The claims that are recovered.
     init(_ sources: [Source], versions: [SequencedClaims], facts: RecoveredFacts) {
@@ -36,9 +43,37 @@ struct DraftRecovery {
                     || version.sequence.rawValue < source.saved.write.sequence
             }
         }
-        drafts = Dictionary(grouping: pending) {
-            Key(dataset: DatasetRecovery.Origin($0.saved.dataset), name: $0.saved.draft.id.name)
-        }.values.map { Self.withoutMerged(Self.withoutDiscarded($0)) }
+        let byDraft = Dictionary(grouping: pending, by: \.key).values
+        let kept = byDraft.flatMap { placingMissed(among: $0, facts: facts) }
+        drafts = Dictionary(grouping: kept, by: \.key).values.map(Self.withoutMerged)
+        conflicts.sort { "\($0)" < "\($1)" }
+    }
+
+    /// Puts the writes that an earlier recovery has missed before the later writes of their draft.
+    /// If some of those may have been committed or merged, they would be undone, so the missed
+    /// writes get the draft `NAME.recovered`.
+    private mutating func placingMissed(among sources: [Source], facts: RecoveredFacts) -> [Source]
+    {
+        let seen = Self.withoutDiscarded(sources.filter { !facts.wasMissed($0) })
+        var missed = Self.withoutDiscarded(sources.filter(facts.wasMissed))
+        guard let first = missed.min(by: { $0.position < $1.position }),
+            facts.hasLaterEnd(than: first)
+                || seen.contains(where: {
+                    $0.position.epoch > first.position.epoch
+                        && $0.saved.write.firstSequence <= first.saved.write.sequence
+                })
+        else { return seen + missed }
+        let id = first.saved.draft.id
+        // The daemon finds its internal drafts by name.
+        guard !id.isInternal else { return seen }
+        let suffix = ".recovered"
+        let name = id.name.prefix(VersionTag.byteLimit - suffix.count) + suffix
+        for index in missed.indices {
+            missed[index].saved.draft.id = DraftID(dataset: id.dataset, name: String(name))
+        }
+        conflicts.append(
+            .draftContinued(id.name, of: first.saved.dataset.name, movedTo: String(name)))
+        return seen + missed
     }
 
     /// A draft that began again although no version had been added was discarded in between.

@@ -231,17 +231,17 @@ struct PinRecovery {
     private mutating func recordedWrites() -> [DraftRecovery.Source] {
         var sources: [DraftRecovery.Source] = []
         for (_, file) in files.sorted(by: { $0.key < $1.key }) {
-            guard let layer = file.layer, let saved = layer.write, !facts.hasEnded(saved) else {
-                continue
-            }
+            guard let layer = file.layer, let saved = layer.write else { continue }
+            let source = DraftRecovery.Source(
+                saved: saved, time: layer.time, sequence: layer.sequence)
+            if facts.hasEnded(source) { continue }
             if let missing = saved.write.layers.first(where: { !hasShardList($0) }) {
                 conflicts.append(
                     .layerMissing(
                         missing, root: saved.write.run, name: saved.dataset.name,
                         draft: saved.draft.id.name))
             } else {
-                sources.append(
-                    DraftRecovery.Source(saved: saved, time: layer.time, sequence: layer.sequence))
+                sources.append(source)
             }
         }
         return sources

@@ -103,19 +103,41 @@ struct RecoveredFacts {
         return isEmpty ? (time.millisecondsSinceEpoch, position) : (position, 0)
     }
 
-    func hasEnded(_ saved: SavedWrite) -> Bool {
-        deleted[saved.dataset.id.rawValue].map { $0.rawValue >= saved.write.sequence } == true
-            || byID[saved.dataset.id]?.saved.hasEnded(
-                saved.write, of: saved.draft.id, in: saved.dataset) == true
+    /// Whether no later epoch has had the write. Only its own epoch can then show that it has ended.
+    func wasMissed(_ source: DraftRecovery.Source) -> Bool {
+        wasMissed(source.position) && source.sequence.epoch == source.position.epoch
+    }
+
+    func hasEnded(_ source: DraftRecovery.Source) -> Bool {
+        let (saved, id) = (source.saved, source.saved.dataset.id)
+        let isMissed = wasMissed(source)
+        let counts = { (sequence: LogIndex) in !isMissed || sequence.epoch == source.position.epoch
+        }
+        if let end = deleted[id.rawValue], end >= source.position, counts(end) { return true }
+        let described = (isMissed ? lateByID[id] ?? [] : []) + [byID[id]].compactMap(\.self)
+        return described.contains {
+            counts($0.sequence)
+                && $0.saved.hasEnded(saved.write, of: saved.draft.id, in: saved.dataset)
+        }
+    }
+
+    /// Whether a later epoch has committed or discarded any write of this one's dataset.
+    func hasLaterEnd(than source: DraftRecovery.Source) -> Bool {
+        byID[source.saved.dataset.id]?.saved.draftEnd.epoch ?? 0 > source.position.epoch
     }
 
     /// Whether a write that is missing from the drafts in a version's record has ended.
     func judges(_ source: DraftRecovery.Source, by version: SequencedClaims) -> Bool {
-        if isEmpty { return version.time >= source.time }
+        let epoch = source.position.epoch
+        if isEmpty {
+            // A recovery from a backup records a write again that its own epoch has ended.
+            return version.time >= source.time
+                || version.sequence.epoch == epoch && source.sequence.epoch > epoch
+        }
+        if version.sequence.epoch <= epoch { return true }
         // A recovery that has not seen the write rewrites the record without it.
-        return version.sequence.epoch
-            <= LogIndex(rawValue: UInt64(source.saved.write.sequence)).epoch
-            || version.catalog.datasets.contains {
+        return !wasMissed(source)
+            && version.catalog.datasets.contains {
                 $0.id == source.saved.dataset.id && $0.lastNumber > source.saved.dataset.lastNumber
             }
     }

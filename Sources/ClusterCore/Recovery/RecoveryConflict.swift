@@ -11,6 +11,8 @@ package enum RecoveryConflict: Hashable, Sendable {
     case numberTaken(String, movedTo: String)
     /// The tag was on two versions.
     case tagTaken(String, removedFrom: String)
+    /// A draft has moved on without some writes, which are now in another draft of its dataset.
+    case draftContinued(String, of: String, movedTo: String)
     /// Two owners had the same name. Both texts are owner IDs.
     case ownerJoined(String, with: String)
     /// A root, or a write of a draft, is omitted because one of its layers has no record.

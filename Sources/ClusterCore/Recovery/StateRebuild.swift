@@ -166,7 +166,10 @@ private struct StateBuilder {
         guard inventory != nil else { return }
         var successors: [PeerID: PeerID] = [:]
         for holder in former {
-            successors[holder.owner] = state.peer(holder.id)?.owner ?? successors[holder.owner]
+            // An unseen server or disk may still turn up.
+            successors[holder.id] = successors[holder.id] ?? holder.id
+            successors[holder.owner] =
+                state.peer(holder.id)?.owner ?? successors[holder.owner] ?? holder.owner
         }
         for record in state.members + state.holders { successors[record.peer] = record.peer }
         state.reassignAllocations { successors[$0] }

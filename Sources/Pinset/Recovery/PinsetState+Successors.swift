@@ -4,8 +4,15 @@ import ShardPlanner
 /// Lets a new data directory take the place of a lost one.
 extension PinsetState {
     /// Gives the disks and allocations of a member that is down to another, and removes it.
+    /// A peer that a recovery has not seen has only allocations.
     mutating func replace(_ former: PeerID, with successor: PeerID) throws(Refusal) {
-        let (old, _) = (try existingMember(former), try existingMember(successor))
+        _ = try existingMember(successor)
+        if peers[former] != nil { try passDisks(of: former, to: successor) }
+        reassignAllocations { $0 == former ? successor : $0 }
+    }
+
+    private mutating func passDisks(of former: PeerID, to successor: PeerID) throws(Refusal) {
+        let old = try existingMember(former)
         guard !old.isUp, former != successor else {
             throw .badArgument("peer \(old.name) is still up; stop it before its disks are adopted")
         }
@@ -22,7 +29,6 @@ extension PinsetState {
         }
         refreshDisks(of: successor)
         _ = try forgetPeer(former, acceptingLoss: false)
-        reassignAllocations { $0 == former ? successor : $0 }
     }
 
     /// Changes the peers that claims, datasets and drafts are allocated to.
