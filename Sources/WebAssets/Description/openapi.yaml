@@ -1209,7 +1209,7 @@ paths:
         description: The URL of the source, or the list.
         content: {text/plain: {schema: {type: string, example: 's3://bucket/prefix/'}}}
       responses:
-        "202": &import
+        "202": &import-job
           description: The import.
           content: {application/json: {schema: {$ref: '#/components/schemas/Import'}}}
         4XX: *failure
@@ -1222,7 +1222,7 @@ paths:
       summary: Get the progress or the result of an import.
       security: *importReaders
       responses:
-        "200": *import
+        "200": *import-job
         4XX: *failure
         5XX: *unable
     delete:
@@ -1231,7 +1231,7 @@ paths:
       summary: Cancel an import, and delete what it has not committed. Requires its owner or an admin.
       security: [{token: [import]}]
       responses:
-        "200": *import
+        "200": *import-job
         4XX: *failure
         5XX: *unable
   /entries/{cid}:
@@ -1718,7 +1718,7 @@ paths:
       responses:
         "200":
           description: One JSON line per disk.
-          content: {application/x-ndjson: {schema: {$ref: '#/components/schemas/Disk'}}}
+          content: {application/json: {schema: {$ref: '#/components/schemas/Disk'}}}
         4XX: *failure
         5XX: *unable
   /disks/{id}:
