@@ -265,25 +265,61 @@ struct RepeatedRecoveryTests {
         }
     }
 
+    @Test func aLateServerReturnsItsChangesFromBeforeTheHorizon() async throws {
+        try await RecordingPeer.run(version: 4) { peer in
+            let (root, other) = (
+                try await peer.add("a", name: "set"), try await peer.add("b", name: "other")
+            )
+            let before = try await Disk(of: peer)
+            try await peer.write("missed")
+            _ = try await peer.addOtherPeer()
+            let state = try await peer.state()
+            let (tagged, last) = (state.claims(on: root)[0].id, state.claims(on: other)[0].id)
+            let late = try await Disk(of: peer, after: [.addTag(tagged, "paper")])
+            // The surviving server has recorded its own later change, but not yet these two.
+            let after = try await Disk(of: peer, after: [.addTag(last, "x")])
+            let seen = Disk(
+                records: before.records + after.records.filter { $0.commit.root == other },
+                facts: before.facts + after.facts.filter { $0.kind == .cluster })
+            var first = try peer.recoverAlone([seen])
+            #expect(try first.takeIn(seen).isEmpty && first.allDrafts.isEmpty)
+
+            let findings = try first.takeIn(late)
+            #expect(first.claim(tagged)?.version?.tags == ["paper"])
+            #expect(findings.map(\.item.name) == ["d of set"])
+            #expect(!findings.contains(where: first.hasSeen))
+            try first.add(other, like: root)
+            let second = try peer.recoverAlone([late, Disk(of: first, on: peer)])
+            #expect(second.allDrafts.map(\.writes) == state.allDrafts.map(\.writes))
+            #expect(findings.allSatisfy(second.hasSeen))
+        }
+    }
+
+    @Test func aLateServerRevivesNothingThatEndedBeforeTheHorizon() async throws {
+        try await RecordingPeer.run(version: 4) { peer in
+            let root = try await peer.add("a", name: "set")
+            try await peer.write("w")
+            let claim = try #require(try await peer.state().claims(on: root).first)
+            let late = try await Disk(of: peer, after: [.addTag(claim.id, "t")])
+            try await peer.stack("committed", committing: "d")
+            _ = try await peer.addOtherPeer()
+            let untag = CatalogCommand.removeTag(try #require(claim.version).dataset, "t")
+            var first = try peer.recoverAlone([await Disk(of: peer, after: [untag])])
+            #expect(try first.takeIn(late).isEmpty && first.claim(claim.id)?.version?.tags == [])
+            #expect(try peer.recoverAlone([late, Disk(of: first, on: peer)]).allDrafts.isEmpty)
+        }
+    }
+
     @Test func anUnseenServerKeepsItsAllocationsForItsSuccessor() async throws {
         try await RecordingPeer.run(version: 4) { peer in
-            let (unseen, own) = (try ClusterOfDisks.id(7), peer.join.peer)
-            let join = PeerJoin(
-                peer: unseen, name: "late", storageID: .random(), capacityByteCount: 1 << 30)
             let root = try await peer.add("a", name: "set")
-            try await peer.perform(.joinPeer(join))
+            let (unseen, own) = (try await peer.addOtherPeer(), peer.join.peer)
             var change = PinChange()
             change.allocations = [unseen]
             let ids = try await peer.state().claims(on: root).map(\.id)
             let disk = try await Disk(
                 of: peer, after: [.updateClaims(ids, change, mayRemove: true)])
-            let survey = ServerSurvey(cluster: "", membership: [.joinPeer(peer.join)])
-            var state = try StateRebuild(
-                peer.join,
-                records: disk.records.map { StoredRootRecord(file: $0, writtenAt: .zero) },
-                facts: FactTable(disk.facts), inventory: DiskInventory([survey]),
-                beginsEpoch: true, at: .wallClock()
-            ).state
+            var state = try peer.recoverAlone([disk])
             #expect(state.claim(ids[0])?.options.policy.userAllocations == [unseen])
             try state.run([.disk(.replace(unseen, with: own))])
             #expect(state.claim(ids[0])?.options.policy.userAllocations == [own])
@@ -347,8 +383,23 @@ extension RecordingPeer {
         PendingRecovery(driver: driver, storage: try makeStorage())
     }
 
+    fileprivate func addOtherPeer() async throws -> PeerID {
+        let other = PeerJoin(
+            peer: try ClusterOfDisks.id(7), name: "late", storageID: .random(),
+            capacityByteCount: 1 << 30)
+        try await perform(.joinPeer(other))
+        return other.peer
+    }
+
+    /// Recovers in place, without the other peers.
+    fileprivate func recoverAlone(_ disks: [Disk]) throws -> PinsetState {
+        let survey = ServerSurvey(cluster: "", membership: [.joinPeer(join)])
+        return try recover(disks, inventory: DiskInventory([survey]))
+    }
+
     fileprivate func recover(
-        _ disks: [Disk], previous: PinsetState? = nil, at time: LogTime = .wallClock()
+        _ disks: [Disk], previous: PinsetState? = nil, inventory: DiskInventory? = nil,
+        at time: LogTime = .wallClock()
     ) throws -> PinsetState {
         let records = disks.flatMap(\.records).sorted { $0.sequence < $1.sequence }
         let copies = records.flatMap(\.shards).map {
@@ -357,7 +408,8 @@ extension RecordingPeer {
         let state = try StateRebuild(
             join, copies: copies,
             records: records.map { StoredRootRecord(file: $0, writtenAt: time) },
-            facts: FactTable(disks.flatMap(\.facts)), previous: previous, beginsEpoch: true,
+            facts: FactTable(disks.flatMap(\.facts)), previous: previous, inventory: inventory,
+            beginsEpoch: true,
             at: time
         ).state
         var rows: [StateRow] = []

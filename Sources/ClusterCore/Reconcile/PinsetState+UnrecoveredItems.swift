@@ -11,6 +11,7 @@ struct LateFinding: Codable, Hashable {
     let sequence: UInt64
     /// The claims that the item may stand for.
     var claims: [Int] = []
+    var spans: [RecoveryTail.Span] = []
 }
 
 /// Compares the root records on a disk with a recovered state.
@@ -59,7 +60,7 @@ extension PinsetState {
     /// What a late disk's record has that only another recovery can add.
     func findings(in file: RootRecordFile) -> [LateFinding] {
         var items = items(missingFrom: file, as: file.upload)
-        for saved in file.claims where saved.isLive && hasMissed(file.sequence) {
+        for saved in file.claims where saved.isLive && hasMissed(saved, in: file) {
             if let known = claim(saved.id) {
                 guard known.lacksChanges(of: saved, from: file.sequence.epoch) else { continue }
                 items.append(.init(change: "settings of \(known.reference)"))
@@ -68,7 +69,10 @@ extension PinsetState {
             }
         }
         let claims = file.claims.map(\.id.rawValue).filter(isUndecided)
-        return items.map { LateFinding(item: $0, sequence: file.sequence.rawValue, claims: claims) }
+        return items.map {
+            LateFinding(
+                item: $0, sequence: file.sequence.rawValue, claims: claims, spans: file.spans)
+        }
     }
 
     /// The same for its facts.
@@ -77,14 +81,15 @@ extension PinsetState {
     ///   A forced recovery restores writes beyond its horizon, and their entries alone must not keep
     ///   it from finishing.
     func findings(in facts: [Fact], hasOtherChanges: Bool = false) throws -> [LateFinding] {
-        var newest: [String: LogIndex] = [:]
-        for fact in facts where hasMissed(fact.sequence) {
+        var newest: [String: Fact] = [:]
+        for fact in facts where hasMissed(fact.sequence, fact.spans) {
             guard let name = try change(missingFrom: fact) else { continue }
-            newest[name] = max(newest[name] ?? .beforeFirst, fact.sequence)
+            if newest[name].map({ $0.sequence < fact.sequence }) ?? true { newest[name] = fact }
         }
         if !hasOtherChanges, newest.count == 1 { newest[Self.auditItem] = nil }
-        return newest.map {
-            LateFinding(item: .init(change: $0.key), sequence: $0.value.rawValue)
+        return newest.map { name, fact in
+            LateFinding(
+                item: .init(change: name), sequence: fact.sequence.rawValue, spans: fact.spans)
         }
     }
 
@@ -99,13 +104,18 @@ extension PinsetState {
 
     /// Whether a later recovery has decided on it, perhaps under another name.
     func hasSeen(_ finding: LateFinding) -> Bool {
-        !hasMissed(LogIndex(rawValue: finding.sequence))
+        !hasMissed(LogIndex(rawValue: finding.sequence), finding.spans)
             && !finding.claims.contains(where: isUndecided)
     }
 
     /// False for a record that a recovery has seen, or has seen a successor of.
     func mayLack(_ file: RootRecordFile) -> Bool {
-        hasMissed(file.sequence) || file.claims.contains { isUndecided($0.id.rawValue) }
+        hasMissed(file.sequence, file.spans)
+            || file.claims.contains { isUndecided($0.id.rawValue) }
+    }
+
+    func hasMissed(_ saved: Claim, in file: RootRecordFile) -> Bool {
+        hasMissed(file.sequence, [.init(copyOf: saved.id.rawValue, at: file.sequence)])
     }
 
     private func hasDeleted(_ saved: Claim) -> Bool {
@@ -142,4 +152,17 @@ extension PinsetState {
 
 extension RootRecordFile {
     var claims: [Claim] { (sequenced?.pin.catalog ?? claim?.catalog)?.claims ?? [] }
+
+    /// Its claims, or its draft write.
+    var spans: [RecoveryTail.Span] {
+        if let saved = layer?.write { return [.init(saved.write, to: saved.dataset.id)] }
+        return claims.map { .init(copyOf: $0.id.rawValue, at: sequence) }
+    }
+}
+
+extension Fact {
+    /// The dataset or deletion that it states.
+    var spans: [RecoveryTail.Span] {
+        kind == .catalog && !value.isEmpty ? [.init(copyOf: Int(clamping: key), at: sequence)] : []
+    }
 }

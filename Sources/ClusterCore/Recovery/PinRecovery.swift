@@ -119,7 +119,8 @@ struct PinRecovery {
         of records: [RootRecordFile], to sources: inout [CatalogRecovery.Source],
         backup: PinsetState?
     ) {
-        let missed = records.filter { facts.wasMissed($0.sequence) }.compactMap(\.sequenced)
+        let missed = records.filter { facts.wasMissed($0.sequence, $0.spans) }.compactMap(
+            \.sequenced)
         if missed.isEmpty { return }
         var newest = Dictionary(zip(sources.map(\.pin.record.root), sources.indices)) { first, _ in
             first

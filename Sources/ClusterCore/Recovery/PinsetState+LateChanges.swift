@@ -18,7 +18,7 @@ extension PinsetState {
             if let end = saved.lockedUntil, end > max(known.lockedUntil ?? .zero, trusted ?? now) {
                 commands.append(.lockClaims([known.id], until: end))
             }
-            guard hasMissed(file.sequence), known.isLive else { return commands }
+            guard hasMissed(saved, in: file), known.isLive else { return commands }
             guard saved.isLive else {
                 return commands + removal(of: known, recordedAt: file.sequence, at: now)
             }

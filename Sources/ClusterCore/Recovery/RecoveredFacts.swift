@@ -26,6 +26,8 @@ struct RecoveredFacts {
     private var lateClaims: [ClaimID: [(claim: Claim, epoch: Int)]] = [:]
     private var lateByID: [DatasetID: [(saved: SavedDataset, sequence: LogIndex)]] = [:]
     private var lastEpoch = 0
+    /// What the records and facts cover.
+    private(set) var spans: [RecoveryTail.Span] = []
 
     init() {}
 
@@ -50,8 +52,21 @@ struct RecoveredFacts {
         holders = try (byAge(.formerCluster) + byAge(.cluster)).flatMap {
             try ClusterFact($0).holders
         }
-        for fact in byAge(.formerDataset) where wasMissed(fact.sequence) {
+        spans = records.flatMap(\.spans) + table.all(.catalog).flatMap(\.spans)
+        for file in records where !file.claims.isEmpty {
+            // A version may have committed the writes before it, and the fact may lag.
+            spans += file.claims.compactMap(\.version).map {
+                .init(writesTo: $0.dataset.rawValue, through: file.sequence)
+            }
+        }
+        spans += deleted.sorted { $0.key < $1.key }.map {
+            .init(writesTo: $0.key, through: $0.value)
+        }
+        for fact in byAge(.catalog) + byAge(.formerDataset) {
             guard case .dataset(let saved) = try CatalogFact(fact) else { continue }
+            let copy = RecoveryTail.Span(copyOf: saved.dataset.id.rawValue, at: fact.sequence)
+            spans += [copy, .init(writesTo: saved.dataset.id.rawValue, through: saved.draftEnd)]
+            guard fact.kind == .formerDataset, wasMissed(fact.sequence, [copy]) else { continue }
             lateByID[saved.dataset.id, default: []].append((saved, fact.sequence))
         }
         let trusted = min(time, table.trustedTime ?? time)
@@ -61,7 +76,9 @@ struct RecoveredFacts {
     }
 
     private mutating func add(_ claim: Claim, recordedAt sequence: LogIndex, now: LogTime) {
-        if wasMissed(sequence) { lateClaims[claim.id, default: []].append((claim, sequence.epoch)) }
+        if wasMissed(sequence, [.init(copyOf: claim.id.rawValue, at: sequence)]) {
+            lateClaims[claim.id, default: []].append((claim, sequence.epoch))
+        }
         // A later epoch may not have seen the lock, and may even have deleted the version.
         guard let end = claim.lockedUntil, end > now else { return }
         if end > locks[claim.id]?.lockedUntil ?? .zero { locks[claim.id] = claim }
@@ -71,9 +88,10 @@ struct RecoveredFacts {
         }
     }
 
-    /// Whether an earlier recovery has continued without this position.
-    func wasMissed(_ sequence: LogIndex) -> Bool {
+    /// Whether an earlier recovery has continued without what was recorded at this position.
+    func wasMissed(_ sequence: LogIndex, _ spans: [RecoveryTail.Span]) -> Bool {
         sequence.epoch < lastEpoch && sequence.isBeyond(cluster?.horizons ?? [])
+            || spans.contains { cluster?.tail.lacks($0) == true }
     }
 
     var lateDatasets: [(saved: SavedDataset, sequence: LogIndex)] {
@@ -105,7 +123,8 @@ struct RecoveredFacts {
 
     /// Whether no later epoch has had the write. Only its own epoch can then show that it has ended.
     func wasMissed(_ source: DraftRecovery.Source) -> Bool {
-        wasMissed(source.position) && source.sequence.epoch == source.position.epoch
+        source.sequence.epoch == source.position.epoch
+            && wasMissed(source.position, [.init(source.saved.write, to: source.saved.dataset.id)])
     }
 
     func hasEnded(_ source: DraftRecovery.Source) -> Bool {

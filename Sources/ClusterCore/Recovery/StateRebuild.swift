@@ -82,19 +82,24 @@ package struct StateRebuild {
                 .max { $0.appliedIndex < $1.appliedIndex }
             builder.state.resumeQuotas(of: newer.map { ClusterFact($0) } ?? cluster)
         }
+        let unseen = (facts.cluster?.holders ?? []).filter { [state = builder.state] in
+            inventory != nil && state.peer($0.id) == nil
+        }
+        self.unseen = unseen
         if beginsEpoch {
+            let complete = backup?.appliedIndex ?? .beforeFirst
             // The clock's fact says nothing about the command at its position.
             let seen =
                 records.map(\.file.sequence)
-                + table.all.filter { $0.kind != .clock }.map(\.sequence)
+                + table.all.filter { $0.kind != .clock }.map(\.sequence) + [complete]
+            var tail = facts.cluster?.tail ?? RecoveryTail()
+            if !unseen.isEmpty, let horizon = seen.max() {
+                tail.begin(before: horizon, complete: complete, with: facts.spans)
+            }
+            tail.note(seen: facts.spans)
             builder.state.beginEpoch(
-                seen: seen + (facts.cluster?.horizons ?? []) + [
-                    backup?.appliedIndex ?? .beforeFirst
-                ],
+                seen: seen + (facts.cluster?.horizons ?? []), tail: tail,
                 deleted: Set(facts.deleted.keys), datasets: facts.datasets.map(\.saved))
-        }
-        unseen = (facts.cluster?.holders ?? []).filter { [state = builder.state] in
-            inventory != nil && state.peer($0.id) == nil
         }
         var suspended = SuspendedDeletions(in: &builder.state, at: time)
         suspended.roots.formUnion(recovery.elapsed)

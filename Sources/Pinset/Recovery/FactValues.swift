@@ -74,6 +74,7 @@ package struct ClusterFact: Equatable, Sendable {
     package let holders: [Holder]
     /// See `RecoveryHistory`.
     package let horizons: [LogIndex]
+    package let tail: RecoveryTail
     let modes: [ClusterMode]
     let draining: [PeerID]
     /// The owners that have a quota.
@@ -81,7 +82,7 @@ package struct ClusterFact: Equatable, Sendable {
 
     package init(_ state: PinsetState) {
         holders = state.holders.map { Holder(id: $0.peer, owner: $0.owner, name: $0.name) }
-        horizons = state.recoveries.horizons
+        (horizons, tail) = (state.recoveries.horizons, state.recoveries.tail)
         modes = ClusterMode.allCases.filter(state.modes.contains)
         draining = state.holders.filter(\.isDraining).map(\.peer)
         limited = state.owners.records.values.filter { $0.quotaByteCount != nil }
@@ -92,6 +93,7 @@ package struct ClusterFact: Equatable, Sendable {
         var fields = FieldWriter()
         fields.put("holders", holders)
         fields.put("horizons", horizons)
+        fields.put("tail", optional: tail == RecoveryTail() ? nil : tail)
         fields.put("modes", nonEmpty: modes)
         fields.put("draining", nonEmpty: draining)
         fields.put("limited", nonEmpty: limited)
@@ -102,6 +104,7 @@ package struct ClusterFact: Equatable, Sendable {
         var fields = try FieldReader(try Wire.decode(fact.value), "cluster fact")
         holders = try fields.take("holders")
         horizons = try fields.take("horizons")
+        tail = try fields.takeOptional("tail") ?? RecoveryTail()
         modes = try fields.takeOptional("modes") ?? []
         draining = try fields.takeOptional("draining") ?? []
         limited = try fields.takeOptional("limited") ?? []

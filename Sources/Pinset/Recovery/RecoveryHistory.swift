@@ -19,6 +19,7 @@ extension LogIndex {
 struct RecoveryHistory: Equatable, Sendable {
     /// The last known position in each earlier epoch, ascending.
     var horizons: [LogIndex] = []
+    var tail = RecoveryTail()
     /// IDs that may be those of claims and datasets on a disk that was not seen. Ascending.
     var undecided: [ClosedRange<Int>] = []
     var isRenewed = false
@@ -35,6 +36,7 @@ extension RecoveryHistory: WireValue {
     var wire: CBOR {
         var fields = FieldWriter()
         fields.put("horizons", horizons)
+        fields.put("tail", optional: tail == RecoveryTail() ? nil : tail)
         fields.put("undecided", undecided.flatMap { [$0.lowerBound, $0.upperBound] })
         fields.put("renewed", flag: isRenewed)
         return fields.wire
@@ -43,6 +45,7 @@ extension RecoveryHistory: WireValue {
     init(wire: CBOR) throws(WireError) {
         var fields = try FieldReader(wire, "recovery history")
         horizons = try fields.take("horizons")
+        tail = try fields.takeOptional("tail") ?? RecoveryTail()
         let bounds: [Int] = try fields.take("undecided")
         isRenewed = try fields.takeOptional("renewed") ?? false
         try fields.finish()
@@ -66,8 +69,11 @@ extension PinsetState {
     }
 
     /// Whether a position is in an earlier epoch, beyond what the recoveries have seen of it.
-    package func hasMissed(_ sequence: LogIndex) -> Bool {
+    ///
+    /// - Parameter spans: What was recorded there.
+    package func hasMissed(_ sequence: LogIndex, _ spans: [RecoveryTail.Span]) -> Bool {
         sequence.epoch < appliedIndex.epoch && sequence.isBeyond(recoveries.horizons)
+            || spans.contains(where: recoveries.tail.lacks)
     }
 
     /// Whether the state knows neither a claim or dataset with this ID, nor its deletion.
@@ -96,8 +102,9 @@ extension PinsetState {
     ///   - seen: The positions of the records and facts.
     ///   - deleted: The IDs that the facts list as deleted.
     package mutating func beginEpoch(
-        seen: [LogIndex], deleted: Set<Int>, datasets: [SavedDataset]
+        seen: [LogIndex], tail: RecoveryTail, deleted: Set<Int>, datasets: [SavedDataset]
     ) {
+        recoveries.tail = tail
         let existing = catalog.claims.keys.map(\.rawValue) + catalog.datasets.keys.map(\.rawValue)
         let decided = deleted.union(existing).sorted()
         catalog.lastID = max(catalog.lastID, decided.last ?? 0)
