@@ -32,8 +32,10 @@ package struct Dataset: Equatable, Sendable {
     /// See `MergeableRecord`.
     var changeEpochs: [Int] = []
 
-    /// Whether deleting the dataset would forget version numbers or retention rules.
-    package var hasHistory: Bool { lastNumber > 0 || !policy.retention.isEmpty }
+    /// Whether deleting the dataset would forget version numbers, retention rules or `--lock-for`.
+    package var hasHistory: Bool {
+        lastNumber > 0 || !policy.retention.isEmpty || policy.lockDuration != nil
+    }
 
     /// Records that a version has this number.
     ///

@@ -122,8 +122,8 @@ extension S3Call {
         else {
             throw S3Error(
                 .accessDenied,
-                "deleting the bucket would reset its version numbers and retention rules; use a "
-                    + "token with the manage scope")
+                "deleting the bucket would reset its version numbers, retention rules and lock "
+                    + "policy; use a token with the manage scope")
         }
         if let draft, try await !store.discardIfUnchanged(draft) { throw notEmpty }
         // A version that was added since the check gets the usual undo window.

@@ -135,6 +135,19 @@ struct LockTests {
         }
     }
 
+    @Test func replacingAnEmptyDatasetWithALockPolicyNeedsManage() async throws {
+        try await InProcessAPI.run { api in
+            let bot = try await Team(api, query: "scopes=ingest&name=lab")
+            let owner = try await Team(api, query: "scopes=manage&name=lab")
+            _ = try await bot.add(["f": "1"], "name=other")
+            _ = try await bot.add(["f": "1"], "name=vault&target=in&draft=w")
+            #expect(try await owner.send(.post, "/catalog/vault?lock-for=1d").status == 200)
+            #expect(try await bot.send(.delete, "/drafts?name=vault&draft=w").status < 300)
+            let reply = try await bot.send(.post, "/catalog/other/rename?to=vault")
+            #expect(reply.isProblem(.forbidden), "\(reply.text)")
+        }
+    }
+
     @Test func noDatasetNameHidesALockedVersion() async throws {
         try await InProcessAPI.run { api in
             _ = try await api.add(["f": "genuine"], "name=data")
