@@ -17,6 +17,8 @@ struct CommittedChanges: ChangeSource {
         while isArchive {
             guard var row = try await draft.peek() else { return nil }
             draft.advance()
+            // It has only replaced the row of an earlier job.
+            row.replaces = false
             if row.attributes.removeValue(forKey: ImportAttribute.job) == job { return row }
         }
         while let item = try await plan.next() {
@@ -43,6 +45,7 @@ struct CommittedChanges: ChangeSource {
                 throw ImportFailure(
                     .conflict, "the draft of the import has lost \(item.path); import again")
             }
+            row.replaces = false
             return row.attributes[ImportAttribute.failure] == nil ? row : nil
         }
     }

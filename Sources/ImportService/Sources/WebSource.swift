@@ -7,6 +7,8 @@ import NIOHTTP1
 struct WebSource: SourceReader {
     private static let redirectLimit = 10
     private static let concurrency = 32
+    /// No header value has it.
+    private static let separator: Character = "\n"
 
     let client: SourceClient
     let permission: SourcePermission
@@ -30,16 +32,20 @@ struct WebSource: SourceReader {
     func open(_ object: SourceObject, range: Range<Int>?, version: String?) async throws
         -> OpenedObject
     {
-        let headers = SourceClient.headers(range: range, version: version)
-        return try await send(.GET, object, headers: headers).opened()
+        let validator = version?.prefix { $0 != Self.separator }
+        let headers = SourceClient.headers(range: range, version: validator.map(String.init))
+        let (response, version) = try await send(.GET, object, headers: headers)
+        var opened = try response.opened()
+        opened.version = version
+        return opened
     }
 
     private func examine(_ entry: SourceObject) async throws -> SourceObject {
         var (object, retries) = (entry, client.retries)
         while true {
             do {
-                let response = try await send(.HEAD, entry, headers: [:])
-                (object.byteCount, object.version) = (response.contentByteCount, response.version)
+                let (response, version) = try await send(.HEAD, entry, headers: [:])
+                (object.byteCount, object.version) = (response.contentByteCount, version)
                 object.acceptsRanges = response.headers.first(name: "Accept-Ranges") == "bytes"
                 return object
             } catch let fault as SourceFault {
@@ -50,8 +56,10 @@ struct WebSource: SourceReader {
         }
     }
 
+    /// - Returns: A validator is unique only for one resource, so the version includes the path of
+    ///   a redirect. The host may be any mirror, and the query a signature.
     private func send(_ method: HTTPMethod, _ object: SourceObject, headers: HTTPHeaders)
-        async throws -> HTTPClientResponse
+        async throws -> (HTTPClientResponse, version: String?)
     {
         var url = try SourceURL(object.url ?? "")
         for count in 0...Self.redirectLimit {
@@ -67,7 +75,11 @@ struct WebSource: SourceReader {
                     name: "Authorization", value: "Basic " + Data(pair).base64EncodedString())
             }
             let response = try await client.send(method, url.withQuery, headers: headers)
-            if [200, 206].contains(response.status.code) { return response }
+            if [200, 206].contains(response.status.code) {
+                let path = url.description.dropFirst(url.origin.count)
+                let target = count == 0 ? "" : "\(Self.separator)\(path)"
+                return (response, response.version.map { $0 + target })
+            }
             guard [301, 302, 303, 307, 308].contains(response.status.code),
                 let location = response.headers.first(name: "Location")
             else { throw response.fault() }

@@ -126,10 +126,7 @@ extension AuthorizedImport {
     private func intactDraft(in destination: EditDestination) async throws -> (any ChangeSource)? {
         let kept = try await snapshot(of: job.draft.name, in: destination)
         guard let draft = kept.draft else { return nil }
-        let isIntact = try await environment.driver.read { state in
-            draft.writes.allSatisfy { state.lostShards(ofLayout: $0.id).isEmpty }
-        }
-        if isIntact { return kept.view.changes() }
+        if try await environment.driver.read({ $0.isIntact(draft) }) { return kept.view.changes() }
         try await environment.maker.editor.drafts.writer.discard(draft.id)
         return nil
     }
@@ -191,24 +188,27 @@ extension AuthorizedImport {
         destination.options.request?.draft = job.draft.name
         let table = try await snapshot(of: job.table.name, in: destination)
         let plan = try PlanReader(units: 1...job.totals.unitCount, in: table.view)
-        let isArchive = parameters.archive != nil
-        // The listing has compared the kinds of all paths, except those of an archive's members.
-        _ = try await environment.maker.editor.commit(destination, mayChangeKinds: !isArchive) {
+        _ = try await environment.maker.editor.commit(
+            destination, mayChangeKinds: parameters.deletes
+        ) {
             CommittedChanges(
-                job: job.id, plan: plan, draft: ChangeCursor($0), isArchive: isArchive,
-                condition: checkComparedVersion)
+                job: job.id, plan: plan, draft: ChangeCursor($0),
+                isArchive: parameters.archive != nil, condition: checkNothingIsMissing)
         }
     }
 
     /// The plan omits the unchanged files, which an older version may lack.
-    @Sendable private func checkComparedVersion() async throws {
-        guard let id = job.totals.compared,
-            try await environment.driver.read({ $0.claim(id)?.isLive != true })
-        else { return }
-        throw ImportFailure(
-            .conflict,
-            "the version that has the unchanged files was removed or has expired during the "
-                + "import; import again")
+    @Sendable private func checkNothingIsMissing() async throws {
+        let problem = try await environment.driver.read { [job] state -> String? in
+            if let id = job.totals.compared, state.claim(id)?.isLive != true {
+                return "the version that has the unchanged files was removed or has expired"
+            }
+            return state.draft(job.draft).map(state.isIntact) == false
+                ? "fetched data was lost" : nil
+        }
+        if let problem {
+            throw ImportFailure(.conflict, "\(problem) during the import; import again")
+        }
     }
 
     /// The job names only the first failures, and the log all of them.
@@ -216,5 +216,11 @@ extension AuthorizedImport {
         environment.maker.log.warning(
             "cannot import an object",
             metadata: ["import": "\(job.id)", "path": "\(path)", "error": "\(reason)"])
+    }
+}
+
+extension PinsetState {
+    fileprivate func isIntact(_ draft: Draft) -> Bool {
+        draft.writes.allSatisfy { lostShards(ofLayout: $0.id).isEmpty }
     }
 }

@@ -66,8 +66,12 @@ extension PinsetState {
             write.deferred = draft.isInternal && !id.isImport ? nil : request.deferred
             if catalog.datasets[dataset.id] == nil { dataset.isProvisional = true }
             // A provisional dataset goes with its drafts, so their options cannot outlast them.
+            // An import's draft outlasts its job, whose options must not apply to the next one.
+            let isImport = id.isImport || name.hasPrefix(ImportJob.tableName(of: ""))
             if dataset.policy.redundancy == nil,
-                dataset.isProvisional || write.deferred?.redundancy == nil
+                isImport
+                    ? request.deferred?.redundancy == nil
+                    : dataset.isProvisional || write.deferred?.redundancy == nil
             {
                 dataset.policy.redundancy = options.policy.redundancy
             }

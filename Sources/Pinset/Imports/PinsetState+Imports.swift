@@ -107,13 +107,16 @@ extension PinsetState {
         if let list { try writeDraft(list, after: nil) }
         var dataset = datasetToWrite(named: options.name, owner: options.owner.map(currentOwner))
         if catalog.datasets[dataset.id] == nil { dataset.isProvisional = true }
-        save(dataset)
         let job = ImportJob(
             request: request, dataset: dataset.id, createdAt: logTime, updatedAt: logTime)
+        // An earlier job may have stored its files with less redundancy.
+        if draft(job.draft) != nil { dataset.isRaised = true }
+        save(dataset)
         if var kept = draft(job.draft) {
             // The options of the job that fetched the files no longer apply.
             for index in kept.writes.indices {
                 kept.writes[index].deferred = options.request?.deferred
+                kept.writes[index].policy = options.policy
             }
             save(kept)
         }

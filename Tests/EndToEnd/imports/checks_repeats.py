@@ -7,8 +7,9 @@ import time
 
 from calls import bearer, with_token
 from catalog import mark
-from client import DONE, REFUSED, VERIFICATION_FAILED
+from client import DONE, PARTIAL, REFUSED, VERIFICATION_FAILED
 from daemon import CheckSkipped, eventually, expect
+from disks.servers import server
 from imports.sources import Importer, Source, etag, expect_fields, settings
 from trees import read_tree, synchronize
 
@@ -153,7 +154,7 @@ def an_import_fails_if_its_unchanged_files_were_removed_meanwhile(bench):
         client.job('s3://b/', 'data')
         files['added'] = b'added'
         source.fetched()
-        source.hook = lambda _, key: bool(key) and not source.released.wait()
+        hold(source, 'added')
         job = client.detach('s3://b/', 'data')
         eventually(source.fetched, 'the import fetches nothing')
         client.run('dataset', 'rm', 'data@2')
@@ -173,6 +174,80 @@ def an_archive_replaces_no_directory_with_a_file(bench):
         client.job((share / 'old').as_uri(), 'set')
         job = client.job('--format', 'tar', (share / 'new.tar').as_uri(), 'set', status=REFUSED)
         expect('directory' in job['error'] and client.run('cat', 'set/data/a')[0] == '1', 'the import: %s', job)
+        synchronize(share / 'new', {'data/b': b'2'})
+        subprocess.run(['tar', '-C', 'new', '-cf', 'new.tar', 'data'], cwd=share, check=True)
+        job = client.job('--format', 'tar', (share / 'new.tar').as_uri(), 'set')
+        expect(set(read_tree(daemon.api, job['root'])) == {'data/a', 'data/b'}, 'the rerun did not merge: %s', job)
+
+
+def hold(source, held):
+    source.hook = lambda _, key: key == held and not source.released.wait()
+
+
+@mark('ci')
+def an_import_replaces_no_directory_that_was_put_meanwhile(bench):
+    mine = synchronize(bench.directory / 'mine', {'data': b'1'})
+    with Source({'x': b'file'}) as source, bench.daemon(environment=settings(bench, source.url, 's3://b')) as daemon:
+        client = Importer(bench, daemon)
+        hold(source, 'x')
+        job = client.detach('s3://b/', 'set')
+        eventually(source.fetched, 'the import fetches nothing')
+        client.run('put', mine, 'set/x')
+        source.released.set()
+        client.watch(job, status=REFUSED)
+        expect(client.run('cat', 'set/x/data')[0] == '1', 'the directory is gone')
+
+
+@mark('ci')
+def an_import_fails_if_it_has_lost_fetched_data(bench):
+    files = {name: bench.random.randbytes(70_000) for name in 'ab'}
+    with Source(files) as source, bench.daemon(
+            environment=settings(bench, source.url, 's3://b', unit_size='64KiB', workers=1)) as daemon:
+        client = Importer(bench, daemon)
+        client.run('put', synchronize(bench.directory / 'old', {'old': b'1'}), 'set')
+        hold(source, 'b')
+        job = client.detach('s3://b/', 'set')
+        eventually(lambda: 'b' in source.fetched(), 'the import does not reach the second object')
+        lose_shards(daemon, client, lambda shard: files['a'][:100] in shard)
+        source.released.set()
+        client.watch(job, status=REFUSED)
+        client.job('s3://b/', 'set')
+        client.run('verify', 'set')
+
+
+@mark('ci')
+def a_validator_applies_only_to_one_target_of_a_redirect(bench):
+    targets = {'v1': b'1' * 1000, 'v2': b'2' * 1000}
+
+    class Releases(Source):
+        target = 'v1'
+
+        def send(self, handler, key):
+            if key == 'latest':
+                return handler.respond(302, headers={'Location': self.target})
+            return handler.respond(200, targets[key], {'ETag': '"same time and size"'})
+    with Releases({}) as source, bench.daemon(environment=settings(bench, source.url, source.url)) as daemon:
+        source.hook, source.hooks_head = source.send, True
+        client = Importer(bench, daemon)
+        for source.target, content in targets.items():
+            client.job(f'{source.url}/b/latest', 'set/f')
+            expect(client.run('cat', 'set/f')[0].encode() == content, 'the import lacks %s', source.target)
+
+
+@mark('ci')
+def a_rerun_has_its_own_redundancy_when_it_returns(bench):
+    with Source({name: bench.random.randbytes(3_000_000) for name in 'ab'}) as source, server(
+            bench, 6, '--erasure', '4+2',
+            environment=settings(bench, source.url, 's3://b') | {'INGESTD_TIMERS_REPAIR': '3s'}) as daemon:
+        client = Importer(bench, daemon)
+        for name, options in ('default', ()), ('explicit', ('--erasure', '4+2')):
+            source.files['a'] = bench.random.randbytes(3_000_000)
+            source.hook = lambda handler, key: key == 'b' and handler.respond(403)
+            client.job('--rmin', '1', '--rmax', '1', 's3://b/', name, status=PARTIAL)
+            source.hook = lambda handler, key: False
+            root = client.job(*options, 's3://b/', name)['root']
+            table = daemon.api.get_json('/shards/' + root)
+            expect(table['health'] == 'healthy' and table.get('erasure') == '4+2', 'the rerun gives %s', table)
 
 
 @mark('ci')
@@ -196,6 +271,8 @@ def the_length_in_a_head_response_truncates_no_file(bench):
 CHECKS = [
     an_import_without_changes_protects_the_version_as_an_add_does,
     an_import_fails_if_its_unchanged_files_were_removed_meanwhile, an_archive_replaces_no_directory_with_a_file,
+    an_import_replaces_no_directory_that_was_put_meanwhile, an_import_fails_if_it_has_lost_fetched_data,
+    a_validator_applies_only_to_one_target_of_a_redirect, a_rerun_has_its_own_redundancy_when_it_returns,
     the_length_in_a_head_response_truncates_no_file,
     a_repeated_import_fetches_the_files_of_a_lost_shard, lost_attributes_fail_an_import_before_it_fetches,
     a_directory_that_replaces_one_with_equal_times_is_fetched,

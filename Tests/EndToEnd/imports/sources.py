@@ -70,7 +70,7 @@ class Source(http.server.ThreadingHTTPServer):
     def __init__(self, files, page_size=7):
         super().__init__(('127.0.0.1', 0), _Handler)
         self.files, self.page_size = files, page_size
-        self.hook = lambda handler, key: False
+        self.hook, self.hooks_head = lambda handler, key: False, False
         self.has_ranges = self.has_lengths = self.has_etags = True
         self.requests, self.paths, self.lock = collections.Counter(), [], threading.Lock()
         self.url = f'http://127.0.0.1:{self.server_port}'
@@ -114,7 +114,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             self.server.paths.append(url.path)
             if self.command == 'GET':
                 self.server.requests[key] += 1
-        if self.command == 'GET' and self.server.hook(self, key):
+        if (self.command == 'GET' or self.server.hooks_head) and self.server.hook(self, key):
             return
         if key:
             self.send_object(key)
