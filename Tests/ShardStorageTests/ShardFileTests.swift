@@ -242,6 +242,14 @@ struct ShardFileTests {
         #expect(files.count == 1)
     }
 
+    @Test func anOpenFileThatWasDeletedIsMissing() async throws {
+        let staged = try await fixture.stage([try StoreFixture.block("deleted")], upload: "a")
+        try store.install(staged, generation: 0)
+        let copy = ShardCopyID(shard: staged.cid, generation: 0)
+        try FileSystem.removeFile(try #require(try store.file(of: copy)).path)
+        #expect(throws: IOError.self) { try store.file(of: copy) }
+    }
+
     @Test func aCopyThatIsRenewedStaysWhileAnotherUploadClaimsIt() async throws {
         let blocks = [try StoreFixture.block("shared")]
         let copy = ShardCopyID(

@@ -104,11 +104,15 @@ extension ShardStore {
             if let file = state.open[serial] {
                 state.recency.removeAll { $0 == serial }
                 state.recency.append(serial)
-                return (file, nil)
+                return (file, state.copies[serial])
             }
             return (nil, state.copies[serial])
         }
-        if let known { return known }
+        if let known {
+            // A file that another program has deleted must not pass for a verified copy.
+            if try copy == nil || known.file.loadStatus().linkCount > 0 { return known }
+            state.withLock { if $0.open[serial] === known { $0.close(serial) } }
+        }
         guard let copy else { return nil }
         let path = path(of: copy, serial: serial)
         let file: ShardFile
