@@ -86,7 +86,10 @@ package struct Imports: Sendable {
         return request.id
     }
 
-    package func cancel(_ id: String) async throws { try await environment.perform(.cancel(id)) }
+    package func cancel(_ id: String) async throws {
+        try await environment.perform(.cancel(id))
+        await maker.peer.facts.record()
+    }
 
     /// A new dataset gets the default profile of `ingest-cli add`.
     private func chooseCIDOptions(of parameters: inout AddParameters, by token: TokenRecord?)

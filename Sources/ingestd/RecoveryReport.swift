@@ -100,11 +100,11 @@ struct RecoveryReport {
         return count > 0 ? ["\(count) of \(shards.count) shards missing"] : []
     }
 
-    /// An internal draft is listed only if it lacks shards.
+    /// An internal draft is listed only if it lacks shards, or has the data of an import.
     private var draftLines: [String] {
         let recovered = state.allDrafts.compactMap { draft -> String? in
             let missing = missingShards(of: draft.writes.map(\.id))
-            if draft.isInternal, missing.isEmpty { return nil }
+            if draft.isInternal, !draft.id.isImport, missing.isEmpty { return nil }
             let count = draft.writes.reduce(0) { $0 + $1.changeCount }
             return "recovered draft\(Self.label(draft, in: state)): "
                 + ([count.counting("change")] + missing).joined(separator: "; ")

@@ -77,7 +77,9 @@ extension AuthorizedImport {
             } else {
                 try await plan.add(archive(in: objects))
             }
-            if objects.report.unchangedCount > 0 { objects.report.compared = newest.version?.id }
+            if objects.report.unchangedCount > 0 || parameters.deletes {
+                objects.report.compared = newest.version?.id
+            }
             // Even without a change, a commit applies the options and the dataset's policy, and
             // restores lost directories.
             let run = try await plan.finish(
@@ -197,11 +199,11 @@ extension AuthorizedImport {
         }
     }
 
-    /// The plan omits the unchanged files, which an older version may lack.
+    /// The plan has only the differences from one version, so it does not fit an older one.
     @Sendable private func checkNothingIsMissing() async throws {
         let problem = try await environment.driver.read { [job] state -> String? in
             if let id = job.totals.compared, state.claim(id)?.isLive != true {
-                return "the version that has the unchanged files was removed or has expired"
+                return "the version that the source was compared with was removed or has expired"
             }
             return state.draft(job.draft).map(state.isIntact) == false
                 ? "fetched data was lost" : nil

@@ -11,6 +11,11 @@ extension HealthModel {
                 "\(stopped.counting("import")) stopped with uncommitted data; see `ingest-cli imports`, "
                     + "and rerun or cancel")
         }
+        if observed.imports.orphanCount > 0 {
+            notes.append(
+                "\(observed.imports.orphanCount.counting("import")) from before a recovery left "
+                    + "uncommitted data; rerun, or discard the drafts in the recovery's report")
+        }
         return notes
     }
 }
@@ -19,6 +24,8 @@ struct ImportSurvey: Sendable {
     var runningCount = 0
     /// Those that keep a draft.
     var stoppedCount = 0
+    /// Drafts without a job.
+    var orphanCount = 0
 }
 
 extension ImportSurvey {
@@ -26,6 +33,8 @@ extension ImportSurvey {
         let jobs = state.importJobs
         self.init(
             runningCount: jobs.count(where: \.isRunning),
-            stoppedCount: jobs.count { state.keptDraft(of: $0) != nil })
+            stoppedCount: jobs.count { state.keptDraft(of: $0) != nil },
+            orphanCount: Set(state.allDrafts.map(\.id).filter(\.isImport))
+                .subtracting(jobs.map(\.draft)).count)
     }
 }

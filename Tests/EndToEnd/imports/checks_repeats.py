@@ -10,6 +10,7 @@ from catalog import mark
 from client import DONE, PARTIAL, REFUSED, VERIFICATION_FAILED
 from daemon import CheckSkipped, eventually, expect
 from disks.servers import server
+from durability.checks_damage import forget_state
 from imports.sources import Importer, Source, etag, expect_fields, settings
 from trees import read_tree, synchronize
 
@@ -180,6 +181,39 @@ def an_archive_replaces_no_directory_with_a_file(bench):
         expect(set(read_tree(daemon.api, job['root'])) == {'data/a', 'data/b'}, 'the rerun did not merge: %s', job)
 
 
+@mark('ci')
+def an_import_with_delete_revives_no_file(bench):
+    files = {'secret': b'1', 'other': b'2'}
+    with Source(files) as source, bench.daemon(environment=settings(bench, source.url, 's3://b')) as daemon:
+        client = Importer(bench, daemon)
+        client.job('s3://b/', 'data')
+        client.run('rm', 'data/secret')
+        source.files = {'new': b'3'}
+        source.fetched()
+        hold(source, 'new')
+        job = client.detach('--delete', 's3://b/', 'data')
+        eventually(source.fetched, 'the import fetches nothing')
+        client.run('dataset', 'rm', 'data@2')
+        source.released.set()
+        client.watch(job, status=REFUSED)
+
+
+@mark('ci')
+def a_recovery_reports_kept_data_and_revives_no_cancelled_import(bench):
+    with Source({name: bench.random.randbytes(1000) for name in 'ab'}) as source, server(
+            bench, 2, environment=settings(bench, source.url, 's3://b')) as daemon:
+        client = Importer(bench, daemon)
+        source.hook = lambda handler, key: key == 'b' and handler.respond(403)
+        client.job('s3://b/', 'kept', status=PARTIAL)
+        client.run('imports', 'cancel', client.job('s3://b/', 'cancelled', status=PARTIAL)['id'])
+        daemon.kill()
+        forget_state(daemon)
+        drafts = [line for line in daemon.ingestd('recover', '--from-disks').splitlines() if 'recovered draft' in line]
+        expect(len(drafts) == 1 and '"kept"' in drafts[0], 'the report lists %s', drafts)
+        daemon.start()
+        eventually(lambda: 'before a recovery' in str(daemon.api.get_json('/health/report')), 'health has no note')
+
+
 def hold(source, held):
     source.hook = lambda _, key: key == held and not source.released.wait()
 
@@ -273,7 +307,8 @@ CHECKS = [
     an_import_fails_if_its_unchanged_files_were_removed_meanwhile, an_archive_replaces_no_directory_with_a_file,
     an_import_replaces_no_directory_that_was_put_meanwhile, an_import_fails_if_it_has_lost_fetched_data,
     a_validator_applies_only_to_one_target_of_a_redirect, a_rerun_has_its_own_redundancy_when_it_returns,
-    the_length_in_a_head_response_truncates_no_file,
+    the_length_in_a_head_response_truncates_no_file, an_import_with_delete_revives_no_file,
+    a_recovery_reports_kept_data_and_revives_no_cancelled_import,
     a_repeated_import_fetches_the_files_of_a_lost_shard, lost_attributes_fail_an_import_before_it_fetches,
     a_directory_that_replaces_one_with_equal_times_is_fetched,
     directories_that_become_empty_are_removed_without_empty_dirs,
