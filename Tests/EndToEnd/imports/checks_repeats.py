@@ -13,6 +13,7 @@ from disks.servers import server
 from durability.checks_damage import forget_state
 from imports.sources import Importer, Source, etag, expect_fields, settings
 from trees import read_tree, synchronize
+from workers import is_idle
 
 ADMIN = 'a-token-of-the-operator'
 
@@ -205,7 +206,9 @@ def a_recovery_reports_kept_data_and_revives_no_cancelled_import(bench):
         client = Importer(bench, daemon)
         source.hook = lambda handler, key: key == 'b' and handler.respond(403)
         client.job('s3://b/', 'kept', status=PARTIAL)
-        client.run('imports', 'cancel', client.job('s3://b/', 'cancelled', status=PARTIAL)['id'])
+        cancelled = client.job('s3://b/', 'cancelled', status=PARTIAL)['id']
+        eventually(lambda: is_idle(daemon, 'root-records'), 'the drafts get no records')
+        client.run('imports', 'cancel', cancelled)
         daemon.kill()
         forget_state(daemon)
         drafts = [line for line in daemon.ingestd('recover', '--from-disks').splitlines() if 'recovered draft' in line]
