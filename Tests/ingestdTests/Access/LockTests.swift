@@ -142,7 +142,7 @@ struct LockTests {
             _ = try await bot.add(["f": "1"], "name=other")
             _ = try await bot.add(["f": "1"], "name=vault&target=in&draft=w")
             #expect(try await owner.send(.post, "/catalog/vault?lock-for=1d").status == 200)
-            #expect(try await bot.send(.delete, "/drafts?name=vault&draft=w").status < 300)
+            #expect(try await owner.send(.delete, "/drafts?name=vault&draft=w").status < 300)
             let reply = try await bot.send(.post, "/catalog/other/rename?to=vault")
             #expect(reply.isProblem(.forbidden), "\(reply.text)")
         }
