@@ -124,7 +124,8 @@ def a_peer_without_libzstd_names_its_unreadable_data_and_keeps_it(bench):
 
 @mark('ci')
 def an_upload_resumes_after_kills_with_the_same_shards(bench):
-    content = text(1, 5 * MIB) + random_bytes(1, 2 * MIB) + text(2, 5 * MIB)
+    # Longer than what the daemon reads ahead, which it does not seal while the client pauses.
+    content = text(1, 5 * MIB) + random_bytes(1, 2 * MIB) + text(2, 17 * MIB)
     with bench.daemon() as daemon:
         options = {'compress': 'true', 'shard_size': 2 * MIB}
         root = Resumable(daemon, **options).send(content)
