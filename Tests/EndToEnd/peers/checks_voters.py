@@ -325,7 +325,7 @@ def an_etcd_that_has_used_up_its_quota_is_cleaned_and_written_again(bench):
         def file_byte_count():
             return int(member.request('POST', '/v3/maintenance/status', body=b'{}').json['dbSize'])
         expect(any(b'space' in put(1 << 19).body for _ in range(100)), 'the quota was not used up')
-        full, began = file_byte_count(), time.monotonic()
+        began = time.monotonic()
 
         def is_taken():
             try:
@@ -334,7 +334,7 @@ def an_etcd_that_has_used_up_its_quota_is_cleaned_and_written_again(bench):
                 return None
         expect(eventually(is_taken, 'cannot accept writes'), 'no root')
         bench.note = 'written again after %.1f s' % (time.monotonic() - began)
-        expect(file_byte_count() < full / 2, 'the file has %d bytes, of %d before', file_byte_count(), full)
+        expect(file_byte_count() < 8 * MIB, 'the file has %d bytes, over half of the quota', file_byte_count())
         cluster.expect_reads(root, files)
         cluster.expect_agreement()
 
