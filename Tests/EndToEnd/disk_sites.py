@@ -20,7 +20,7 @@ NOT_REACHED = {
         'PendingRecovery save: saveFile', 'PendingRecovery finish: removeFile',
         'PendingRecovery finish: synchronizeDirectory', 'RootRecords preserve: removeFile', 'RootRecords preserve: link',
         'RootRecords preserve: synchronizeDirectory'),
-    'only a token that expires or is revoked needs it': ('RevokedTokens record: saveFile',),
+    'only a token that expires or is revoked needs it': ('RevokedTokens save: saveFile',),
     'an etcd that the daemon starts has files of its own around it': (
         'Ballast keep: removeFile', 'Ballast keep: FileDescriptor', 'Ballast keep: preallocate', 'EtcdProcess savePlace: saveFile',
         'EtcdProcess beginAnother: removeTree', 'EtcdProcess beginAnother: FileDescriptor', 'EtcdProcess beginAnother: rename',
@@ -30,7 +30,7 @@ NOT_REACHED = {
         'EtcdProcess start: makeDirectory', 'EtcdProcess start: saveFile', 'EtcdProcess start: removeFile',
         'EtcdProcess start: rename', 'EtcdProcess start: FileDescriptor', 'ManagedEtcd run: makeDirectory'),
     'another command does it, while no daemon runs': (
-        'RecoverCommand run: DirectoryLock', 'RecoverCommand run: removeTree',
+        'RecoverCommand run: DirectoryLock',
         'StateCommand run: DirectoryLock', 'StateCommand run: DirectoryLock 2', 'StateCommand run: DirectoryLock 3',
         'StateCommand run: removeFile', 'StateCommand run: synchronizeDirectory',
         'RebuildCommand run: DirectoryLock', 'RebuildCommand save: removeFile',
@@ -77,13 +77,25 @@ NOT_REACHED = {
         'DiskProbe writeAndRead: synchronizeData'),
     'only a command that prepares or recovers separate disks does it': (
         'ConfigurationEdit save: saveFile', 'DiskAddition apply: makeDirectory', 'DiskAddition apply: makeDirectory 2',
-        'DiskAddition lock: DirectoryLock', 'DiskInventory describe: makeDirectory', 'DiskInventory describe: removeTree',
-        'DiskInventory init: removeTree', 'DiskInventory init: removeTree 2', 'DiskLabel save: saveFile',
+        'DiskAddition lock: DirectoryLock', 'DiskLabel save: saveFile',
         'NoShardsMarker save: saveFile', 'RootRecords+Mirrors recover: makeDirectory'),
     'only separate disks have copies of the root records': (
         'RecordFolder remove: removeFile', 'RecordFolder save: makeDirectory',
         'RecordFolder save: saveFile', 'RecordFolder save: saveFile 2', 'RecordFolder setAside: makeDirectory',
         'RecordFolder setAside: rename', 'RecordFolder setAside: synchronizeDirectory'),
+    'only a recovery in place or an adoption does it': (
+        'AdoptionFiles noteRecovery: removeFile', 'AdoptionFiles requireRecovery: saveFile',
+        'AdoptionFiles saveName: saveFile', 'LocalClock saveReading: saveFile', 'RecoverCommand discardState: removeTree',
+        'RecoverCommand+Disks recoverInPlace: saveFile', 'RootRecords+Mirrors keep: makeDirectory',
+        'RootRecords+Mirrors keep: makeDirectory 2', 'ServerSurvey read: removeTree'),
+    'only a daemon with separate disks does it': (
+        'DiskEnvironment removeUnusedCatalogues: removeTree', 'DiskSupervisor open: DirectoryLock'),
+    'only `ingestd reassemble` does it': (
+        'ReassembleCommand publish: rename', 'ReassembleCommand publish: synchronizeDirectory',
+        'ReassembleCommand withPartialFile: removeFile', 'ShardExpansion expand: FileDescriptor'),
+    'only an import from a mounted directory does it': ('DirectorySource open: synchronizeData',),
+    'only expired audit entries need it': ('FactFolder removePages: removeFile',),
+    'only a batch of root records needs it': ('DiskJournal saveTogether: rename',),
     'it never makes a file': ('UploadJournal open: FileDescriptor',),
 }
 # Calls that it comes to when the process happens to be stopped between the name of a shard and its seal.
