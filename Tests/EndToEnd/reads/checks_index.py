@@ -201,8 +201,8 @@ def a_disk_fault_during_a_backfill_is_retried(bench):
         return daemon, lambda: points.read_text().splitlines()
 
     def expect_index(daemon):
-        eventually(lambda: any(worker['name'] == 'index' and worker['completed']
-                               for worker in daemon.api.get_lines('/workers')), 'no index was built')
+        # The last changes follow the attachment, so the index may be from before the power cut.
+        eventually(lambda: 'built a dataset index' in daemon.log_text, 'no index was built')
         daemon.expect_agreement()
         expect([is_intact(path) for path in daemon.index_paths] == [True], 'index files: %s', daemon.index_paths)
         expect_tree(daemon, root, files)

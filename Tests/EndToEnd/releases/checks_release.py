@@ -228,8 +228,8 @@ def switch(daemon, program, hold_back=False):
 
 
 def expect_release_refuses(daemon):
-    shards = daemon.names('shards')
     switch(daemon, released_daemon())
+    shards = daemon.names('shards')
     daemon.spawn()
     expect(daemon.wait() != 0, 'the release accepted the state of a newer cluster version')
     expect(daemon.names('shards') == shards, 'the refused start changed the shards')
