@@ -15,7 +15,26 @@ extension PinsetState {
                 let policy = holder(id)?.policy ?? manifests[id]?.combinedPolicy
                 return policy.map { minimumStrength($0.redundancy) < required } ?? true
             }
-        return isRaised && hasShards(in: layouts, placedBelow: required)
+        guard isRaised else { return false }
+        let mustProceed = mustProceed(options)
+        return hasShards(in: layouts, placedBelow: required) { !mustProceed || canStrengthen($0) }
+    }
+
+    /// Removals and commits are how space is freed, so they do not wait for a repair that has no
+    /// target. That excludes an import, and an edit that raises the redundancy itself.
+    private func mustProceed(_ options: UploadOptions) -> Bool {
+        guard reserveAccess(of: options) != .none,
+            options.request?.draft?.hasPrefix(DraftID.importPrefix) != true,
+            let current = dataset(writtenWith: options)?.policy.redundancy
+        else { return false }
+        return minimumStrength(options.policy.redundancy) <= minimumStrength(current)
+    }
+
+    private func canStrengthen(_ shard: ShardRecord) -> Bool {
+        if let scheme = shard.redundancy.scheme {
+            return encodingTargets(of: shard, as: scheme) != nil
+        }
+        return !peersForAnotherCopy(of: shard, lost: []).isEmpty
     }
 
     /// Updates `Dataset.isRaised`. Only a version clears it, because that examines the shards.
@@ -61,9 +80,14 @@ extension PinsetState {
                 && options.sources.contains { stacks[$0]?.draft != nil }
     }
 
-    private func hasShards(in layouts: [UploadID], placedBelow strength: Int) -> Bool {
+    private func hasShards(
+        in layouts: [UploadID], placedBelow strength: Int,
+        where isIncluded: (ShardRecord) -> Bool = { _ in true }
+    ) -> Bool {
         layouts.contains { id in
-            samples(ofUpload: id).contains { placedStrength(of: $0.shard) < strength }
+            samples(ofUpload: id).contains {
+                placedStrength(of: $0.shard) < strength && isIncluded($0.shard)
+            }
         }
     }
 

@@ -74,6 +74,16 @@ extension PinsetState {
         return .done
     }
 
+    /// The holders that can take a fragment; `nil` if they are too few.
+    func encodingTargets(of shard: ShardRecord, as scheme: ErasureScheme) -> [PeerID]? {
+        let allowed = peersAllowed(for: shard)
+        let size = scheme.layout(shardByteCount: shard.description.fileByteCount).fileByteCount
+        let targets = holders.filter {
+            $0.isReliable && allowed?.contains($0.peer) != false && $0.freeByteCount >= size
+        }.map(\.peer)
+        return domainCount(of: targets) >= scheme.fragmentCount ? targets : nil
+    }
+
     private typealias Plan = (step: Conversion.Step, peers: [PeerID])
 
     private func retirement(of shard: ShardRecord) -> Plan? {
@@ -104,12 +114,7 @@ extension PinsetState {
         if let coding = shard.coding(scheme), strength(ofCoding: coding, offline: lost) > 0 {
             return nil
         }
-        let allowed = peersAllowed(for: shard)
-        let size = scheme.layout(shardByteCount: shard.description.fileByteCount).fileByteCount
-        let targets = holders.filter {
-            $0.isReliable && allowed?.contains($0.peer) != false && $0.freeByteCount >= size
-        }.map(\.peer)
-        guard domainCount(of: targets) >= scheme.fragmentCount else { return nil }
+        guard let targets = encodingTargets(of: shard, as: scheme) else { return nil }
         // The holder of a replica encodes from its own disk.
         let sources = copier(of: shard) == nil ? files(of: shard).flatMap(\.copies) : shard.copies
         let able = sources.filter { $0.isGood && peers[$0.peer]?.isUp == true }.map(\.peer)

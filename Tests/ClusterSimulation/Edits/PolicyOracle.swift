@@ -23,7 +23,14 @@ final class PolicyOracle {
             world.report("the dataset's redundancy was changed implicitly by \(command)")
         }
         switch command {
-        case .commitUpload(let upload, _): checkMinimum(of: upload)
+        case .commitUpload(let upload, let commit):
+            // A commit does not wait for an earlier raise that repair cannot complete.
+            let raises =
+                commit.intent?.setsReplicationMin == true
+                && redundancy?.requiredStrength ?? 0 > previous?.requiredStrength ?? 0
+            if raises || truth.upload(upload)?.options.request?.commitsDraft != true {
+                checkMinimum(of: upload)
+            }
         case .catalog(.writeDraft(let commit, _)): checkMinimum(of: commit.upload)
         default: break
         }

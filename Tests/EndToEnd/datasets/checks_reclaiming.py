@@ -120,6 +120,23 @@ def compaction_does_not_fill_the_reserve_with_a_larger_form(bench):
         compact(bench, daemon, '--all')
 
 
+@mark('ci')
+def a_raise_that_does_not_fit_blocks_no_removal(bench):
+    with Cluster(bench, peers=0) as cluster:
+        cluster.peers += [cluster.make_peer(f'p{number}', '--capacity', '2MiB') for number in range(3)]
+        daemon = cluster.start().peers[0]
+        client = Client(bench, daemon.api)
+        files = dataset('raised', *[300 * KIB] * 10)
+        upload(daemon.api, files, name='photos', shard_size=MIB, **copies(1))
+        client.run('dataset', 'set', 'photos', '--rmin', 3, '--rmax', 3)
+        client.run('dataset', 'lock', 'photos@1', '--for', '1d')
+        client.run('rm', 'photos/file-0')
+        client.run('rm', '--draft', 's3', 'photos/file-1')
+        client.run('commit', 'photos')
+        daemon.expect_reads('photos@3/file-2', files['file-2'])
+        expect(daemon.api.get_json('/shards/photos')['health'] != 'healthy', 'the missing replicas are not reported')
+
+
 def compact_during_edits(bench, file_count, shard_size):
     files = first_version(count=file_count, size=4 * KIB)
     with bench.daemon(environment={'INGESTD_CLUSTER_REPAIR_RATE': '0'}) as daemon:
@@ -166,6 +183,7 @@ CHECKS = [
     a_full_replicated_cluster_can_delete_commit_and_compact,
     a_full_coded_cluster_can_delete_commit_and_compact,
     compaction_does_not_fill_the_reserve_with_a_larger_form,
+    a_raise_that_does_not_fit_blocks_no_removal,
     compaction_finishes_while_a_flat_dataset_is_edited,
     compaction_finishes_while_a_layered_dataset_is_edited,
 ]

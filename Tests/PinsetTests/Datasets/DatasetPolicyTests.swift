@@ -105,6 +105,34 @@ struct DatasetPolicyTests {
         #expect(cluster.draftMinimums == ["draft": [2]])
     }
 
+    @Test(arguments: ["2", "2+1"])
+    mutating func removalsAndCommitsDoNotWaitForARaiseThatCannotFit(raised: String) throws {
+        try cluster.addVersion("v1")
+        let explicit = DatasetCluster.intent(isExplicit: true)
+        try cluster.run(
+            .catalog(.claimRoot(Names.cid("v1"), cluster.options(requesting: raised), explicit)))
+        func waits(requesting requested: String? = nil, _ change: (inout ClaimRequest) -> Void)
+            throws -> Bool
+        {
+            var options = try cluster.options(requesting: requested)
+            var request = try #require(options.request)
+            change(&request)
+            options.request = request
+            return try cluster.state.needsStrengthening([cluster.layout(of: "v1")], for: options)
+        }
+        #expect(try waits { $0.isRemoval = true })
+        #expect(try waits { $0.commitsDraft = true })
+
+        for peer in cluster.state.members {
+            try cluster.run(.setCapacity(peer.peer, byteCount: peer.usedByteCount + 1))
+        }
+        #expect(try !waits { $0.isRemoval = true })
+        #expect(try !waits { $0.commitsDraft = true })
+        #expect(try waits { _ in })
+        #expect(try waits(requesting: "3") { $0.commitsDraft = true })
+        #expect(try waits { ($0.commitsDraft, $0.draft) = (true, DraftID.importPrefix + "1") })
+    }
+
     @Test mutating func anEditWaitsForARaisedRedundancyButNotForARepair() throws {
         try cluster.addVersion("v1")
         func reuse(requesting requested: String? = nil) throws -> UploadID {
