@@ -21,6 +21,10 @@ extension PinsetState {
                 plan.dataset?.policy.adopt(change, from: plan.claim.options, isNew: plan.isNew)
             }
             save(plan)
+            if let previous, claim.options.name != previous.options.name, let id = plan.dataset?.id
+            {
+                noteWrite(to: id, storedWith: previous.options.policy, isVersion: false)
+            }
             if let id = previous?.version?.dataset { noteChange(of: id) }
         }
         settle(claims)
@@ -119,6 +123,9 @@ extension PinsetState {
         guard claim.isLive else { throw .catalog(.claimChanged) }
         var updated = claim
         updated.options = try change.applied(to: claim.options, in: self)
+        if updated.options.name != claim.options.name, !change.setsRedundancy {
+            updated.options.policy = policy(afterMoving: updated)
+        }
         let (old, new) = (claim.options, updated.options)
         guard mayRemove || UploadOptions.later(old.expireAt, new.expireAt) == new.expireAt else {
             throw .lifetimeNeedsAdmin(claim.root)
@@ -132,6 +139,19 @@ extension PinsetState {
         }
         if new.policy != old.policy { try checkIsSatisfiable(new.policy) }
         return updated
+    }
+
+    /// A claim gets at least the redundancy of the dataset that it joins, and loses none of its own.
+    private func policy(afterMoving claim: Claim) -> AllocationPolicy {
+        let own = claim.options.policy
+        guard clusterVersion >= 4,
+            let required = dataset(named: claim.options.name, owner: claim.owner).flatMap(
+                redundancy),
+            !spread.isAtLeastAsStrong(own.redundancy, as: required)
+        else { return own }
+        let stricter = required.stricter(than: own.redundancy)
+        return own.with(
+            spread.narrowing(stricter, toReach: own.redundancy), on: own.userAllocations)
     }
 
     /// Cannot fail, because the next number of a dataset is always available.

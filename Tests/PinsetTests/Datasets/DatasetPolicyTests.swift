@@ -133,6 +133,23 @@ struct DatasetPolicyTests {
         #expect(try waits { ($0.commitsDraft, $0.draft) = (true, DraftID.importPrefix + "1") })
     }
 
+    @Test(arguments: [("1", 2), ("3", 3)])
+    mutating func aMovedVersionHasAtLeastTheRedundancyOfItsDataset(own: String, expected: Int)
+        throws
+    {
+        try cluster.addVersion("v1", requesting: "2")
+        try cluster.addVersion("moved", to: "other", requesting: own)
+        var change = PinChange()
+        change.name = "dataset"
+        try cluster.run(.updatePin(Names.cid("moved"), change, by: .admin))
+        let layout = try cluster.layout(of: "moved")
+        #expect(
+            try cluster.state.needsStrengthening([layout], for: cluster.options()) == (own == "1"))
+        try cluster.converge()
+        #expect(try cluster.holders("moved").count == expected)
+        #expect(try redundancy == .replicas(min: 2, max: 2))
+    }
+
     @Test mutating func anEditWaitsForARaisedRedundancyButNotForARepair() throws {
         try cluster.addVersion("v1")
         func reuse(requesting requested: String? = nil) throws -> UploadID {
