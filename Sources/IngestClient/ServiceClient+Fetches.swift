@@ -12,13 +12,23 @@ extension ServiceClient {
     }
 
     /// Like `startFetch`, for the root of a version whose attributes the new one takes.
-    package func startFetch(_ root: CID, options: [QueryItem], from source: ResolutionDocument?)
+    ///
+    /// - Parameter reference: What was resolved. Only one that selects a version rolls back attributes.
+    package func startFetch(
+        _ root: CID, options: [QueryItem], from source: ResolutionDocument?, reference: String
+    )
         async throws -> FetchDocument
     {
         guard let name = source?.name, let number = source?.version else {
             return try await startFetch(root, options: options)
         }
-        let items = Self.items(["source": "\(name)@\(number)", "source-owner": source?.owner])
+        let selector = reference.split(separator: name + "@", omittingEmptySubsequences: false)
+            .dropFirst().last
+        let isRollback = selector.map { $0.prefix { $0 != "/" } != "latest" } ?? false
+        let items = Self.items([
+            "source": "\(name)@\(number)", "source-owner": source?.owner,
+            "rollback": isRollback ? "true" : nil,
+        ])
         do {
             return try await startFetch(root, options: options + items)
         } catch let error as ClientError where error.errorCode == .badParameter {

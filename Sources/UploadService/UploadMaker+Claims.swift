@@ -73,6 +73,24 @@ extension UploadMaker {
         return version
     }
 
+    /// Calls `add`, which adds the root of a version. If that only repeats the newest version of the
+    /// same dataset, the dataset's attributes are then rolled back.
+    package func rollingBack<Result>(
+        to version: Claim?, _ pin: PinParameters, by token: TokenRecord?,
+        add: () async throws -> Result
+    ) async throws -> Result {
+        guard let version else { return try await add() }
+        let options = try await options(for: pin, by: token)
+        let repeated = try await peer.driver.read {
+            $0.clusterVersion >= 4 ? $0.repeatedClaim(on: version.root, by: options) : nil
+        }
+        let result = try await add()
+        if let repeated, repeated.version?.dataset == version.version?.dataset {
+            try await editor.drafts.reader.attributes.rollBack(repeated, to: version)
+        }
+        return result
+    }
+
     /// A new version gets the attributes of `source`, or else of its dataset's newest version with
     /// the same root. Equal content in other datasets says nothing about them.
     private func claim(

@@ -44,7 +44,8 @@ extension PinCommand {
                 let path = try await ContentPath(cid, owner: rootOptions.owner, client)
                 let root = try await resolve(path, client)
                 let queued = try await client.startFetch(
-                    root, options: options, from: path.names.isEmpty ? path.resolution : nil)
+                    root, options: options, from: path.names.isEmpty ? path.resolution : nil,
+                    reference: "\(cid)")
                 let job = noWait ? queued : try await follow(queued, client)
                 if job.state == .pinned, !job.name.isEmpty {
                     await NameWarning.show(for: job.name, client)

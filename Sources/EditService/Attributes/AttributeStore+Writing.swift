@@ -125,6 +125,23 @@ extension AttributeStore {
         }
     }
 
+    /// Gives a dataset the attributes of one of its versions that has the root of the newest.
+    package func rollBack(_ newest: Claim, to version: Claim) async throws {
+        guard let newest = try await migrated(newest), let version = try await migrated(version),
+            case let attributes = version.version?.attributes,
+            attributes?.id != newest.currentAttributes?.id
+        else { return }
+        try await checkNotLost(attributes, of: version)
+        let prepared = try await apply(
+            ChangeBatch().source,
+            to: Base(attributes: attributes, tree: tree(attributes, of: version)),
+            at: LogTime.wallClock().milliseconds, in: destination(of: newest))
+        try await prepared.ending {
+            _ = try await peer.driver.settle(.catalog(.amendAttributes(newest.id, $0)))
+        }
+        try await peer.recorder.record(newest.root)
+    }
+
     private static func mayBeOutdated(after error: any Error) -> Bool {
         if case .baseUnavailable = (error as? CommandRefused)?.refusal { return true }
         return error is BlockReadError

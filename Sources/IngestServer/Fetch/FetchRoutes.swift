@@ -43,7 +43,7 @@ struct FetchRoutes: Sendable {
             throw Problem(
                 .badParameter, "specify fetch once, as true or false, and at most one base")
         }
-        let own = ["fetch", "base", "source", "source-owner"]
+        let own = ["fetch", "base", "source", "source-owner", "rollback"]
         let pin = try PinParameters(parsing: query.filter { !own.contains($0.name) }, now: .now)
         func value(_ name: String) -> String? { query.last { $0.name == name }?.value }
         var source: Claim?
@@ -51,8 +51,16 @@ struct FetchRoutes: Sendable {
             source = try await fetcher.maker.version(
                 reference, ofOwner: value("source-owner"), on: call.cid(), seenBy: call.token)
         }
-        let job = try await fetcher.submit(
-            call.cid(), pin: pin, base: bases.first, source: source, token: call.token)
+        let restored = value("rollback") == "true" ? source : nil
+        guard restored != nil || query.allSatisfy({ $0.name != "rollback" || $0.value == "false" })
+        else {
+            throw Problem(.badParameter, "rollback must be false, or true together with source")
+        }
+        let job = try await fetcher.maker.rollingBack(to: restored, pin, by: call.token) {
+            [source] in
+            try await fetcher.submit(
+                call.cid(), pin: pin, base: bases.first, source: source, token: call.token)
+        }
         var response = try Response.json(job.document)
         response.status = .accepted
         response.headers[.location] = APIPath.fetch(job.id.description)

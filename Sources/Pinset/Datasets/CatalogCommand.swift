@@ -50,6 +50,8 @@ package enum CatalogCommand: Equatable, Sendable {
     case claimVersion(CID, UploadOptions, AddIntent, AttributeChange)
     /// Refused if the version has attributes that are not provisional. Needs cluster version 4.
     case setAttributes(ClaimID, AttributeChange)
+    /// Refused unless the version is its dataset's newest. Needs cluster version 4.
+    case amendAttributes(ClaimID, AttributeChange)
     /// Needs cluster version 4.
     case importing(ImportCommand)
 
@@ -58,7 +60,7 @@ package enum CatalogCommand: Equatable, Sendable {
         case .claimRoot(_, let options, _), .openAndReserve(_, let options, _):
             options.compresses ? 4 : options.request?.requiredVersion ?? 3
         case .changeDataset(_, let change) where change.compresses != nil: 4
-        case .sealLastShard, .claimVersion, .setAttributes: 4
+        case .sealLastShard, .claimVersion, .setAttributes, .amendAttributes: 4
         case .importing: 4
         case .lockClaims: 4
         case .changeDataset(_, let change) where change.lockDuration != nil: 4
@@ -75,6 +77,7 @@ extension PinsetState {
         case .claimVersion(let root, let options, let intent, let attributes):
             return .claimed(try claimRoot(root, options, intent: intent, attributes: attributes))
         case .setAttributes(let id, let change): try setAttributes(of: id, change)
+        case .amendAttributes(let id, let change): try amendAttributes(of: id, change)
         case .updateClaims(let ids, let change, let mayRemove):
             try update(try existingClaims(ids), change, mayRemove: mayRemove)
         case .removeClaims(let ids, let end, let kept):

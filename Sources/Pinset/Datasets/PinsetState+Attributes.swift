@@ -66,6 +66,15 @@ extension PinsetState {
         saveWithAttributes(claim)
     }
 
+    mutating func amendAttributes(of id: ClaimID, _ change: AttributeChange) throws(Refusal) {
+        guard var claim = claim(id), claim.isLive, isNewest(claim) else {
+            throw .catalog(.claimChanged)
+        }
+        claim.version?.amendedAttributes = try resolve(change)
+        complete(change.layer.map { [$0] } ?? [], withAttributesOf: claim)
+        saveWithAttributes(claim)
+    }
+
     /// Ends the upload of some attributes. The caller then saves the claim that has them.
     mutating func complete(_ layers: [SealedUpload], withAttributesOf claim: Claim) {
         link(layers, toAttributesOf: claim)

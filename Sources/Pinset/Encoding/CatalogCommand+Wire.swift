@@ -37,6 +37,7 @@ extension CatalogCommand: WireValue {
             case .claimVersion(let root, let options, let intent, let attributes):
                 [21.wire, root.wire, options.wire, intent.wire, attributes.wire]
             case .setAttributes(let id, let change): [22.wire, id.wire, change.wire]
+            case .amendAttributes(let id, let change): [23.wire, id.wire, change.wire]
             case .importing(let command): [38.wire, command.wire]
             }
         return .array(items)
@@ -73,6 +74,7 @@ extension CatalogCommand: WireValue {
         case 21:
             self = try .claimVersion(values.take(), values.take(), values.take(), values.take())
         case 22: self = try .setAttributes(values.take(), values.take())
+        case 23: self = try .amendAttributes(values.take(), values.take())
         case 38: self = try .importing(values.take())
         case 30:
             self = try .lockClaims(

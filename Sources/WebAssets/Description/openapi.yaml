@@ -452,6 +452,7 @@ paths:
         - {name: base, in: query, description: 'With fetch=true: CID or name of a root whose blocks are reused', schema: {type: string}}
         - {name: source, in: query, description: 'With fetch=true: NAME@NUMBER of a version with this root, whose attributes the new version takes', schema: {type: string}}
         - {name: source-owner, in: query, description: 'The owner ID of source, if several have that name', schema: {type: string}}
+        - {name: rollback, in: query, description: 'With a source in the same dataset: restore its attributes even if no version is added', schema: {type: boolean, default: false}}
         - *message
         - *ifVersion
         - *batch

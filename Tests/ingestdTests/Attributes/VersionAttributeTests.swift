@@ -101,6 +101,31 @@ struct VersionAttributeTests {
         }
     }
 
+    @Test(arguments: [false, true])
+    func aRollbackRestoresAttributesAlthoughTheRootIsTheNewest(isOlder: Bool) async throws {
+        try await InProcessAPI.run { api in
+            try await api.signed("PUT /data")
+            try await api.commit(["a": "first"])
+            let root = try await api.newestVersion(of: "data").pin.root
+            if isOlder {
+                try await api.commit(["b": "b"])
+                try await api.signed("DELETE /data/b")
+            }
+            try await api.commit(["a": "second"])
+            let numbers = try await api.versionNumbers(of: "data")
+            let target = "/pins/\(root)?fetch=true&name=data"
+            #expect(try await api.send(.post, target + "&rollback=true", as: "admin").status == 400)
+            try await api.perform(.post, target + "&source=data@1")
+            #expect(try await api.notes("data/a") == ["second"])
+            try await api.perform(.post, target + "&source=data@1&rollback=true")
+            #expect(try await api.notes("data/a") == ["first"])
+            #expect(try await api.versionNumbers(of: "data") == numbers)
+            try await api.put(["c": "c"], "name=data&target=/")
+            try await api.perform(.post, "/catalog/data/prune?keep-last=1")
+            #expect(try await api.notes("data--latest/a") == ["first"])
+        }
+    }
+
     @Test func aPinTakesAttributesOnlyFromTheVersionThatItNames() async throws {
         try await InProcessAPI.run { api in
             try await api.signed("PUT /data")
