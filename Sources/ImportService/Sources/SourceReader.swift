@@ -13,7 +13,7 @@ struct SourceObject: Equatable, Sendable {
     var byteCount: Int?
     /// Changes with the content, like an ETag; `nil` if the source has no such thing.
     var version: String?
-    /// Changes also with the attributes, or the inode. Only listings are compared by it.
+    /// Changes also with the attributes, the inode or the final URL. Only listings compare it.
     var revision: String?
     var acceptsRanges = false
     /// Only a mounted directory has any.

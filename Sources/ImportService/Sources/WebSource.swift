@@ -9,6 +9,10 @@ struct WebSource: SourceReader {
     private static let concurrency = 32
     /// No header value has it.
     private static let separator: Character = "\n"
+    /// The query items with which S3, CloudFront and Google Cloud Storage sign a URL.
+    private static let signaturePrefixes = [
+        "X-Amz-", "X-Goog-", "AWSAccessKeyId=", "Expires=", "Key-Pair-Id=", "Policy=", "Signature=",
+    ]
 
     let client: SourceClient
     let permission: SourcePermission
@@ -34,7 +38,7 @@ struct WebSource: SourceReader {
     {
         let validator = version?.prefix { $0 != Self.separator }
         let headers = SourceClient.headers(range: range, version: validator.map(String.init))
-        let (response, version) = try await send(.GET, object, headers: headers)
+        let (response, version, _) = try await send(.GET, object, headers: headers)
         var opened = try response.opened()
         opened.version = version
         return opened
@@ -44,7 +48,8 @@ struct WebSource: SourceReader {
         var (object, retries) = (entry, client.retries)
         while true {
             do {
-                let (response, version) = try await send(.HEAD, entry, headers: [:])
+                let (response, version, url) = try await send(.HEAD, entry, headers: [:])
+                object.revision = Self.withoutSignature(url)
                 (object.byteCount, object.version) = (response.contentByteCount, version)
                 object.acceptsRanges = response.headers.first(name: "Accept-Ranges") == "bytes"
                 return object
@@ -56,10 +61,19 @@ struct WebSource: SourceReader {
         }
     }
 
+    /// Identifies a file between imports. An unknown kind of signature only causes another fetch.
+    private static func withoutSignature(_ url: SourceURL) -> String {
+        let query = url.withQuery.utf8.dropFirst(url.description.utf8.count + 1)
+        let items = String(decoding: query, as: UTF8.self).split(separator: "&").filter { item in
+            !signaturePrefixes.contains { item.hasPrefix($0) }
+        }
+        return "\(url)?" + items.joined(separator: "&")
+    }
+
     /// - Returns: A validator is unique only for one resource, so the version includes the path of
     ///   a redirect. The host may be any mirror, and the query a signature.
     private func send(_ method: HTTPMethod, _ object: SourceObject, headers: HTTPHeaders)
-        async throws -> (HTTPClientResponse, version: String?)
+        async throws -> (HTTPClientResponse, version: String?, url: SourceURL)
     {
         var url = try SourceURL(object.url ?? "")
         for count in 0...Self.redirectLimit {
@@ -78,7 +92,7 @@ struct WebSource: SourceReader {
             if [200, 206].contains(response.status.code) {
                 let path = url.description.dropFirst(url.origin.count)
                 let target = count == 0 ? "" : "\(Self.separator)\(path)"
-                return (response, response.version.map { $0 + target })
+                return (response, response.version.map { $0 + target }, url)
             }
             guard [301, 302, 303, 307, 308].contains(response.status.code),
                 let location = response.headers.first(name: "Location")

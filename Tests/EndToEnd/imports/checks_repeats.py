@@ -254,7 +254,7 @@ def an_import_fails_if_it_has_lost_fetched_data(bench):
 
 @mark('ci')
 def a_validator_applies_only_to_one_target_of_a_redirect(bench):
-    targets = {'v1': b'1' * 1000, 'v2': b'2' * 1000}
+    targets = {'v1': b'1' * 1000, 'v2': b'2' * 1000, 'get?v=3': b'3' * 1000, 'get?v=4': b'4' * 1000}
 
     class Releases(Source):
         target = 'v1'
@@ -262,13 +262,15 @@ def a_validator_applies_only_to_one_target_of_a_redirect(bench):
         def send(self, handler, key):
             if key == 'latest':
                 return handler.respond(302, headers={'Location': self.target})
-            return handler.respond(200, targets[key], {'ETag': '"same time and size"'})
+            return handler.respond(200, targets[self.target.partition('&')[0]], {'ETag': '"same time and size"'})
     with Releases({}) as source, bench.daemon(environment=settings(bench, source.url, source.url)) as daemon:
         source.hook, source.hooks_head = source.send, True
         client = Importer(bench, daemon)
         for source.target, content in targets.items():
             client.job(f'{source.url}/b/latest', 'set/f')
             expect(client.run('cat', 'set/f')[0].encode() == content, 'the import lacks %s', source.target)
+        source.target += '&X-Amz-Signature=new'
+        expect(client.job(f'{source.url}/b/latest', 'set/f')['unchanged'] == 1, 'a new signature caused a fetch')
 
 
 @mark('ci')
