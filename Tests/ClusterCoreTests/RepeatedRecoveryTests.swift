@@ -295,6 +295,33 @@ struct RepeatedRecoveryTests {
         }
     }
 
+    @Test(arguments: ["edit", "commit", "merge"])
+    func anotherChangeToTheDatasetHidesNoWriteOfALateServer(change: String) async throws {
+        try await RecordingPeer.run(version: 4) { peer in
+            try await peer.add("a", name: "set")
+            try await peer.write("before")
+            let missed = try await peer.write("missed", to: "late")
+            try await peer.write("after")
+            if change == "merge" {
+                try await peer.mergeWrites()
+            } else {
+                try await peer.stack("b", committing: change == "commit" ? "d" : nil)
+            }
+            _ = try await peer.addOtherPeer()
+            let late = try await Disk(of: peer)
+            let seen = Disk(records: late.records.filter { $0.upload != missed }, facts: late.facts)
+            var first = try peer.recoverAlone([seen])
+            #expect(try first.takeIn(seen).isEmpty)
+
+            let findings = try first.takeIn(late)
+            #expect(findings.map(\.item.name) == ["late of set"])
+            let second = try peer.recoverAlone([late, Disk(of: first, on: peer)])
+            #expect(
+                try await peer.state().allDrafts.map(\.writes) == second.allDrafts.map(\.writes))
+            #expect(findings.allSatisfy(second.hasSeen))
+        }
+    }
+
     @Test func aLateServerRevivesNothingThatEndedBeforeTheHorizon() async throws {
         try await RecordingPeer.run(version: 4) { peer in
             let root = try await peer.add("a", name: "set")

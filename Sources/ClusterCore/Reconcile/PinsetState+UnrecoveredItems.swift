@@ -153,9 +153,11 @@ extension PinsetState {
 extension RootRecordFile {
     var claims: [Claim] { (sequenced?.pin.catalog ?? claim?.catalog)?.claims ?? [] }
 
+    var draftBounds: [DraftBounds] { sequenced?.draftBounds ?? claim?.draftBounds ?? [] }
+
     /// Its claims, or its draft write.
     var spans: [RecoveryTail.Span] {
-        if let saved = layer?.write { return [.init(saved.write, to: saved.dataset.id)] }
+        if let saved = layer?.write { return [.init(saved)] }
         return claims.map { .init(copyOf: $0.id.rawValue, at: sequence) }
     }
 }

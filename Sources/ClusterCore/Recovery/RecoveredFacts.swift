@@ -53,25 +53,44 @@ struct RecoveredFacts {
             try ClusterFact($0).holders
         }
         spans = records.flatMap(\.spans) + table.all(.catalog).flatMap(\.spans)
-        for file in records where !file.claims.isEmpty {
-            // A version may have committed the writes before it, and the fact may lag.
-            spans += file.claims.compactMap(\.version).map {
-                .init(writesTo: $0.dataset.rawValue, through: file.sequence)
-            }
-        }
+        spans += Self.committedWrites(in: records)
         spans += deleted.sorted { $0.key < $1.key }.map {
             .init(writesTo: $0.key, through: $0.value)
         }
         for fact in byAge(.catalog) + byAge(.formerDataset) {
             guard case .dataset(let saved) = try CatalogFact(fact) else { continue }
             let copy = RecoveryTail.Span(copyOf: saved.dataset.id.rawValue, at: fact.sequence)
-            spans += [copy, .init(writesTo: saved.dataset.id.rawValue, through: saved.draftEnd)]
+            spans += [
+                copy,
+                .init(
+                    writesTo: saved.dataset.id.rawValue, through: saved.draftEnd,
+                    besides: saved.bounds),
+            ]
             guard fact.kind == .formerDataset, wasMissed(fact.sequence, [copy]) else { continue }
             lateByID[saved.dataset.id, default: []].append((saved, fact.sequence))
         }
         let trusted = min(time, table.trustedTime ?? time)
         for file in records.sorted(by: { $0.sequence < $1.sequence }) {
             for claim in file.claims { add(claim, recordedAt: file.sequence, now: trusted) }
+        }
+    }
+
+    /// A version may have committed the writes before it, and the fact may lag. The record of the
+    /// newest version shows which writes are still in their drafts.
+    private static func committedWrites(in records: [RootRecordFile]) -> [RecoveryTail.Span] {
+        var newest: [DatasetID: Int] = [:]
+        for file in records {
+            for version in file.claims.compactMap(\.version) {
+                newest[version.dataset] = max(newest[version.dataset] ?? 0, version.number)
+            }
+        }
+        return records.flatMap { file in
+            file.claims.compactMap(\.version).compactMap { version -> RecoveryTail.Span? in
+                let bounds = file.draftBounds.first { $0.dataset == version.dataset }
+                guard bounds != nil || version.number == newest[version.dataset] else { return nil }
+                return .init(
+                    writesTo: version.dataset.rawValue, through: file.sequence, besides: bounds)
+            }
         }
     }
 
@@ -124,7 +143,7 @@ struct RecoveredFacts {
     /// Whether no later epoch has had the write. Only its own epoch can then show that it has ended.
     func wasMissed(_ source: DraftRecovery.Source) -> Bool {
         source.sequence.epoch == source.position.epoch
-            && wasMissed(source.position, [.init(source.saved.write, to: source.saved.dataset.id)])
+            && wasMissed(source.position, [.init(source.saved)])
     }
 
     func hasEnded(_ source: DraftRecovery.Source) -> Bool {

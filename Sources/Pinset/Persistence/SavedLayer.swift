@@ -55,13 +55,13 @@ package struct SequencedLayer: Equatable, Sendable {
 /// Where the drafts of a dataset began when its newest version was saved. Earlier writes had been
 /// committed or discarded.
 package struct DraftBounds: Equatable, Sendable {
-    fileprivate struct Start: Equatable, Sendable {
+    struct Start: Codable, Hashable, Sendable {
         var name: String
         var sequence: Int
     }
 
     package let dataset: DatasetID
-    fileprivate let starts: [Start]
+    let starts: [Start]
 
     init(of dataset: DatasetID, in state: PinsetState) {
         self.dataset = dataset

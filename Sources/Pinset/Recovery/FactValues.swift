@@ -34,7 +34,7 @@ package struct SavedDataset: Equatable, Sendable {
     package var owner: OwnerRecord?
     /// The last command that committed or discarded a write.
     package var draftEnd: LogIndex
-    var bounds: DraftBounds
+    package var bounds: DraftBounds
 
     /// Whether a write had been committed or discarded.
     package func hasEnded(_ write: DraftWrite, of draft: DraftID, in other: Dataset) -> Bool {

@@ -10,22 +10,40 @@ package struct RecoveryTail: Equatable, Sendable {
         fileprivate let id: Int
         fileprivate let isWrite: Bool
         fileprivate let positions: ClosedRange<UInt64>
+        /// The draft of one write; `nil` for the ended writes of all drafts.
+        fileprivate var draft: String?
+        /// The writes that had not ended.
+        fileprivate var pending: [DraftBounds.Start] = []
 
         /// A copy also stands for the earlier ones.
         package init(copyOf id: Int, at position: LogIndex) {
             (self.id, isWrite, positions) = (id, false, position.withEarlier)
         }
 
-        package init(_ write: DraftWrite, to dataset: DatasetID) {
-            (id, isWrite) = (dataset.rawValue, true)
-            positions = UInt64(write.sequences.lowerBound)...UInt64(write.sequence)
+        package init(_ saved: SavedWrite) {
+            (id, isWrite) = (saved.dataset.id.rawValue, true)
+            positions = UInt64(saved.write.sequences.lowerBound)...UInt64(saved.write.sequence)
+            draft = saved.draft.id.name
         }
 
-        package init(writesTo id: Int, through position: LogIndex) {
+        package init(
+            writesTo id: Int, through position: LogIndex, besides bounds: DraftBounds? = nil
+        ) {
             (self.id, isWrite, positions) = (id, true, position.withEarlier)
+            pending = bounds?.starts ?? []
         }
 
         fileprivate var last: LogIndex { LogIndex(rawValue: positions.upperBound) }
+
+        fileprivate func covers(_ other: Span) -> Bool {
+            guard id == other.id, isWrite == other.isWrite, positions.contains(other.last.rawValue)
+            else { return false }
+            // A recovery can move a write to another draft.
+            if let draft { return draft == other.draft || last == other.last }
+            return !pending.contains {
+                $0.name == other.draft && $0.sequence <= other.last.rawValue
+            }
+        }
     }
 
     /// Bounds the commands and the spans of one epoch's tail.
@@ -39,11 +57,7 @@ package struct RecoveryTail: Equatable, Sendable {
 
     /// Whether the last position of a span is in a tail, and no recovery has seen it.
     package func lacks(_ span: Span) -> Bool {
-        includes(span.last)
-            && !seen.contains {
-                $0.id == span.id && $0.isWrite == span.isWrite
-                    && $0.positions.contains(span.last.rawValue)
-            }
+        includes(span.last) && !seen.contains { $0.covers(span) }
     }
 
     /// Adds the tail of the epoch that a recovery ends.
@@ -88,15 +102,21 @@ extension RecoveryTail.Span: WireValue {
     var wire: CBOR {
         .array([
             .unsigned(UInt64(id)), isWrite.wire, .unsigned(positions.lowerBound),
-            .unsigned(positions.upperBound),
+            .unsigned(positions.upperBound), draft?.wire ?? .null, pending.map(\.name).wire,
+            pending.map(\.sequence).wire,
         ])
     }
 
     init(wire: CBOR) throws(WireError) {
-        guard let items = wire.arrayValue, items.count == 4,
+        guard let items = wire.arrayValue, items.count == 7,
             let id = items[0].unsignedValue.flatMap(Int.init(exactly:)),
             let first = items[2].unsignedValue, let last = items[3].unsignedValue, first <= last
         else { throw .badValue(what: "span of a recovery tail") }
         (self.id, isWrite, positions) = (id, try Bool(wire: items[1]), first...last)
+        var values = ArgumentReader(Array(items[4...]), "span of a recovery tail")
+        draft = try values.takeNullable()
+        let names: [String] = try values.take()
+        let sequences: [Int] = try values.take()
+        pending = zip(names, sequences).map { DraftBounds.Start(name: $0, sequence: $1) }
     }
 }
