@@ -68,11 +68,15 @@ final class ImportWorker: BackgroundWorker {
                     }
                 }
             }
+            var known: Set<String> = []
             while true {
                 var jobs: [ImportJob] = []
                 let hasSucceeded = try await monitor.attempt("cannot claim a task", log: log) {
                     jobs = try await environment.driver.read { $0.importJobs.filter(\.isRunning) }
                     monitor.setBacklog(jobs.count)
+                    // The shards of an ended job's drafts are being deleted, with or without a client.
+                    let previous = exchange(&known, with: Set(jobs.map(\.id)))
+                    if !previous.isSubset(of: known) { await environment.maker.peer.facts.record() }
                     try await releaseForgottenLeases(of: jobs)
                     while let task = try await claim(among: &jobs) {
                         group.addTask { await self.work(on: task.job, under: task.lease) }

@@ -86,10 +86,10 @@ package struct Imports: Sendable {
         return request.id
     }
 
-    package func cancel(_ id: String) async throws {
-        try await environment.perform(.cancel(id))
-        await maker.peer.facts.record()
-    }
+    package func cancel(_ id: String) async throws { try await environment.perform(.cancel(id)) }
+
+    /// Call it before reporting that a job has ended, so that a recovery does not revive its drafts.
+    package func recordEnds() async { await maker.peer.facts.record() }
 
     /// A new dataset gets the default profile of `ingest-cli add`.
     private func chooseCIDOptions(of parameters: inout AddParameters, by token: TokenRecord?)

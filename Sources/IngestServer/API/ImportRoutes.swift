@@ -51,6 +51,9 @@ struct ImportRoutes: Sendable {
                 .notFound, "there is no import '\(id.prefix(64))'; ingest-cli imports ls lists them"
             )
         }
+        if [.done, .incomplete, .failed, .cancelled].contains(document.state) {
+            await imports.recordEnds()
+        }
         return document
     }
 

@@ -217,6 +217,30 @@ def a_recovery_reports_kept_data_and_revives_no_cancelled_import(bench):
         eventually(lambda: 'before a recovery' in str(daemon.api.get_json('/health/report')), 'health has no note')
 
 
+@mark('ci')
+def a_crash_after_an_import_revives_none_of_its_drafts(bench):
+    with Source({'a': b'1'}) as source, server(bench, 2, environment=settings(bench, source.url, 's3://b')) as daemon:
+        def on_disks(pattern):
+            return {path for disk in daemon.disks for path in disk.path.glob(pattern)}
+        client = Importer(bench, daemon)
+        source.hook = lambda handler, key: key == 'a' and source.released.wait() and handler.respond(403)
+        job = client.detach('s3://b/', 'data')
+        eventually(source.fetched, 'the import fetches nothing')
+        eventually(lambda: on_disks('roots/*.car'), 'the plan has no record')
+        plan, records = on_disks('shards/**/*.car'), {path: path.read_bytes() for path in on_disks('roots/*.car')}
+        source.released.set()
+        client.watch(job, status=PARTIAL)
+        eventually(lambda: not plan & on_disks('shards/**/*.car'), 'the plan is not deleted')
+        daemon.kill()
+        # A disk can keep the plan's record for longer than its shards.
+        for path, content in records.items():
+            path.write_bytes(content)
+        shutil.rmtree(daemon.directory)
+        daemon.ingestd('init', '--adopt', *daemon.disk_flags())
+        report = daemon.ingestd('recover', '--from-disks')
+        expect('missing' not in report and 'lost write' not in report, 'the report is %s', report)
+
+
 def hold(source, held):
     source.hook = lambda _, key: key == held and not source.released.wait()
 
@@ -313,7 +337,7 @@ CHECKS = [
     an_import_replaces_no_directory_that_was_put_meanwhile, an_import_fails_if_it_has_lost_fetched_data,
     a_validator_applies_only_to_one_target_of_a_redirect, a_rerun_has_its_own_redundancy_when_it_returns,
     the_length_in_a_head_response_truncates_no_file, an_import_with_delete_revives_no_file,
-    a_recovery_reports_kept_data_and_revives_no_cancelled_import,
+    a_recovery_reports_kept_data_and_revives_no_cancelled_import, a_crash_after_an_import_revives_none_of_its_drafts,
     a_repeated_import_fetches_the_files_of_a_lost_shard, lost_attributes_fail_an_import_before_it_fetches,
     a_directory_that_replaces_one_with_equal_times_is_fetched,
     directories_that_become_empty_are_removed_without_empty_dirs,
