@@ -163,6 +163,13 @@ struct RebuildCommand: AsyncParsableCommand {
         let former = try await save(
             rebuild.state, in: directory, facts: facts, backup: backupFolder)
         for line in report.lines + (isInPlace ? report.namelessOwnerLines : []) { print(line) }
+        if try facts[.cluster, 0].map(ClusterFact.init)?.holders.contains(where: {
+            $0.owner != peer
+        }) == true {
+            print(
+                "warning: this data directory has new S3 keys; get them with `ingest-cli s3 credentials`"
+            )
+        }
         if let former { print("moved the previous state to \(former)") }
         print(RecoveryReport.pendingNote)
     }

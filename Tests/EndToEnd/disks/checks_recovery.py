@@ -262,7 +262,7 @@ def a_disk_that_returns_after_a_standalone_recovery_is_taken_in(bench):
         shutil.rmtree(daemon.directory)
         daemon.disks, late = daemon.disks[:1], daemon.disks[1:]
         daemon.ingestd('init', '--adopt', *daemon.disk_flags())
-        expect_report(daemon.ingestd('recover', '--from-disks'), 'missing shard')
+        expect_report(daemon.ingestd('recover', '--from-disks'), 'missing shard', 'warning: this data directory has')
         daemon.start().add_disks(*late)
         daemon.expect_disks()
         daemon.expect_files(root, files)
