@@ -528,7 +528,8 @@ def a_fault_of_the_disk_of_a_peer_that_gets_copies_loses_none_that_it_signed_for
             try:
                 receiver.start()
                 cluster.expect_up()
-            except CheckFailed:
+            except (CheckFailed, WireError):
+                # The fault can end the receiver before or after it begins to listen.
                 receiver.wait()
             form = Form([Entry('f', content)])
             answer = coordinator.api.request(

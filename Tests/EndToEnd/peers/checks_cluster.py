@@ -26,9 +26,13 @@ from ports import free_port
 from wire import API
 
 
-def expect_copies(cluster, number):
+def expect_copies(cluster, number, may_move=False):
     """Every shard must be on so many different peers; {CID: peer IDs}."""
-    allocations = cluster.allocations()
+    def after_moves():
+        # Repair adds a replica to a misplaced shard before it drops another one.
+        found = cluster.allocations()
+        return all(len(peers) <= number for peers in found.values()) and found
+    allocations = eventually(after_moves, 'a surplus replica remains') if may_move else cluster.allocations()
     expect(allocations, 'there are no shards')
     for shard, peers in allocations.items():
         expect(len(peers) == len(set(peers)) == number, 'shard %s is on %s', shard, peers)
@@ -130,7 +134,7 @@ def copies_avoid_one_zone_while_another_has_room(bench):
         files = dataset('more than the zone holds', 14 * MIB, 14 * MIB)
         root = cluster.add(files, **copies(2))
         cluster.expect_agreement()
-        late = {shard: peers for shard, peers in expect_copies(cluster, 2).items() if shard not in early}
+        late = {shard: peers for shard, peers in expect_copies(cluster, 2, may_move=True).items() if shard not in early}
         inside = [shard for shard, peers in late.items() if apart.id not in peers]
         expect(inside and len(inside) < len(late), '%d of %d later shards are in one zone', len(inside), len(late))
         cluster.expect_reads(root, files, [apart])
@@ -156,7 +160,7 @@ def copies_in_one_zone_avoid_one_host_while_another_has_room(bench):
         files = dataset('more than the host holds', 21 * MIB, 21 * MIB)
         root = cluster.add(files, **copies(3))
         cluster.expect_agreement()
-        late = {shard: peers for shard, peers in expect_copies(cluster, 3).items() if shard not in early}
+        late = {shard: peers for shard, peers in expect_copies(cluster, 3, may_move=True).items() if shard not in early}
         expect(all(other_zone.id in peers for peers in late.values()), 'a host counted for more than a zone: %s', late)
         inside = [shard for shard, peers in late.items() if apart.id not in peers]
         expect(inside and len(inside) < len(late), '%d of %d later shards are on two hosts', len(inside), len(late))
