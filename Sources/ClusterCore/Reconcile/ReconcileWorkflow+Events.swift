@@ -46,7 +46,7 @@ extension ReconcileWorkflow {
         /// The files of a drop are deleted and closed.
         case dropped(DroppedShard)
         case confirmed(DroppedShard)
-        /// The action failed, or a `drop` has to wait for a claim or a read.
+        /// The action failed, or a `drop` has to wait for a claim, a read or a record.
         case postponed(Action)
     }
 

@@ -381,7 +381,8 @@ package final class Reconciler: BackgroundWorker {
 
     /// - Returns: `false` if the drop has to wait.
     private func begin(_ drop: DroppedShard, ignoringReadsOf roots: Set<CID>) async throws -> Bool {
-        try await storage.workers.run {
+        if try await recorder.holds(drop) { return false }
+        return try await storage.workers.run {
             try self.storage.store.removeCopies(
                 of: drop.shard, droppedAs: drop.generation, besidesReadsOf: roots
             ) {

@@ -1,6 +1,7 @@
 import Multiformats
 import PeerRuntime
 import Pinset
+import PosixIO
 import ShardPlanner
 import ShardStorage
 import Synchronization
@@ -38,7 +39,7 @@ final class RecordWriter: Sendable {
     /// The records that this process has read or written, or `nil` after a failed write, whose
     /// file may be visible without being durable. No lock is held across I/O.
     private let recorded = Mutex<[UploadID: RecordedUse?]>([:])
-    private let failed = Mutex<Set<UploadID>>([])
+    private let failed = Mutex<[UploadID: any Error]>([:])
     private let references = Mutex(LayerReferences())
     private let hasReadStacks = Atomic(false)
     /// For each root with many claims, the position in the log at which their records were current.
@@ -53,7 +54,13 @@ final class RecordWriter: Sendable {
     }
 
     /// The records whose last write failed.
-    var failedRecords: Set<UploadID> { failed.withLock { $0 } }
+    var failedRecords: Set<UploadID> { failed.withLock { Set($0.keys) } }
+
+    /// Whether dropped shard files must stay, because a rebuild would find only the record that
+    /// names them. A record that lacks space is no reason, since the deletion frees some.
+    var holdsFiles: Bool {
+        failed.withLock { $0.values.contains { ($0 as? IOError)?.isNoSpace != true } }
+    }
 
     /// Whether a record is needed that this process has not seen in its current form.
     func isOutdated(_ id: UploadID, in state: PinsetState) -> Bool {
@@ -189,7 +196,7 @@ final class RecordWriter: Sendable {
     private func examine(_ id: UploadID, _ goal: Goal, hasSuccessors: Bool) async throws -> Attempt
     {
         guard let (wanted, needsClaims) = try await wanted(id) else {
-            failed.withLock { _ = $0.remove(id) }
+            failed.withLock { $0[id] = nil }
             return .finished(nil)
         }
         let missing = wanted.use.layers.filter { $0 != id && known($0)?.isSequenced != true }
@@ -223,7 +230,7 @@ final class RecordWriter: Sendable {
         do {
             try await roots.write(files)
         } catch {
-            failed.withLock { $0.formUnion(ids) }
+            failed.withLock { failed in for id in ids { failed[id] = error } }
             throw error
         }
         monitor.recordSuccess(count: files.count)
@@ -319,7 +326,7 @@ final class RecordWriter: Sendable {
 
     private func note(_ use: RecordedUse, in id: UploadID) {
         recorded.withLock { $0[id] = use }
-        failed.withLock { _ = $0.remove(id) }
+        failed.withLock { $0[id] = nil }
         references.withLock { $0.replace(with: use.layers, in: id) }
     }
 

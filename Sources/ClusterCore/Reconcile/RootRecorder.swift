@@ -54,6 +54,12 @@ package final class RootRecorder: BackgroundWorker {
         return (count, failed.isEmpty ? nil : monitor.status.lastError?.message)
     }
 
+    /// Whether a drop must wait for a record. As during a recovery, an immediate deletion does not.
+    func holds(_ drop: DroppedShard) async throws -> Bool {
+        guard writer.holdsFiles else { return false }
+        return try await driver.read { !$0.isErasure(drop.generation) }
+    }
+
     /// Makes the current pin of a root durable, in one record per shard layout and layer.
     package func record(_ root: CID) async throws { try await writer.saveLayouts(of: root) }
 
