@@ -76,6 +76,18 @@ extension CompactionMachine {
             }
     }
 
+    /// Without free space, a replacement gets only the optional replicas that its originals have.
+    /// Repair adds the others later, outside the reserve.
+    func limitingReplicas(of policy: AllocationPolicy, in round: Round, _ state: PinsetState)
+        -> AllocationPolicy
+    {
+        guard state.clusterVersion >= 4, case .replicas(let low, let high) = policy.redundancy,
+            case let count = round.shards.map(state.placedStrength).reduce(low, max), count < high,
+            !state.hasSpace(for: 2 * round.copiedByteCount, policy, high)
+        else { return policy }
+        return policy.with(.replicas(min: low, max: count), on: policy.userAllocations)
+    }
+
     /// The first shards that one round can convert.
     ///
     /// Compressing frees space, so it may use the reserve like any compaction. Decompressing leaves

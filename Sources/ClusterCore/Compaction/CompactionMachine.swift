@@ -283,7 +283,9 @@ package struct CompactionMachine: Sendable {
         // The versions were removed during the measurement.
         guard !round.layouts.isEmpty else { return fail(round) }
         let largest = usages.map(\.largestBlockByteCount).max() ?? 0
-        return .rewrite(round.cids, options(for: round, redundancy, largestBlockByteCount: largest))
+        var options = options(for: round, redundancy, largestBlockByteCount: largest)
+        options.policy = limitingReplicas(of: options.policy, in: round, state)
+        return .rewrite(round.cids, options)
     }
 
     private func options(

@@ -121,6 +121,22 @@ def compaction_does_not_fill_the_reserve_with_a_larger_form(bench):
 
 
 @mark('ci')
+def compaction_does_not_fill_the_reserve_with_optional_replicas(bench):
+    with Cluster(bench, peers=0) as cluster:
+        cluster.peers += [cluster.make_peer(f'p{number}', '--capacity', '8MiB') for number in range(3)]
+        daemon = cluster.start().peers[0]
+        client = Client(bench, daemon.api)
+        files = dataset('optional', *[250 * KIB] * 72)
+        upload(daemon.api, files, name='photos', shard_size=6100 * KIB, **copies(1))
+        client.run('dataset', 'set', 'photos', '--rmin', 1, '--rmax', 3)
+        client.run('rm', 'photos/file-0')
+        client.run('prune', 'photos', '--keep-last', 1, '--now')
+        compact(bench, daemon, '--all')
+        eventually(lambda: used_bytes(daemon) <= 24 * MIB, 'the cluster stays above its capacity')
+        daemon.expect_reads('photos/file-1', files['file-1'])
+
+
+@mark('ci')
 def a_raise_that_does_not_fit_blocks_no_removal(bench):
     with Cluster(bench, peers=0) as cluster:
         cluster.peers += [cluster.make_peer(f'p{number}', '--capacity', '2MiB') for number in range(3)]
@@ -183,6 +199,7 @@ CHECKS = [
     a_full_replicated_cluster_can_delete_commit_and_compact,
     a_full_coded_cluster_can_delete_commit_and_compact,
     compaction_does_not_fill_the_reserve_with_a_larger_form,
+    compaction_does_not_fill_the_reserve_with_optional_replicas,
     a_raise_that_does_not_fit_blocks_no_removal,
     compaction_finishes_while_a_flat_dataset_is_edited,
     compaction_finishes_while_a_layered_dataset_is_edited,
