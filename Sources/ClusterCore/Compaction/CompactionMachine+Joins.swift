@@ -130,8 +130,10 @@ extension PinsetState {
                     replicationMin: count, replicationMax: count,
                     userAllocations: policy.userAllocations)
             }
+            // A shard has no payload if its only block is an empty file, but still needs holders.
             try checkRoom(
-                for: byteCount, policy: required, among: capacities, rulesVersion: rulesVersion)
+                for: max(1, byteCount), policy: required, among: capacities,
+                rulesVersion: rulesVersion)
             return true
         } catch {
             return false

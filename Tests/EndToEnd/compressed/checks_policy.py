@@ -92,6 +92,19 @@ def compression_keeps_roots_and_converts_in_both_directions(bench):
         daemon.expect_reads(f'{newest}/text', files['text'])
 
 
+def a_shard_with_only_an_empty_file_is_converted(bench):
+    source = synchronize(bench.directory / 'source', {'empty': b''})
+    with bench.daemon() as daemon:
+        Client(bench, daemon.api).run('add', '--compress', '--name', 'set', source / 'empty')
+        root = latest(daemon.api, 'set')['root']
+        shards = daemon.api.get_json('/shards/' + root)['shards']
+        expect([shard['payload_bytes'] for shard in shards] == [0], 'a shard has payload: %s', shards)
+        for is_compressed in True, False, True:
+            set_compression(daemon.api, 'set', is_compressed)
+            expect_form(daemon.api, root, is_compressed)
+            daemon.expect_reads(root, b'')
+
+
 @mark('ci')
 def the_default_applies_to_new_datasets_and_s3_follows_the_dataset(bench):
     daemon = bench.make_daemon()
@@ -213,7 +226,7 @@ def a_mirror_keeps_the_policy_of_its_destination_unless_it_has_the_option(bench)
 
 
 CHECKS = [
-    compression_keeps_roots_and_converts_in_both_directions,
+    compression_keeps_roots_and_converts_in_both_directions, a_shard_with_only_an_empty_file_is_converted,
     the_default_applies_to_new_datasets_and_s3_follows_the_dataset, one_policy_never_changes_the_form_of_other_data,
     quotas_count_stored_bytes, a_nearly_full_store_compresses_and_does_not_decompress,
     a_mirror_keeps_the_policy_of_its_destination_unless_it_has_the_option]
