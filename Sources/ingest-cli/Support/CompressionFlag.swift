@@ -20,7 +20,9 @@ extension CompressedSizes {
         let sizes = [uncompressedBytes, compressedBytes].map {
             ByteCountText.text(Int(clamping: $0))
         }
-        let percent = (100 * Double(compressedBytes) / Double(max(1, uncompressedBytes))).rounded()
-        return "\(sizes[0]) compressed to \(sizes[1]) (\(Int(min(percent, 1e9)))%)"
+        let change = "\(sizes[0]) compressed to \(sizes[1])"
+        guard uncompressedBytes > 0 else { return change }
+        let percent = (100 * Double(compressedBytes) / Double(uncompressedBytes)).rounded()
+        return "\(change) (\(Int(min(percent, 1e9)))%)"
     }
 }

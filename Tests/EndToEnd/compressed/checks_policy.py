@@ -95,7 +95,8 @@ def compression_keeps_roots_and_converts_in_both_directions(bench):
 def a_shard_with_only_an_empty_file_is_converted(bench):
     source = synchronize(bench.directory / 'source', {'empty': b''})
     with bench.daemon() as daemon:
-        Client(bench, daemon.api).run('add', '--compress', '--name', 'set', source / 'empty')
+        printed = Client(bench, daemon.api).run('add', '--compress', '--name', 'set', source / 'empty')
+        expect('%)' not in str(printed), 'an empty file has a compression ratio: %s', printed)
         root = latest(daemon.api, 'set')['root']
         shards = daemon.api.get_json('/shards/' + root)['shards']
         expect([shard['payload_bytes'] for shard in shards] == [0], 'a shard has payload: %s', shards)
