@@ -108,11 +108,14 @@ private final class Shared: Sendable {
         var directory = try ShardDirectory(renumbering: path)
         // The daemon sets aside again what the new state does not list.
         try directory.addAll(in: path + "/unknown/shards")
+        try chooseAmongDuplicates(in: &directory, report: report)
+        if !directory.duplicates.isEmpty {
+            try FileSystem.makeDirectory(path + "/unknown/shards")
+            try directory.move(directory.duplicates, to: path + "/unknown/shards")
+        }
         var (files, reportedAt) = ([FoundFile](), ContinuousClock.now)
         for (cid, copies) in directory.files {
-            guard let file = copies.max(by: { $0.copy.generation < $1.copy.generation }) else {
-                continue
-            }
+            guard let file = copies.first else { continue }
             files.append(FoundFile(file.copy, path: shards.contains(cid) ? nil : file.path))
             guard .now - reportedAt >= Self.progressInterval else { continue }
             report("reading \(path): \(files.count) of \(directory.files.count) files")
@@ -120,6 +123,39 @@ private final class Shared: Sendable {
         }
         survey.withLock { [files] in $0.files[holder] = files }
         report("read \(path): \(recordCount) records, \(files.count) shard files")
+    }
+
+    /// Keeps the newest intact file of each recorded shard or fragment that has several, because
+    /// the daemon cannot tell two files of one generation apart.
+    private func chooseAmongDuplicates(
+        in directory: inout ShardDirectory, report: (String) -> Void
+    ) throws {
+        let groups = directory.files.filter { $0.value.count > 1 }
+        if groups.isEmpty { return }
+        let positions = groups.compactMapValues { files in
+            files.compactMap { FoundFile($0.copy, path: $0.path).position }.first
+        }
+        let wanted = Set(groups.keys).union(positions.values.map(\.shard))
+        var shards: [CID: ShardDescription] = [:]
+        for record in survey.withLock({ $0.newest.values }) {
+            for shard in record.shards.map(\.description) where wanted.contains(shard.cid) {
+                shards[shard.cid] = shard
+            }
+        }
+        for (cid, files) in groups {
+            var description = shards[cid]
+            if description == nil, let position = positions[cid], let shard = shards[position.shard]
+            {
+                description = ShardDescription(fragment: cid, of: shard, position.scheme)
+            }
+            let newestFirst = files.sorted { $0.copy.generation > $1.copy.generation }
+            let intact = try newestFirst.first { file in
+                guard let damage = try description.flatMap(file.findDamage) else { return true }
+                report("warning: \(damage)")
+                return false
+            }
+            directory.keepOnly(intact ?? newestFirst[0])
+        }
     }
 }
 

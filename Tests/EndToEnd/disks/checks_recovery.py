@@ -332,7 +332,37 @@ def a_rolled_back_data_directory_starts_only_after_a_recovery(bench):
         expect(catalog(daemon) == before, 'the catalog is %s, and was %s', catalog(daemon), before)
 
 
+@mark('ci')
+def a_recovery_keeps_the_intact_one_of_two_files_of_a_shard(bench):
+    """A crash leaves a file in unknown/, and the repeated upload stores the same shard again."""
+    with server(bench, 3, '--erasure', '2+1', environment=SETTINGS) as daemon:
+        write(daemon.api, 'coded', dataset('coded', 3 * MIB))
+        write(daemon.api, 'replicated', dataset('replicated', 3 * MIB), **copies(3))
+        daemon.stop()
+
+        def contents():
+            return [sorted(path.read_bytes() for path in disk.shard_paths) for disk in daemon.disks]
+        before = contents()
+        for disk, corrupt in zip(daemon.disks, ['shards', 'unknown/shards', None]):
+            (disk.path / 'unknown/shards').mkdir(parents=True)
+            for path in disk.shard_paths:
+                shutil.copy(path, disk.path / 'unknown/shards')
+                if corrupt:
+                    content = bytearray(path.read_bytes())
+                    content[200] ^= 1
+                    (disk.path / corrupt / path.name).write_bytes(content)
+        for _ in range(2):
+            daemon.ingestd('recover', '--from-disks')
+            daemon.start().expect_disks()
+            expect(contents() == before, 'the disks have second or corrupt files')
+            aside = [len(list(disk.path.glob('unknown/shards/*'))) for disk in daemon.disks]
+            expect(aside == list(map(len, before)), '%s files are set aside', aside)
+            daemon.stop()
+        cli(bench, daemon.start(), 'recovery', 'finish')
+
+
 CHECKS = [
+    a_recovery_keeps_the_intact_one_of_two_files_of_a_shard,
     a_rolled_back_data_directory_starts_only_after_a_recovery,
     three_servers_that_lose_all_ssds_and_a_disk_are_recovered_in_place,
     a_late_server_brings_what_the_recovery_has_not_seen, a_new_data_directory_adopts_the_disks_of_a_server,

@@ -29,9 +29,13 @@ class Disks:
             fragments[shard].add(number)
         return [max(self._tolerance(marker, fragments) for marker in _markers(data)) for data in items]
 
-    def replica_counts(self):
-        """{CID: number of peers} of the files of data shards. A fragment has a CID of its own."""
-        return collections.Counter(path.name.split('.')[0] for path in self._paths() if not is_index(path))
+    def replicas(self):
+        """{CID: paths} of the files of data shards. A fragment has a CID of its own."""
+        files = collections.defaultdict(list)
+        for path in sorted(self._paths()):
+            if not is_index(path):
+                files[path.name.split('.')[0]].append(str(path))
+        return files
 
     def _tolerance(self, marker, fragments):
         holders, coded = set(), []

@@ -97,7 +97,7 @@ class Ending:
                 management.update(dataset, number, THREE_REPLICAS)
 
         def find_weak_files():
-            return {cid: count for cid, count in self._comparison.disks.replica_counts().items() if count != 3} or None
+            return [paths for paths in self._comparison.disks.replicas().values() if len(paths) != 3] or None
         expect_in_time(find_weak_files)
 
     def commit_everything(self):
