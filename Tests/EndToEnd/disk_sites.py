@@ -87,7 +87,8 @@ NOT_REACHED = {
         'AdoptionFiles noteRecovery: removeFile', 'AdoptionFiles requireRecovery: saveFile',
         'AdoptionFiles saveName: saveFile', 'LocalClock saveReading: saveFile', 'RecoverCommand discardState: removeTree',
         'RecoverCommand+Disks recoverInPlace: saveFile', 'RootRecords+Mirrors keep: makeDirectory',
-        'RootRecords+Mirrors keep: makeDirectory 2', 'ServerSurvey read: removeTree'),
+        'RootRecords+Mirrors keep: makeDirectory 2', 'ServerSurvey read: removeTree',
+        'ServerSurvey scan: makeDirectory'),
     'only a daemon with separate disks does it': (
         'DiskEnvironment removeUnusedCatalogues: removeTree', 'DiskSupervisor open: DirectoryLock'),
     'only `ingestd reassemble` does it': (
