@@ -96,12 +96,19 @@ package final class StateStore: Sendable {
         }
     }
 
+    /// Durably moves the write-ahead log into the file, which is then complete without its side files.
+    package func checkpoint() throws(StateStoreError) {
+        try Self.naming(path) {
+            _ = try pool.writeWithoutTransaction { try $0.checkpoint(.truncate) }
+        }
+    }
+
     /// Releases the file after the last transaction. Later calls throw.
     package func close() throws(StateStoreError) {
         try Self.naming(path) {
             // The write-ahead log is moved into the file, so that a stopped peer's state is one file.
             // A reader may be in the way; then the next opening does it, and nothing is lost.
-            _ = try? pool.writeWithoutTransaction { try $0.checkpoint(.truncate) }
+            try? checkpoint()
             try pool.close()
         }
     }

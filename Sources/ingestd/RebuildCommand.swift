@@ -243,6 +243,7 @@ struct RebuildCommand: AsyncParsableCommand {
         {
             print("warning: audit entries that only this file has are lost: \(failure)")
         }
+        try store.checkpoint()
         // The archive begins here.
         try FileSystem.removeTree(directory + "/snapshots")
         try await SnapshotFiles(dataDirectory: directory).take(of: store)
@@ -251,6 +252,7 @@ struct RebuildCommand: AsyncParsableCommand {
         try LocalClock.restoreReading(in: directory, from: facts)
         let former = try setStateAside(in: directory)
         try FileSystem.rename(unfinished, to: path)
+        try Backup.removeDatabase(unfinished)
         // All shards are read soon.
         try FileSystem.removeFile(Scrubber.noteFile(in: directory))
         try AdoptionFiles(in: directory).noteRecovery()

@@ -4,10 +4,12 @@ import subprocess
 import time
 
 from calls import call, with_token
+from catalog import mark
 from durability.checks_damage import forget_state
 from daemon import eventually, expect
 from forms import Entry, add
 from release_fixtures import expect_usable, populate, require_tokens
+from uploads.checks_space import MIB, fill_disk, small_disk
 
 
 def run(daemon, *words, status=0):
@@ -99,6 +101,37 @@ def rebuild_keeps_acknowledged_changes_and_discards_an_elapsed_expiry(bench):
     run(daemon, 'state', 'check')
 
 
+@mark('ci')
+def a_rebuild_that_runs_out_of_space_keeps_the_state(bench):
+    """Raises the free space in small steps, so that each stage of the rebuild runs out of it."""
+    # An ext4 of this size has blocks of 1 KiB, so small files still fit after SQLite could not write a page.
+    with small_disk(bench, 440 * MIB) as disk:
+        daemon = bench.make_daemon('--headroom', '1MiB', directory=disk / 'data').start()
+        for number in range(3):
+            expect(add(daemon.api, [Entry('f', b'%d' % number)], name=f'kept-{number}').root, 'an add failed')
+        pins = daemon.pins()
+        daemon.stop()
+        filler, state = disk / 'filler', daemon.directory / 'state.sqlite'
+        saved = state.read_bytes()
+        for free in range(32 << 10, MIB, 7 << 10):
+            for path in [filler, *daemon.directory.glob('state.sqlite.new*')]:
+                path.unlink(missing_ok=True)
+            fill_disk(filler, free)
+            done = subprocess.run(
+                [daemon.program, 'rebuild', '--data', daemon.directory], capture_output=True, text=True)
+            if done.returncode == 0:
+                break
+            expect(state.read_bytes() == saved, 'a failed rebuild changed the state: %s', done.stderr)
+        expect(done.returncode == 0 and free > 32 << 10, 'with %d bytes free: %s', free, done.stdout + done.stderr)
+        filler.unlink()
+        found = daemon.start().pins()
+        daemon.stop()
+        expect(found == pins, 'the pins are %s, expected %s', found, pins)
+        left = list(daemon.directory.glob('state.sqlite.new*'))
+        expect(not left, 'the rebuild left %s', left)
+
+
 CHECKS = [
+    a_rebuild_that_runs_out_of_space_keeps_the_state,
     restore_honours_a_current_backup, restore_lists_the_differences_from_an_older_backup,
     rebuild_keeps_acknowledged_changes_and_discards_an_elapsed_expiry]
