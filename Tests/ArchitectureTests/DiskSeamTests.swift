@@ -86,7 +86,7 @@ struct DiskSeamTests {
             "PosixIO/FileSystem.swift: guard utimensat(AT_FDCWD, path, nil, 0) == 0 else { throw IOError.current(\"touch\", path) }"
         ],
         "SQLite moves what is durable already from one of its files to another": [
-            "ReplicatedLog/StateStore.swift: _ = try? pool.writeWithoutTransaction { try $0.checkpoint(.truncate) }"
+            "ReplicatedLog/StateStore.swift: _ = try pool.writeWithoutTransaction { try $0.checkpoint(.truncate) }"
         ],
     ]
 
