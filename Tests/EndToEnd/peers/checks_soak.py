@@ -36,6 +36,8 @@ REMEMBERED_BYTES = {2: 1536, 6: 256, 7: 256}
 ETCD_BALLAST_BYTES, ETCD_LOG_BYTES, ETCD_FORMER_LOGS, ETCD_DATABASE_BYTES = 64 * MIB, 64_000_000, 5, 128 * MIB
 # In its memory are the last commands: between two snapshots 10,000, and 5,000 for members that are behind.
 ETCD_COMMANDS = 15_000
+# The disk journal grows in steps up to this size (JournalFile.byteLimit), and does not shrink.
+JOURNAL_BYTES = 16 * MIB
 # What malloc keeps for later, at most: the daemon tells it to (cshims_tune_malloc).
 SPARE_MEMORY_BYTES = 128 * MIB
 # Of each so many at least. Two cores that have other things to do make four times as many.
@@ -81,7 +83,8 @@ class Sample:
         self.etcd = tree_bytes(directory / 'etcd')
         self.etcd_resident, self.etcd_descriptors = resident_bytes(member), len(descriptors_of(member))
         self.state = sum(path.stat().st_size for path in directory.glob('state.sqlite*'))
-        self.rest = tree_bytes(directory) - self.stored - self.etcd - self.state
+        self.journal = sum(path.stat().st_size for path in directory.glob('journal'))
+        self.rest = tree_bytes(directory) - self.stored - self.etcd - self.state - self.journal
         with contextlib.closing(sqlite3.connect('file:%s/state.sqlite?mode=ro' % directory, uri=True)) as state:
             rows = dict(state.execute('SELECT kind, COUNT(*) FROM state GROUP BY kind'))
         self.remembered = sum(rows.get(kind, 0) * size for kind, size in REMEMBERED_BYTES.items())
@@ -332,6 +335,7 @@ class Growth:
             limit = ETCD_BALLAST_BYTES + log + min(ETCD_DATABASE_BYTES, written) + MIB
             expect(sample.etcd <= limit, 'etcd of %s takes %d bytes, not %d, for %d commands',
                    self.name, sample.etcd, limit, sample.commands)
+            expect(sample.journal <= JOURNAL_BYTES, 'the journal of %s takes %d bytes', self.name, sample.journal)
         expect(self.of('rest') <= MIB, '%s has %d bytes more beside shards, state and etcd', self.name, self.of('rest'))
         limit = COMMAND_BYTES * self.of('commands') + MIB
         expect(self.of('state') <= limit, 'the state of %s grew by %d bytes for %d commands',
