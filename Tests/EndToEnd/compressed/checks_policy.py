@@ -42,6 +42,7 @@ def set_compression(api, name, is_on, status=200):
 
 def expect_sizes(daemon, name):
     """The dataset's sizes are the sums of its shards, and those are on the disk."""
+    daemon.expect_agreement()
     pin = latest(daemon.api, name)
     shards = daemon.api.get_json('/shards/' + pin['root'])['shards']
     stored = sum(shard.get('compressed_bytes', shard['payload_bytes']) for shard in shards)
@@ -81,7 +82,6 @@ def compression_keeps_roots_and_converts_in_both_directions(bench):
         for version in root, newest:
             expect_form(daemon.api, version, True)
         ratio = expect_sizes(daemon, 'set')
-        daemon.expect_agreement()
 
         daemon.stop()
         forget_state(daemon)
