@@ -1,6 +1,7 @@
 """Uploads as other tools send them: CARs, Kubo's add and dag import, and tus clients."""
 import contextlib
 import shutil
+import signal
 
 from archives import DAG_CBOR, RAW, block_of, text_of_cid, write_varint
 from catalog import mark
@@ -8,7 +9,7 @@ from durability.checks_disk import debug_daemon
 from ipfs.checks_kubo import Kubo
 from uploads.checks_resume import Resumable
 from datasets.checks_reuse import blocks_of, expect_error
-from daemon import eventually, expect
+from daemon import CheckFailed, eventually, expect
 from forms import Entry, Form, add, random_bytes
 from wire import API, WireError
 
@@ -75,7 +76,13 @@ def a_power_cut_pins_all_roots_of_a_car_or_none(bench):
         undo.mkdir()
         log.write_text('')
         daemon.environment = seam | variables | {'INGESTD_DISK_POINTS': str(log)}
-        daemon.start()
+        try:
+            daemon.start()
+        except CheckFailed:
+            # The first scrub may reach the point of the power cut before the daemon listens.
+            if not variables or daemon.wait() != -signal.SIGKILL:
+                raise
+            return None
         startup = len(log.read_text().splitlines())
         with contextlib.suppress(WireError):
             upload.patch(len(archive), b'', is_last=True)
