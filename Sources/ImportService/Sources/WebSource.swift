@@ -1,12 +1,16 @@
 import AsyncHTTPClient
+import Crypto
 import Foundation
 import IngestAPI
+import Multiformats
 import NIOHTTP1
 
 /// Reads the URLs of a list.
 struct WebSource: SourceReader {
     private static let redirectLimit = 10
     private static let concurrency = 32
+    /// Leaves room for the validator in a row of the plan.
+    private static let targetByteLimit = 384
     /// No header value has it.
     private static let separator: Character = "\n"
     /// The query items with which S3, CloudFront and Google Cloud Storage sign a URL.
@@ -36,11 +40,19 @@ struct WebSource: SourceReader {
     func open(_ object: SourceObject, range: Range<Int>?, version: String?) async throws
         -> OpenedObject
     {
-        let validator = version?.prefix { $0 != Self.separator }
-        let headers = SourceClient.headers(range: range, version: validator.map(String.init))
-        let (response, version, _) = try await send(.GET, object, headers: headers)
+        let fields = version?.split(separator: Self.separator).map(String.init) ?? []
+        let headers = SourceClient.headers(range: range, version: fields.first)
+        var (response, found) = try await send(.GET, object, headers: headers)
+        if found != version, let target = fields.dropFirst().first, target.hasPrefix("http") {
+            // The redirect may rotate among mirrors, so the earlier target may still have the file.
+            do {
+                (response, found) = try await send(.GET, object, at: target, headers: headers)
+            } catch is SourceFault {
+                throw SourceFault.changed
+            }
+        }
         var opened = try response.opened()
-        opened.version = version
+        opened.version = found
         return opened
     }
 
@@ -48,8 +60,7 @@ struct WebSource: SourceReader {
         var (object, retries) = (entry, client.retries)
         while true {
             do {
-                let (response, version, url) = try await send(.HEAD, entry, headers: [:])
-                object.revision = Self.withoutSignature(url)
+                let (response, version) = try await send(.HEAD, entry, headers: [:])
                 (object.byteCount, object.version) = (response.contentByteCount, version)
                 object.acceptsRanges = response.headers.first(name: "Accept-Ranges") == "bytes"
                 return object
@@ -61,22 +72,27 @@ struct WebSource: SourceReader {
         }
     }
 
-    /// Identifies a file between imports. An unknown kind of signature only causes another fetch.
-    private static func withoutSignature(_ url: SourceURL) -> String {
+    /// The URL without its signature, or a digest if that is long. An unknown kind of signature only
+    /// causes another fetch.
+    private static func identity(ofTarget url: SourceURL) -> String {
         let query = url.withQuery.utf8.dropFirst(url.description.utf8.count + 1)
         let items = String(decoding: query, as: UTF8.self).split(separator: "&").filter { item in
             !signaturePrefixes.contains { item.hasPrefix($0) }
         }
-        return "\(url)?" + items.joined(separator: "&")
+        let text = items.isEmpty ? "\(url)" : "\(url)?" + items.joined(separator: "&")
+        return text.utf8.count <= targetByteLimit
+            ? text : Hexadecimal.text(SHA256.hash(data: Array(text.utf8)))
     }
 
-    /// - Returns: A validator is unique only for one resource, so the version includes the path of
-    ///   a redirect. The host may be any mirror, and the query a signature.
-    private func send(_ method: HTTPMethod, _ object: SourceObject, headers: HTTPHeaders)
-        async throws -> (HTTPClientResponse, version: String?, url: SourceURL)
-    {
+    /// - Returns: A validator is unique only for one resource, so the version includes the target
+    ///   of a redirect.
+    private func send(
+        _ method: HTTPMethod, _ object: SourceObject, at earlierTarget: String? = nil,
+        headers: HTTPHeaders
+    ) async throws -> (HTTPClientResponse, version: String?) {
         var url = try SourceURL(object.url ?? "")
-        for count in 0...Self.redirectLimit {
+        if let earlierTarget { url = try url.following(earlierTarget) }
+        for count in (earlierTarget == nil ? 0 : 1)...Self.redirectLimit {
             do throws(ImportFailure) {
                 try permission.check(url)
             } catch {
@@ -90,9 +106,8 @@ struct WebSource: SourceReader {
             }
             let response = try await client.send(method, url.withQuery, headers: headers)
             if [200, 206].contains(response.status.code) {
-                let path = url.description.dropFirst(url.origin.count)
-                let target = count == 0 ? "" : "\(Self.separator)\(path)"
-                return (response, response.version.map { $0 + target }, url)
+                let target = count == 0 ? "" : "\(Self.separator)\(Self.identity(ofTarget: url))"
+                return (response, response.version.map { $0 + target })
             }
             guard [301, 302, 303, 307, 308].contains(response.status.code),
                 let location = response.headers.first(name: "Location")

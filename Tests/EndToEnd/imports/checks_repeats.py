@@ -298,6 +298,36 @@ def a_validator_applies_only_to_one_target_of_a_redirect(bench):
 
 
 @mark('ci')
+def a_resumed_download_never_joins_two_targets_of_a_redirect(bench):
+    size = 300_000
+
+    class Rotation(Source):
+        count, was_cut, keeps_targets = 0, False, True
+
+        def send(self, handler, key):
+            if key == 'latest':
+                self.count += 1
+                return handler.respond(302, headers={'Location': f'get?v={self.count}'})
+            number = int(handler.path.partition('=')[2])
+            if number < self.count and not self.keeps_targets:
+                return handler.respond(403)
+            content, headers = bytes([number]) * size, {'ETag': '"same time and size"'}
+            if handler.command == 'GET' and not self.was_cut:
+                self.was_cut, self.first = True, content
+                return handler.respond(200, content, headers, cut=size // 2)
+            self.last = content
+            return handler.respond(200, content, headers)
+    with Rotation({}) as source, bench.daemon(environment=settings(bench, source.url, source.url)) as daemon:
+        source.hook, source.hooks_head = source.send, True
+        for source.keeps_targets in True, False:
+            source.was_cut = False
+            root = Importer(bench, daemon).job(f'{source.url}/b/latest', 'set/f')['root']
+            found = daemon.api.get(f'/ipfs/{root}/f').body
+            wanted = source.first if source.keeps_targets else source.last
+            expect(found == wanted, 'the file has bytes of the targets %s, expected %d', set(found), wanted[0])
+
+
+@mark('ci')
 def a_rerun_has_its_own_redundancy_when_it_returns(bench):
     with Source({name: bench.random.randbytes(3_000_000) for name in 'ab'}) as source, server(
             bench, 6, '--erasure', '4+2',
@@ -335,6 +365,7 @@ CHECKS = [
     an_import_without_changes_protects_the_version_as_an_add_does,
     an_import_fails_if_its_unchanged_files_were_removed_meanwhile, an_archive_replaces_no_directory_with_a_file,
     an_import_replaces_no_directory_that_was_put_meanwhile, an_import_fails_if_it_has_lost_fetched_data,
+    a_resumed_download_never_joins_two_targets_of_a_redirect,
     a_validator_applies_only_to_one_target_of_a_redirect, a_rerun_has_its_own_redundancy_when_it_returns,
     the_length_in_a_head_response_truncates_no_file, an_import_with_delete_revives_no_file,
     a_recovery_reports_kept_data_and_revives_no_cancelled_import, a_crash_after_an_import_revives_none_of_its_drafts,
