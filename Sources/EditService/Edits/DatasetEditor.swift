@@ -128,6 +128,13 @@ package final class DatasetEditor: Sendable {
         try await peer.driver.read { $0.editDocument(of: try key.currentUpload(in: $0)) }
     }
 
+    /// Whether the owner is too far beyond the quota for a commit.
+    package func isOverdrawn(_ destination: EditDestination) async throws -> Bool {
+        guard let owner = destination.owner, let limit = try await overdraft(of: destination)
+        else { return false }
+        return try await peer.driver.read { $0.charge(ofOwner: owner).byteCount >= limit }
+    }
+
     /// The quota for a version that adds no content, which an owner needs in order to free space.
     ///
     /// Each such version stores directory nodes, so there is a limit. It does not apply once the

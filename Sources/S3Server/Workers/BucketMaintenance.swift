@@ -81,6 +81,10 @@ struct BucketMaintenance: BackgroundWorker {
 
     private func commit(_ dataset: Dataset) async throws {
         var destination = try await store.destination(in: dataset, for: nil)
+        var limited = destination
+        limited.quotaByteCount = try await store.maker.owners.quota(of: dataset.owner)
+        // The quota is checked only beforehand, because every pass would repeat a refused commit.
+        if try await store.maker.editor.isOverdrawn(limited) { return }
         destination.options.request?.message = "automatic commit"
         let document = try await store.maker.editor.commit(destination).document
         store.maker.log.notice(

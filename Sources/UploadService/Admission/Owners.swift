@@ -51,6 +51,10 @@ package struct Owners: Sendable {
         try await token(author: options.request?.author, owner: options.owner, name: options.name)
     }
 
+    package func quota(of owner: String?) async throws -> Int? {
+        try await read { owner.flatMap($0.quota) }
+    }
+
     /// Whether the token with this ID was revoked or has left the token file.
     package func isRevoked(token id: String) async throws -> Bool {
         try await read { $0.unrevokedToken(id: id) == nil }

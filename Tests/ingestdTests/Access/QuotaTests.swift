@@ -124,6 +124,21 @@ import Testing
         }
     }
 
+    @Test func automaticCommitsWaitWhileTheQuotaIsOverdrawn() async throws {
+        try await InProcessAPI.run { api in
+            let team = try await Team(api, query: "scopes=ingest&name=team")
+            _ = try await team.store(Team.content(1_500_000), "name=d&target=a")
+            _ = try await team.store([1], "name=d&target=b")
+            #expect(try await team.upload([2], "name=d&target=c&draft=s3").status == 200)
+            try await api.perform(.post, "/catalog/d?auto-commit=10m")
+            for (quota, numbers) in [("1KiB", [1, 2]), ("1MiB", [1, 2, 3])] {
+                _ = try await Team(api, query: "scopes=ingest&name=team&quota=\(quota)")
+                try await api.runS3Workers(after: 601)
+                #expect(try await api.versionNumbers(of: "d").sorted() == numbers)
+            }
+        }
+    }
+
     @Test func undoWindowsAreUnlimitedByDefault() async throws {
         try await InProcessAPI.run { api in
             let team = try await Team(api, scopes: "ingest,manage", quota: "100KiB")
