@@ -91,8 +91,6 @@ extension UploadMaker {
         return result
     }
 
-    /// A new version gets the attributes of `source`, or else of its dataset's newest version with
-    /// the same root. Equal content in other datasets says nothing about them.
     private func claim(
         _ root: CID, _ options: UploadOptions, _ intent: AddIntent, source: Claim?,
         by token: TokenRecord?
@@ -104,10 +102,8 @@ extension UploadMaker {
                 state.root(root).map { state.indexedLayers(of: $0.upload) } ?? []
             }
             var version = NewVersion(root: root, in: content, after: previous, to: destination)
-            version.original = try await peer.driver.read { state in
-                if let source { return state.claim(source.id) }
-                guard let dataset = previous?.version?.dataset else { return nil }
-                return state.claims(on: root).first { $0.version?.dataset == dataset }
+            version.original = try await peer.driver.read {
+                $0.attributeSource(ofPinning: root, with: options, named: source)
             }
             return version
         } commit: { change in
@@ -180,6 +176,17 @@ extension PinCaller {
 }
 
 extension PinsetState {
+    /// A new version gets the attributes of `source`, or else of its dataset's newest version with
+    /// the same root. Equal content in other datasets says nothing about them.
+    func attributeSource(ofPinning root: CID, with options: UploadOptions, named source: Claim?)
+        -> Claim?
+    {
+        if let source { return claim(source.id) }
+        guard let dataset = dataset(writtenWith: options)?.id, version(.latest, of: dataset) != nil
+        else { return nil }
+        return claims(on: root).first { $0.version?.dataset == dataset }
+    }
+
     /// Whether a claim on a root is as durable immediately as an upload with these options would be.
     func isDurable(_ root: RootRecord, for policy: AllocationPolicy) -> Bool {
         guard unusableShards(ofLayout: root.upload).isEmpty else { return false }

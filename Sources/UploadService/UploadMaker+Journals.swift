@@ -244,6 +244,7 @@ extension UploadMaker {
         _ parameters: AddParameters, _ opening: UploadOpening, _ session: UploadSession
     ) throws -> any ResumableContent {
         if parameters.format == .car {
+            session.attributeSource = opening.attributeSource.map { ClaimID(rawValue: $0) }
             return RawArchiveContent(
                 archive: ArchiveImport(
                     sink: session, storage: peer.storage, slabs: slabs, isRecorded: true))

@@ -21,6 +21,8 @@ package struct UploadOpening: Codable, Sendable {
     var base: BaseSelection?
     /// The ID of the token whose rights the upload has. Releases up to 0.2.0 recorded only the owner.
     package var author: String?
+    /// See `FetchJob.attributeSource`.
+    var attributeSource: Int?
 
     package init(
         query: String, filename: String, boundary: String? = nil, openedAt: WallTime,

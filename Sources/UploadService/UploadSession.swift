@@ -36,6 +36,8 @@ final class UploadSession: BlockSink {
     var edit: UploadEdit?
     /// Derives the attributes of a new version. Without it, all of its files count as new.
     var attributes: AttributeStore?
+    /// A version with the same root, whose attributes the new one takes.
+    var attributeSource: ClaimID?
     /// Receives each finished entry, with the peers of the newest shard.
     var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
 
@@ -341,11 +343,14 @@ final class UploadSession: BlockSink {
         let destination = EditDestination(
             options: plan.options, intent: plan.intent, quotaByteCount: plan.quotaByteCount)
         try await attributes.adding(root, to: destination) { previous in
-            guard previous != nil || plan.options.request?.number != nil else { return nil }
+            var original: Claim?
+            if let id = attributeSource { original = try await peer.driver.read { $0.claim(id) } }
+            guard previous != nil || original != nil || plan.options.request?.number != nil
+            else { return nil }
             let own = writer.shardCount > 0 ? [IndexedLayer(id: id, root: root)] : []
             let content = try await reader.open(root, layers: baseLayers() + own)
             var version = NewVersion(root: root, in: content, after: previous, to: destination)
-            version.nodes = layer.nodes
+            (version.nodes, version.original) = (layer.nodes, original)
             return version
         } commit: { change in
             var summary = summary

@@ -19,6 +19,8 @@ package struct FetchJob: Equatable, Sendable {
     package internal(set) var document: FetchDocument
     /// The root was already stored and has its claim, so there is no upload.
     var isClaimed = false
+    /// The version whose attributes the new one takes.
+    var attributeSource: ClaimID?
 
     package var owner: String? { pin.metadata[PinMetadata.ownerKey] }
     package var created: WallTime { document.created }
@@ -41,7 +43,7 @@ package struct FetchJob: Equatable, Sendable {
 
     func isSameRequest(as other: FetchJob) -> Bool {
         root == other.root && pin == other.pin && base == other.base && replaces == other.replaces
-            && canRead == other.canRead
+            && canRead == other.canRead && attributeSource == other.attributeSource
     }
 
     private static func canRead(_ token: TokenRecord?) -> Bool {
@@ -62,6 +64,7 @@ extension FetchJob {
         let canRead: Bool
         let author: String?
         let isClaimed: Bool?
+        let attributeSource: Int?
     }
 
     /// - Throws: `ParameterError` for options that the query of an upload could not carry.
@@ -88,7 +91,8 @@ extension FetchJob {
             id: id, root: try CID(saved.job.cid),
             pin: try PinParameters(parsing: QueryString.parse(saved.pin), now: saved.job.created),
             base: saved.base, replaces: replaces, author: saved.author,
-            canRead: saved.canRead, document: saved.job, isClaimed: saved.isClaimed == true)
+            canRead: saved.canRead, document: saved.job, isClaimed: saved.isClaimed == true,
+            attributeSource: saved.attributeSource.map { ClaimID(rawValue: $0) })
     }
 
     package func encoded() throws -> [UInt8] {
@@ -97,7 +101,8 @@ extension FetchJob {
             replaces: replaces.first?.root.description,
             alsoReplaces: replaces.count > 1 ? replaces.dropFirst().map(\.root.description) : nil,
             replacedHolders: replaces.isEmpty ? nil : replaces.map(\.holder), canRead: canRead,
-            author: author, isClaimed: isClaimed ? true : nil)
+            author: author, isClaimed: isClaimed ? true : nil,
+            attributeSource: attributeSource?.rawValue)
         return Array(try JSONEncoder().encode(saved))
     }
 }

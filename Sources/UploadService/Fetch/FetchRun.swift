@@ -87,6 +87,7 @@ struct FetchRun: Sendable {
         var opening = UploadOpening(
             query: QueryString.encode(parameters.queryItems), filename: "", openedAt: job.created)
         opening.author = job.author
+        opening.attributeSource = job.attributeSource?.rawValue
         // A cancelled proposal could open the upload after `abort` has found nothing to do.
         _ = try await Task { [opening] in try await uploads.open(opening, as: job.id) }.value
     }

@@ -76,7 +76,8 @@ package actor PinFetcher {
     ) async throws -> FetchJob {
         try await maker.checkLog()
         try await maker.checkRoom()
-        let policy = try await maker.options(for: pin, by: token).policy
+        let options = try await maker.options(for: pin, by: token)
+        let policy = options.policy
         var baseRoot: String?
         if let base {
             baseRoot = try await maker.bases.describe(.reference(base, owner: nil), token: token)
@@ -85,6 +86,9 @@ package actor PinFetcher {
         var job = try FetchJob(
             id: .random(), root: root, pin: pin, base: baseRoot, replaces: replaces, token: token,
             at: .now)
+        job.attributeSource = try await maker.peer.driver.read {
+            $0.attributeSource(ofPinning: root, with: options, named: source)?.id
+        }
         try await load()
         if let same = unfinishedJob(like: job) { return same }
         let isStored = try await maker.peer.driver.read { state in

@@ -9,6 +9,7 @@ from calls import call
 from catalog import mark
 from client import Client
 from daemon import eventually, expect
+from disks.servers import server
 from packages import install
 from s3_clients import AWS, listening, rclone
 from s3_requests import S3Client, metadata_of
@@ -226,7 +227,23 @@ def lost_attributes_are_given_up_only_on_request(bench):
         eventually(lambda: '.attributes' not in str(daemon.api.get_json('/health/report')), 'the loss stays reported')
 
 
+@mark('ci')
+def a_pin_that_needs_more_replicas_carries_attributes(bench):
+    environment, listener = listening()
+    with server(bench, 3, '--copies', '1', environment=environment) as daemon:
+        client, s3 = Client(bench, daemon.api), S3Client(listener)
+        s3.request('PUT', 'set')
+        for note in 'old', 'new':
+            s3.request('PUT', 'set/a', body=note.encode(), headers={'x-amz-meta-note': note})
+            client.run('commit', 'set', '--draft', 's3')
+        root = daemon.api.get_json('/catalog/set/versions/1')['pin']['root']
+        for name, copies, source in ('other', '2', 'set@1'), ('set', '3', root):
+            client.run('pin', 'add', '--name', name, '--rmin', copies, '--rmax', copies, source)
+            expect(note_of(s3, name + '/a') == 'old', '%s has the note %s', name, note_of(s3, name + '/a'))
+
+
 CHECKS = [
+    a_pin_that_needs_more_replicas_carries_attributes,
     sync_tools_download_exactly_the_bucket_after_every_change, compaction_erases_the_attributes_of_deleted_objects,
     a_mirror_copies_attributes_and_times, lost_attributes_are_given_up_only_on_request,
 ]
