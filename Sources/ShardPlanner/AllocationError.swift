@@ -48,7 +48,8 @@ package struct AllocationShortfall: Equatable, Sendable, CustomStringConvertible
         }
         // The check before an upload's first shard allocates one byte.
         let subject = shardByteCount == 1 ? "the upload" : "shard of \(shardByteCount) bytes"
-        return "\(subject) needs \(peers) with enough free space, found \(found) (others: "
+        let holders = peers + (required == 1 ? " or disk" : " or disks")
+        return "\(subject) needs \(holders) with enough free space, found \(found) (others: "
             + "\(counts); largest free space after reservations and headroom: "
             + "\(largestFreeByteCount) bytes); \(AllocationError.remedy)"
     }
