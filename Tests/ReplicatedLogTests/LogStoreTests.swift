@@ -1,11 +1,11 @@
 import Foundation
 import GRDB
 import Multiformats
-import Pinset
 import Testing
 
 @testable import LogTestSupport
 @testable import PeerRuntime
+@testable import Pinset
 @testable import ReplicatedLog
 
 /// The state file: what it refuses, what it survives, what it keeps.
@@ -38,6 +38,21 @@ import Testing
         #expect(try format() == 2)
         try store.replace(with: PinsetState())
         #expect(try format() == 1)
+    }
+
+    @Test func savedRowsAreReadInRowOrder() throws {
+        let harness = try LogHarness()
+        let store = try StateStore(path: harness.statePath)
+        let keys: [[UInt8]] = [[0x80], [0, 0], [], [0x7F, 0xFF], [0]]
+        let tables = StateTable.allCases.filter { $0 != .header }
+        let rows = tables.flatMap { table in
+            keys.map { StateRow(table: table, key: $0, value: [0]) }
+        }
+        try store.save(rows.map { .upsert($0) }, entries: [])
+        let expected = StateTable.inRowOrder.filter(tables.contains).flatMap { table in
+            RowKey.ordered(keys) { $0 }.map { StateRow(table: table, key: $0, value: [0]) }
+        }
+        #expect(try store.loadRows() == expected)
     }
 
     @Test func aNewerFormatIsRefusedByName() throws {

@@ -10,34 +10,12 @@ extension PinsetState {
         shards.pack()
         noteChangedFacts()
         var changes: [RowChange] = []
-        if dirty.header { changes.append(.upsert(headerRow)) }
-        append(.peer, dirty.peers, RowKey.peer, { peers[$0]?.rowValue }, to: &changes)
-        append(.upload, dirty.uploads, RowKey.upload, { uploads[$0]?.rowValue }, to: &changes)
-        append(.uploadShard, dirty.entries, RowKey.entry, { entry($0)?.rowValue }, to: &changes)
-        append(.shard, changedShardRows, RowKey.cid, shardRow, to: &changes)
-        append(.root, dirty.roots, RowKey.cid, { roots[$0]?.rowValue }, to: &changes)
-        append(
-            .drop, dirty.drops, RowKey.drop, { drops[$0.peer]?[$0.shard]?.rowValue }, to: &changes)
-        append(
-            .request, dirty.requests, RowKey.request, { requests.entry(at: $0)?.rowValue },
-            to: &changes)
-        append(
-            .removedRoot, dirty.removedRoots, RowKey.upload, { removedRoots[$0]?.rowValue },
-            to: &changes)
-        append(.token, dirty.tokens, { $0 }, { token(digest: $0)?.rowValue }, to: &changes)
-        append(.detached, dirty.detached, RowKey.upload, { manifests[$0]?.rowValue }, to: &changes)
-        append(.index, dirty.indexes, RowKey.upload, { indexes[$0]?.rowValue }, to: &changes)
-        append(
-            .claim, catalog.dirtyClaims, RowKey.claim, { catalog.claims[$0]?.wire }, to: &changes)
-        append(
-            .dataset, catalog.dirtyDatasets, RowKey.dataset, { catalog.datasets[$0]?.wire },
-            to: &changes)
-        append(.owner, owners.dirty, RowKey.owner, { owners.records[$0]?.wire }, to: &changes)
-        append(.draft, catalog.dirtyDrafts, RowKey.draft, { draft($0)?.wire }, to: &changes)
-        append(.holder, holderRows(from: savedHolderCount), RowKey.holder, holderRow, to: &changes)
-        append(.importJob, imports.dirty, { Array($0.utf8) }, { importJob($0)?.wire }, to: &changes)
-        let recoveryKeys: [DatasetID?] = (dirty.recoveries ? recoveryRowKeys : []) + dirty.draftEnds
-        append(.recovery, recoveryKeys, RowKey.recovery, recoveryRow, to: &changes)
+        for table in StateTable.inRowOrder {
+            visitRows(of: table, changedOnly: true) {
+                changes.append($0)
+                return true
+            }
+        }
         return changes
     }
 
@@ -56,46 +34,15 @@ extension PinsetState {
             packed.shards.pack()
             return try packed.forEachRow(body)
         }
-        try body(headerRow)
-        try emit(.peer, sortedPeers, RowKey.peer, { peers[$0]?.rowValue }, body)
-        try emit(.upload, uploads.keys.sorted(), RowKey.upload, { uploads[$0]?.rowValue }, body)
-        for id in manifests.keys.sorted() {
-            let uses = (manifests[id]?.entries ?? []).indices.map {
-                ShardUse(upload: id, number: $0)
+        for table in StateTable.inRowOrder {
+            var failure: E?
+            visitRows(of: table, changedOnly: false) { change in
+                guard case .upsert(let row) = change else { return true }
+                do throws(E) { try body(row) } catch { failure = error }
+                return failure == nil
             }
-            try emit(.uploadShard, uses, RowKey.entry, { entry($0)?.rowValue }, body)
+            if let failure { throw failure }
         }
-        try emit(.shard, allShardRows.sorted(), RowKey.cid, shardRow, body)
-        try emit(.root, Array(rootIndex.all), RowKey.cid, { roots[$0]?.rowValue }, body)
-        for peer in drops.keys.sorted() {
-            let keys = (drops[peer] ?? [:]).keys.sorted().map { DropKey(peer: peer, shard: $0) }
-            try emit(
-                .drop, keys, RowKey.drop, { drops[$0.peer]?[$0.shard]?.rowValue }, body)
-        }
-        for entry in requests.entries {
-            try body(
-                StateRow(
-                    table: .request, key: RowKey.request(entry.logIndex),
-                    value: entry.rowValue.encoded))
-        }
-        try emit(
-            .removedRoot, removedRoots.keys.sorted(), RowKey.upload,
-            { removedRoots[$0]?.rowValue }, body)
-        // The ID is how the digest begins.
-        let digests = tokens.keys.sorted().compactMap { tokens[$0]?.digest }
-        try emit(.token, digests, { $0 }, { token(digest: $0)?.rowValue }, body)
-        try emit(.detached, detached.sorted(), RowKey.upload, { manifests[$0]?.rowValue }, body)
-        try emit(.index, indexes.keys.sorted(), RowKey.upload, { indexes[$0]?.rowValue }, body)
-        try emit(.claim, catalog.claims.keys.sorted(), RowKey.claim, { claim($0)?.wire }, body)
-        try emit(
-            .dataset, catalog.datasets.keys.sorted(), RowKey.dataset, { dataset($0)?.wire }, body)
-        let ownerIDs = owners.records.keys.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
-        try emit(.owner, ownerIDs, RowKey.owner, { owner($0)?.wire }, body)
-        try emit(.draft, allDrafts.map(\.id), RowKey.draft, { draft($0)?.wire }, body)
-        try emit(.holder, holderRows(from: 0), RowKey.holder, holderRow, body)
-        let jobIDs = imports.jobs.keys.sorted()
-        try emit(.importJob, jobIDs, { Array($0.utf8) }, { importJob($0)?.wire }, body)
-        try emit(.recovery, recoveryRowKeys, RowKey.recovery, recoveryRow, body)
     }
 
     /// SHA-256 over all rows in order: equal states, equal digests, in every process.
@@ -103,6 +50,102 @@ extension PinsetState {
         var digest = RowDigest()
         forEachRow { digest.add($0) }
         return digest.value
+    }
+
+    /// Declares the keys and values of each table. A key without a value is a deletion.
+    ///
+    /// - Parameter body: Returns whether to continue.
+    private func visitRows(of table: StateTable, changedOnly: Bool, _ body: (RowChange) -> Bool) {
+        func visit<Key>(
+            _ all: @autoclosure () -> [Key], changed: @autoclosure () -> some Sequence<Key>,
+            _ bytes: (Key) -> [UInt8], _ value: (Key) -> CBOR?
+        ) {
+            for key in RowKey.ordered(changedOnly ? Array(changed()) : all(), by: bytes) {
+                let name = bytes(key)
+                let row = value(key).map { StateRow(table: table, key: name, value: $0.encoded) }
+                guard body(row.map { .upsert($0) } ?? .delete(table, key: name)) else { return }
+            }
+        }
+        switch table {
+        case .header:
+            if dirty.header || !changedOnly { _ = body(.upsert(headerRow)) }
+        case .peer:
+            visit(sortedPeers, changed: dirty.peers, RowKey.peer) { peers[$0]?.rowValue }
+        case .upload:
+            visit(uploads.keys.sorted(), changed: dirty.uploads, RowKey.upload) {
+                uploads[$0]?.rowValue
+            }
+        case .uploadShard:
+            visit(allShardUses, changed: dirty.entries, RowKey.entry) { entry($0)?.rowValue }
+        case .shard:
+            visit(allShardRows.sorted(), changed: changedShardRows, RowKey.cid, shardRow)
+        case .root:
+            visit(Array(rootIndex.all), changed: dirty.roots, RowKey.cid) { roots[$0]?.rowValue }
+        case .drop:
+            visit(allDropKeys, changed: dirty.drops, RowKey.drop) {
+                drops[$0.peer]?[$0.shard]?.rowValue
+            }
+        case .request:
+            visit(requests.entries.map(\.logIndex), changed: dirty.requests, RowKey.request) {
+                requests.entry(at: $0)?.rowValue
+            }
+        case .removedRoot:
+            visit(Array(removedRoots.keys), changed: dirty.removedRoots, RowKey.upload) {
+                removedRoots[$0]?.rowValue
+            }
+        case .token:
+            visit(tokens.values.map(\.digest), changed: dirty.tokens, \.self) {
+                token(digest: $0)?.rowValue
+            }
+        case .detached:
+            visit(detached.sorted(), changed: dirty.detached, RowKey.upload) {
+                manifests[$0]?.rowValue
+            }
+        case .index:
+            visit(indexes.keys.sorted(), changed: dirty.indexes, RowKey.upload) {
+                indexes[$0]?.rowValue
+            }
+        case .claim:
+            visit(catalog.claims.keys.sorted(), changed: catalog.dirtyClaims, RowKey.claim) {
+                catalog.claims[$0]?.wire
+            }
+        case .dataset:
+            let changed = catalog.dirtyDatasets
+            visit(Array(catalog.datasets.keys), changed: changed, RowKey.dataset) {
+                catalog.datasets[$0]?.wire
+            }
+        case .owner:
+            visit(Array(owners.records.keys), changed: owners.dirty, RowKey.text) {
+                owners.records[$0]?.wire
+            }
+        case .draft:
+            visit(allDrafts.map(\.id), changed: catalog.dirtyDrafts, RowKey.draft) {
+                draft($0)?.wire
+            }
+        case .holder:
+            visit(
+                holderRows(from: 0), changed: holderRows(from: savedHolderCount), RowKey.holder,
+                holderRow)
+        case .importJob:
+            visit(Array(imports.jobs.keys), changed: imports.dirty, RowKey.text) {
+                importJob($0)?.wire
+            }
+        case .recovery:
+            let changed: [DatasetID?] = (dirty.recoveries ? recoveryRowKeys : []) + dirty.draftEnds
+            visit(recoveryRowKeys, changed: changed, RowKey.recovery, recoveryRow)
+        }
+    }
+
+    private var allShardUses: [ShardUse] {
+        manifests.keys.sorted().flatMap { id in
+            (manifests[id]?.entries ?? []).indices.map { ShardUse(upload: id, number: $0) }
+        }
+    }
+
+    private var allDropKeys: [DropKey] {
+        drops.keys.sorted().flatMap { peer in
+            (drops[peer] ?? [:]).keys.sorted().map { DropKey(peer: peer, shard: $0) }
+        }
     }
 
     private func entry(_ use: ShardUse) -> Manifest.Entry? {
@@ -125,30 +168,5 @@ extension PinsetState {
             "modes", optional: modes.isEmpty ? nil : modes.sorted { $0.rawValue < $1.rawValue })
         fields.put("lastID", optional: catalog.lastID == 0 ? nil : catalog.lastID)
         return StateRow(table: .header, key: RowKey.header, value: fields.wire.encoded)
-    }
-
-    private func append<Key>(
-        _ table: StateTable, _ keys: some Sequence<Key>, _ bytes: (Key) -> [UInt8],
-        _ value: (Key) -> CBOR?, to changes: inout [RowChange]
-    ) {
-        let sorted = keys.map { (bytes: bytes($0), key: $0) }.sorted {
-            $0.bytes.lexicographicallyPrecedes($1.bytes)
-        }
-        var last: [UInt8]?
-        for (bytes, key) in sorted where bytes != last {
-            last = bytes
-            let row = value(key).map { StateRow(table: table, key: bytes, value: $0.encoded) }
-            changes.append(row.map { .upsert($0) } ?? .delete(table, key: bytes))
-        }
-    }
-
-    private func emit<Key, E: Error>(
-        _ table: StateTable, _ keys: [Key], _ bytes: (Key) -> [UInt8], _ value: (Key) -> CBOR?,
-        _ body: (StateRow) throws(E) -> Void
-    ) throws(E) {
-        for key in keys {
-            guard let value = value(key) else { continue }
-            try body(StateRow(table: table, key: bytes(key), value: value.encoded))
-        }
     }
 }

@@ -37,6 +37,10 @@ package enum StateTable: UInt8, CaseIterable, Sendable {
     /// Key: empty for the history of recoveries, or a dataset's ID for the end of its last draft.
     case recovery = 20
 
+    /// Rows are ordered by the number of their table, and then by the bytes of their key. Digests
+    /// and snapshots depend on this order, which is also that of the primary key in SQLite.
+    static let inRowOrder = allCases.sorted { $0.rawValue < $1.rawValue }
+
     /// The name in snapshots.
     package var name: String { String(describing: self) }
 }
@@ -90,6 +94,24 @@ struct DirtyRows: Sendable {
 enum RowKey {
     static let header: [UInt8] = []
 
+    /// The distinct keys in row order. Keys that are already in order need no further memory.
+    static func ordered<Key>(_ keys: [Key], by bytes: (Key) -> [UInt8]) -> [Key] {
+        guard keys.count > 1 else { return keys }
+        var previous = bytes(keys[0])
+        let isOrdered = keys.dropFirst().allSatisfy { key in
+            let current = bytes(key)
+            defer { previous = current }
+            return previous.lexicographicallyPrecedes(current)
+        }
+        return isOrdered ? keys : orderedPositions(keys.map(bytes)).map { keys[$0] }
+    }
+
+    private static func orderedPositions(_ keys: [[UInt8]]) -> [Int] {
+        let sorted = keys.indices.sorted { keys[$0].lexicographicallyPrecedes(keys[$1]) }
+        return sorted.indices.filter { $0 == 0 || keys[sorted[$0]] != keys[sorted[$0 - 1]] }
+            .map { sorted[$0] }
+    }
+
     static func peer(_ peer: PeerID) -> [UInt8] { peer.publicKey }
 
     static func upload(_ id: UploadID) -> [UInt8] { id.bytes }
@@ -110,7 +132,7 @@ enum RowKey {
 
     static func recovery(_ id: DatasetID?) -> [UInt8] { id.map(dataset) ?? [] }
 
-    static func owner(_ id: String) -> [UInt8] { Array(id.utf8) }
+    static func text(_ id: String) -> [UInt8] { Array(id.utf8) }
 
     static func holder(_ number: Int) -> [UInt8] { BigEndian.bytes(UInt32(number)) }
 
