@@ -16,8 +16,28 @@ package struct StateAudit: Sendable {
     /// Replays the archive of a peer that does not run.
     ///
     /// - Throws: `StateAuditError` for the first command that broke a rule, and when the archive does not
-    ///   lead to the state that was saved.
+    ///   lead to the state that was saved, or that state does not load from its own snapshot.
     package init(of store: StateStore, snapshots: SnapshotFiles) async throws {
+        try await replay(store, from: snapshots)
+        try checkSnapshot(of: store)
+    }
+
+    /// Other peers join and catch up through snapshots.
+    private func checkSnapshot(of store: StateStore) throws {
+        var (writer, reader) = (StateSnapshotWriter(), StateSnapshotReader())
+        let rows = try store.loadRows()
+        guard !rows.isEmpty else { return }
+        do {
+            try reader.add(writer.head)
+            for row in rows { try reader.add(writer.line(of: row)) }
+            try reader.add(writer.end)
+            _ = try reader.finish()
+        } catch {
+            throw StateAuditError.unloadableSnapshot("\(error)")
+        }
+    }
+
+    private mutating func replay(_ store: StateStore, from snapshots: SnapshotFiles) async throws {
         let replayed = try await replayArchive(of: store, from: snapshots) { state in
             try look(at: state)
         }
@@ -59,6 +79,7 @@ package enum StateAuditError: Error, CustomStringConvertible {
     case overfull(PeerID, index: LogIndex, level: Int, capacity: Int)
     case unsound(String)
     case differs(saved: LogIndex, replayed: LogIndex)
+    case unloadableSnapshot(String)
 
     package var description: String {
         switch self {
@@ -68,6 +89,8 @@ package enum StateAuditError: Error, CustomStringConvertible {
             to \(level) bytes, above its capacity of \(capacity)
             """
         case .unsound(let finding): "the state is inconsistent: \(finding)"
+        case .unloadableSnapshot(let cause):
+            "the state does not load from its own snapshot, so no peer could fetch it: \(cause)"
         case .differs(let saved, let replayed):
             """
             the saved state (log index \(saved)) differs from the replay of its archive (log \

@@ -26,8 +26,9 @@ struct StateCommand: AsyncParsableCommand {
             commandName: "check",
             abstract: "Replay a stopped peer's archived commands and check the state after each.",
             discussion: """
-                Prints one line of JSON. Exits with status 4 if a command violates an invariant, or \
-                if the replay does not produce the saved state.
+                Prints one line of JSON. Exits with status 4 if a command violates an invariant, if \
+                the replay does not produce the saved state, or if that state does not load from \
+                its own snapshot.
 
                 Example:
                   ingestd state check --data /var/lib/ingestd
