@@ -304,7 +304,7 @@ let package = Package(
         .testTarget(
             name: "LogTestSupport",
             dependencies: [
-                "EtcdClient", "Multiformats", "PeerRuntime", "Pinset", "ReplicatedLog",
+                "EtcdClient", "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "ReplicatedLog",
                 "SeededRandom", "ShardPlanner",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),

@@ -53,6 +53,8 @@ package struct EtcdSettings: Sendable {
     package var directory: String { dataDirectory + "/etcd" }
     package var space: EtcdSpace { EtcdSpace(directory: directory) }
     private var memberName = "data"
+    /// The ports that `hidden` has selected. Keep the settings until the member listens.
+    private var reservedPorts: [PortReservation] = []
     private var memberDirectory: String { directory + "/" + memberName }
     var walDirectory: String { memberDirectory + "/member/wal" }
 
@@ -123,31 +125,16 @@ package struct EtcdSettings: Sendable {
     /// The same member where nobody looks for it: at other ports.
     func hidden() throws -> EtcdSettings {
         var hidden = self
-        func move(_ address: inout String, _ url: inout String) throws {
-            let port = try Self.freePort()
-            address = address[..<address.lastIndex(of: ":")!] + ":\(port)"
-            url = url[..<url.lastIndex(of: ":")!] + ":\(port)"
+        func move(_ address: inout String, _ url: inout String) throws -> PortReservation {
+            let reservation = try PortReservation()
+            address = address[..<address.lastIndex(of: ":")!] + ":\(reservation.port)"
+            url = url[..<url.lastIndex(of: ":")!] + ":\(reservation.port)"
+            return reservation
         }
-        try move(&hidden.clientAddress, &hidden.clientURL)
-        try move(&hidden.memberAddress, &hidden.memberURL)
+        let clientPort = try move(&hidden.clientAddress, &hidden.clientURL)
+        let memberPort = try move(&hidden.memberAddress, &hidden.memberURL)
+        hidden.reservedPorts = [clientPort, memberPort]
         return hidden
-    }
-
-    /// One that nobody listened at a moment ago.
-    private static func freePort() throws -> UInt16 {
-        let socket = Glibc.socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-        guard socket >= 0 else { throw IOError.current("find", "a free port") }
-        defer { close(socket) }
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        var byteCount = socklen_t(MemoryLayout<sockaddr_in>.size)
-        let isFound = withUnsafeMutablePointer(to: &address) { pointer in
-            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                bind(socket, $0, byteCount) == 0 && getsockname(socket, $0, &byteCount) == 0
-            }
-        }
-        guard isFound else { throw IOError.current("find", "a free port") }
-        return UInt16(bigEndian: address.sin_port)
     }
 
     /// Makes what a member had, which must have ended, the beginning of another etcd, with an ID of its own: the

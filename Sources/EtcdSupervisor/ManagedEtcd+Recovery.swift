@@ -122,7 +122,7 @@ extension ManagedEtcd {
     ) async throws -> Result {
         client.use([settings.clientURL])
         let child = try await settings.start(beginning, by: process)
-        defer { child.send(signal: SIGKILL) }
+        defer { withExtendedLifetime(settings) { child.send(signal: SIGKILL) } }
         let deadline = timeout.map { ContinuousClock.now + $0 }
         try await Backoff().wait {
             guard !child.hasEnded, deadline.map({ .now < $0 }) ?? true else {

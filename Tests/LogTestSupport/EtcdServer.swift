@@ -1,5 +1,6 @@
 import EtcdClient
 import Foundation
+import PosixIO
 import Synchronization
 
 /// A real etcd of one member, in a directory of its own.
@@ -13,13 +14,13 @@ final class EtcdServer: Sendable {
 
     let client: EtcdClient
     private let directory = NSTemporaryDirectory() + "etcd-" + UUID().uuidString
-    private let ports: (client: Int, peer: Int)
+    private let ports: (client: PortReservation, peer: PortReservation)
     private let process = Mutex<pid_t?>(nil)
     private static let running = Mutex<Set<pid_t>>([])
 
     init() throws {
-        ports = (try Self.freePort(), try Self.freePort())
-        client = EtcdClient(endpoints: ["http://127.0.0.1:\(ports.client)"])
+        ports = (try PortReservation(), try PortReservation())
+        client = EtcdClient(endpoints: ["http://127.0.0.1:\(ports.client.port)"])
         _ = Self.killAtExit
         try start()
     }
@@ -33,7 +34,8 @@ final class EtcdServer: Sendable {
 
     /// Starts it, again on the same data. It takes a moment until it answers; clients wait for that.
     func start() throws {
-        let (own, peer) = ("http://127.0.0.1:\(ports.client)", "http://127.0.0.1:\(ports.peer)")
+        let own = "http://127.0.0.1:\(ports.client.port)"
+        let peer = "http://127.0.0.1:\(ports.peer.port)"
         let arguments = [
             "etcd", "--name", "test", "--data-dir", directory,
             "--listen-client-urls", own, "--advertise-client-urls", own,
@@ -65,21 +67,4 @@ final class EtcdServer: Sendable {
     private static let killAtExit: Void = {
         atexit { for process in EtcdServer.running.withLock({ $0 }) { kill(process, SIGKILL) } }
     }()
-
-    /// A port nobody has at this moment.
-    private static func freePort() throws -> Int {
-        let listener = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-        defer { close(listener) }
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
-        var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-        let status = withUnsafeMutablePointer(to: &address) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                bind(listener, $0, length) == 0 && getsockname(listener, $0, &length) == 0
-            }
-        }
-        guard status else { throw Missing(description: "no free port: errno \(errno)") }
-        return Int(UInt16(bigEndian: address.sin_port))
-    }
 }

@@ -6,8 +6,8 @@ import os
 import random
 import shutil
 import signal
-import socket
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -16,20 +16,11 @@ import urllib.request
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).parents[2] / "Tests/EndToEnd"))
+from ports import free_port
+
 BIN = Path(__file__).resolve().parents[2] / ".build/release"
 MIB, GIB = 1 << 20, 1 << 30
-_ports = iter(random.sample(range(24000, 32000), 8000))
-
-
-def free_port() -> int:
-    for port in _ports:
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-            return port
-    raise RuntimeError("no free port")
 
 
 def http(url: str, method: str = "GET", data: bytes | None = None,

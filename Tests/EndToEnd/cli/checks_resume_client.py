@@ -15,6 +15,7 @@ from client import CHANGED, INTERRUPTED, LOCAL, REFUSED, Client
 from cluster import Cluster
 from daemon import eventually, expect
 from forms import Entry, random_bytes
+from ports import free_port
 from proxies import Conversation, UploadLedger
 from wire import queued_bytes
 
@@ -256,8 +257,7 @@ def the_first_requests_of_an_add_are_tried_again(bench):
         proxy.at(proxy.sent + 1, proxy.cut)
         _, error = client.run('add', '-Q', '--resume', 'never', source, status=LOCAL, address=proxy.address)
         expect('was lost' in error, 'a request that is not tried again: %s', error)
-        with socket.create_server(('127.0.0.1', 0)) as place:
-            nobody = 'http://127.0.0.1:%d' % place.getsockname()[1]
+        nobody = 'http://127.0.0.1:%d' % free_port()
         _, error = client.run('add', '-Q', source, status=LOCAL, address=nobody)
         expect('start ingestd there' in error and 'retrying' not in error, 'without a service: %s', error)
         _, error = client.run('add', '-Q', '--retry-for', '1s', source, status=LOCAL, address=nobody)
