@@ -41,6 +41,7 @@ let package = Package(
             name: "CLibcrypto", pkgConfig: "libcrypto", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(name: "CZlib", pkgConfig: "zlib", providers: [.apt(["zlib1g-dev"])]),
         .target(name: "CSHA256", dependencies: ["CLibcrypto"]),
+        .target(name: "WebAssets", exclude: ["Description", "WebUI"]),
 
         // Swift modules
         .target(name: "AsyncSupport"),
@@ -157,8 +158,6 @@ let package = Package(
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ]),
-        .target(
-            name: "WebAssets", resources: [.embedInCode("Description"), .embedInCode("WebUI")]),
         .target(
             name: "EditService",
             dependencies: [

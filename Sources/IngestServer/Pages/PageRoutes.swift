@@ -12,19 +12,27 @@ struct PageRoutes: Sendable {
         let bytes: [UInt8]
         let etag: String
 
-        init(_ type: String, _ bytes: [UInt8]) {
+        private static let types = [
+            ".html": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8",
+            ".js": "text/javascript; charset=utf-8", ".yaml": "application/yaml",
+        ]
+
+        /// - Parameter path: Relative to `Sources/WebAssets`.
+        init(embeddedAt path: String) throws {
+            guard let text = web_asset(path),
+                let type = Self.types.first(where: { path.hasSuffix($0.key) })?.value
+            else {
+                let name = path.drop { $0 != "/" }.dropFirst().prefix(80)
+                throw Problem(.pathUnknown, "web UI file '\(name)' not found; open /ui/")
+            }
             self.type = type
-            self.bytes = bytes
+            bytes = Array(String(cString: text).utf8)
             guard let cid = try? BlockHasher(.sha2_256).cid(version: .v1, codec: .raw, bytes) else {
                 preconditionFailure("libcrypto always has SHA-256")
             }
             etag = "\"\(cid)\""
         }
     }
-
-    private static let files = WebAssetFiles.webUI.mapValues { File($0.mediaType, $0.bytes) }
-    private static let description = File(
-        WebAssetFiles.openAPI.mediaType, WebAssetFiles.openAPI.bytes)
 
     var routes: [Route] {
         let pages = ["/ui", "/ui/{file}"].map { path in
@@ -35,7 +43,7 @@ struct PageRoutes: Sendable {
         let description = Route(
             .get, "/openapi.yaml", scopes: [], freshness: .local, availability: .always
         ) {
-            respond(to: $0.request, with: Self.description)
+            respond(to: $0.request, with: try File(embeddedAt: "Description/openapi.yaml"))
         }
         return pages + [description]
     }
@@ -49,10 +57,7 @@ struct PageRoutes: Sendable {
             let query = target[path.endIndex...]
             return Response(status: .permanentRedirect, headers: [.location: "ui/\(query)"])
         }
-        guard let file = Self.files[name] else {
-            throw Problem(
-                .pathUnknown, "web UI file '\(name.prefix(80))' not found; open /ui/")
-        }
+        let file = try File(embeddedAt: "WebUI/" + (name.isEmpty ? "index.html" : name))
         return respond(to: request, with: file)
     }
 
