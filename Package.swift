@@ -15,12 +15,9 @@ let package = Package(
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
-        .package(url: "https://github.com/apple/swift-asn1", from: "1.7.4"),
         .package(url: "https://github.com/apple/swift-async-algorithms", from: "1.1.4"),
-        .package(url: "https://github.com/apple/swift-certificates", from: "1.21.1"),
         .package(
             url: "https://github.com/apple/swift-configuration", from: "1.4.0", traits: ["YAML"]),
-        .package(url: "https://github.com/apple/swift-crypto", from: "4.5.2"),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
@@ -96,8 +93,8 @@ let package = Package(
         .target(
             name: "PeerRuntime",
             dependencies: [
-                "AsyncSupport", "Multiformats", "Pinset", "PosixIO", "ShardPlanner", "ShardStorage",
-                .product(name: "Crypto", package: "swift-crypto"),
+                "AsyncSupport", "CLibcrypto", "Multiformats", "Pinset", "PosixIO", "ShardPlanner",
+                "ShardStorage",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
             ]),
@@ -130,15 +127,12 @@ let package = Package(
         .target(
             name: "PeerTransport",
             dependencies: [
-                "ClusterCore", "Multiformats", "PeerRuntime", "Pinset", "PosixIO", "ShardPlanner",
-                "ShardStorage",
+                "CLibcrypto", "ClusterCore", "Multiformats", "PeerRuntime", "Pinset", "PosixIO",
+                "ShardPlanner", "ShardStorage",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
-                .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "SwiftASN1", package: "swift-asn1"),
-                .product(name: "X509", package: "swift-certificates"),
             ]),
         .target(
             name: "EtcdSupervisor",
@@ -190,7 +184,6 @@ let package = Package(
                 "UploadService",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "CoreMetrics", package: "swift-metrics"),
-                .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),

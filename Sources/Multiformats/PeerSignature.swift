@@ -16,6 +16,11 @@ extension PeerID {
     package func signed(
         _ message: [UInt8], for purpose: SignaturePurpose, signature: [UInt8]
     ) -> Bool {
+        signed(bytes: purpose.signed(message), signature: signature)
+    }
+
+    /// Whether this peer signed exactly these bytes, whose protocol has its own prefix.
+    package func signed(bytes: [UInt8], signature: [UInt8]) -> Bool {
         // A public key that is not a point of the curve signs nothing.
         guard signature.count == 64,
             let key = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, nil, publicKey, 32)
@@ -23,7 +28,6 @@ extension PeerID {
         defer { EVP_PKEY_free(key) }
         guard let context = EVP_MD_CTX_new() else { return false }
         defer { EVP_MD_CTX_free(context) }
-        let bytes = purpose.signed(message)
         return EVP_DigestVerifyInit(context, nil, nil, nil, key) == 1
             && EVP_DigestVerify(context, signature, signature.count, bytes, bytes.count) == 1
     }

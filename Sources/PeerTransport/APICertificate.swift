@@ -1,6 +1,3 @@
-import Crypto
-import X509
-
 import struct Foundation.Date
 
 /// A TLS server certificate for the HTTP API, valid for ten years.
@@ -15,10 +12,10 @@ package struct APICertificate {
     /// - Parameter hosts: The DNS names and IP addresses that clients connect to.
     package init(secret: ClusterSecret, hosts: [String], now: Date) throws {
         let authority = try ClusterAuthority(secret.subkey(for: "ingestd api authority 1"))
-        let key = P256.Signing.PrivateKey()
-        let certificate = try authority.issue(toServer: hosts, key: key.publicKey, now: now)
-        authorityPEM = try authority.certificate.serializeAsPEM().pemString
-        certificatePEM = try certificate.serializeAsPEM().pemString
-        keyPEM = key.pemRepresentation
+        let key = try CertificateKey()
+        let certificate = try authority.issue(toServer: hosts, key: key, now: now)
+        authorityPEM = try authority.certificate.pem
+        certificatePEM = try certificate.pem
+        keyPEM = try key.pem
     }
 }

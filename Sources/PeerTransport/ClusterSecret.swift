@@ -1,4 +1,3 @@
-import Crypto
 import Multiformats
 import PeerRuntime
 
@@ -47,10 +46,7 @@ package struct ClusterSecret: Sendable, CustomStringConvertible {
     /// Bytes made from the secret for one purpose, equal on all peers (HKDF-SHA256, RFC 5869,
     /// without salt).
     func derive(_ purpose: String, byteCount: Int) -> [UInt8] {
-        HKDF<SHA256>.deriveKey(
-            inputKeyMaterial: SymmetricKey(data: bytes), info: Array(purpose.utf8),
-            outputByteCount: byteCount
-        ).withUnsafeBytes { Array($0) }
+        Libcrypto.deriveKey(from: bytes, info: Array(purpose.utf8), byteCount: byteCount)
     }
 
     /// An independent secret for one purpose, equal on all peers.

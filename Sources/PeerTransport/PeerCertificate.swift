@@ -1,8 +1,6 @@
-import Crypto
+import CLibcrypto
 import Multiformats
 import PeerRuntime
-import SwiftASN1
-import X509
 
 /// Why a certificate proves no peer.
 package enum PeerCertificateError: Error, Equatable, Sendable, CustomStringConvertible {
@@ -58,15 +56,15 @@ extension PeerID {
         let certificate: Certificate
         let keyInfo: [UInt8]
         do {
-            certificate = try Certificate(derEncoded: certificateDER)
-            keyInfo = try certificate.publicKey.serializeAsPEM().derBytes
+            certificate = try Certificate(der: certificateDER)
+            keyInfo = try certificate.keyInfo
         } catch {
             throw .malformed(finding: "\(error)")
         }
-        guard let found = certificate.extensions[oid: PeerProof.oid] else { throw .noProof }
+        guard let found = certificate.extensionValue(oid: PeerProof.oid) else { throw .noProof }
         let proof: PeerProof
         do {
-            proof = try PeerProof(derEncoded: found.value)
+            proof = try PeerProof(der: found)
         } catch {
             throw .malformedProof(finding: "\(error)")
         }
@@ -78,7 +76,7 @@ extension PeerID {
 /// section "libp2p Public Key Extension".
 struct PeerProof: Equatable, Sendable {
     /// Assigned to libp2p.
-    static let oid: ASN1ObjectIdentifier = [1, 3, 6, 1, 4, 1, 53594, 1, 1]
+    static let oid = "1.3.6.1.4.1.53594.1.1"
 
     /// The identity's public key in its Protocol Buffers frame.
     private let publicKey: [UInt8]
@@ -90,23 +88,20 @@ struct PeerProof: Equatable, Sendable {
     /// Signs the key of a certificate.
     ///
     /// - Parameter keyInfo: The certificate's SubjectPublicKeyInfo in DER.
-    init(_ identity: PeerIdentity, over keyInfo: [UInt8]) throws {
-        let key = try Curve25519.Signing.PrivateKey(rawRepresentation: identity.seed)
+    init(_ identity: PeerIdentity, over keyInfo: [UInt8]) {
         publicKey = Array(identity.peer.bytes[Self.multihashPrefix.count...])
-        signature = Array(try key.signature(for: Self.message(keyInfo)))
+        signature = identity.sign(bytes: Self.message(keyInfo))
     }
 
     /// The peer that made this proof for the key of a certificate.
     func signer(of keyInfo: [UInt8]) throws(PeerCertificateError) -> PeerID {
         let peer: PeerID
-        let key: Curve25519.Signing.PublicKey
         do {
             peer = try PeerID(bytes: Self.multihashPrefix + publicKey)
-            key = try Curve25519.Signing.PublicKey(rawRepresentation: peer.publicKey)
         } catch {
             throw .unsupportedKey
         }
-        guard key.isValidSignature(signature, for: Self.message(keyInfo)) else {
+        guard peer.signed(bytes: Self.message(keyInfo), signature: signature) else {
             throw .wrongSignature(of: peer)
         }
         return peer
@@ -117,38 +112,29 @@ struct PeerProof: Equatable, Sendable {
     }
 }
 
-extension PeerProof: DERImplicitlyTaggable {
-    static var defaultIdentifier: ASN1Identifier { .sequence }
-
-    init(derEncoded node: ASN1Node, withIdentifier identifier: ASN1Identifier) throws {
-        self = try DER.sequence(node, identifier: identifier) { nodes in
-            let publicKey = try ASN1OctetString(derEncoded: &nodes)
-            let signature = try ASN1OctetString(derEncoded: &nodes)
-            return PeerProof(publicKey: Array(publicKey.bytes), signature: Array(signature.bytes))
+/// In DER, a proof is a sequence of two octet strings.
+extension PeerProof {
+    init(der: [UInt8]) throws(LibcryptoError) {
+        let sequence = try Libcrypto.decode(der) { d2i_ASN1_SEQUENCE_ANY(nil, $0, $1) }
+        defer { OPENSSL_sk_free(sequence) }
+        var strings: [[UInt8]?] = []
+        while let item = OPENSSL_sk_shift(sequence)?.assumingMemoryBound(to: ASN1_TYPE.self) {
+            defer { ASN1_TYPE_free(item) }
+            let isString = ASN1_TYPE_get(item) == V_ASN1_OCTET_STRING
+            strings.append(isString ? Libcrypto.bytes(of: item.pointee.value.octet_string) : nil)
         }
-    }
-
-    private init(publicKey: [UInt8], signature: [UInt8]) {
-        self.publicKey = publicKey
-        self.signature = signature
-    }
-
-    func serialize(
-        into coder: inout DER.Serializer, withIdentifier identifier: ASN1Identifier
-    ) throws {
-        try coder.appendConstructedNode(identifier: identifier) { coder in
-            try coder.serialize(ASN1OctetString(contentBytes: publicKey[...]))
-            try coder.serialize(ASN1OctetString(contentBytes: signature[...]))
+        guard strings.count == 2, let publicKey = strings[0], let signature = strings[1] else {
+            throw LibcryptoError(description: "it is not a sequence of two octet strings")
         }
+        (self.publicKey, self.signature) = (publicKey, signature)
     }
-}
 
-extension PeerProof: CertificateExtensionConvertible {
-    /// Not critical: etcd reads these certificates too, and knows nothing of libp2p.
-    func makeCertificateExtension() throws -> Certificate.Extension {
-        var serializer = DER.Serializer()
-        try serializer.serialize(self)
-        return Certificate.Extension(
-            oid: Self.oid, critical: false, value: serializer.serializedBytes[...])
+    /// With an Ed25519 key, every length is below 128 and takes one byte.
+    var der: [UInt8] {
+        func element(_ tag: UInt8, _ content: [UInt8]) -> [UInt8] {
+            precondition(content.count < 128, "only proofs with an Ed25519 key are encoded")
+            return [tag, UInt8(content.count)] + content
+        }
+        return element(0x30, element(0x04, publicKey) + element(0x04, signature))
     }
 }

@@ -1,9 +1,6 @@
-import Crypto
 import Multiformats
 import NIOSSL
 import PeerRuntime
-import SwiftASN1
-import X509
 
 import struct Foundation.Date
 
@@ -34,7 +31,7 @@ package struct PeerCredentials: Sendable, CustomStringConvertible {
         secret: ClusterSecret, identity: PeerIdentity, addresses: [String] = [], now: Date
     ) throws {
         try self.init(secret: secret, peer: identity.peer, addresses: addresses, now: now) {
-            try PeerProof(identity, over: $0)
+            PeerProof(identity, over: $0)
         }
     }
 
@@ -44,15 +41,13 @@ package struct PeerCredentials: Sendable, CustomStringConvertible {
         makeProof: (_ keyInfo: [UInt8]) throws -> PeerProof
     ) throws {
         let authority = try ClusterAuthority(secret)
-        let key = P256.Signing.PrivateKey()
+        let key = try CertificateKey()
         let certificate = try authority.issue(
-            to: peer, key: key.publicKey,
-            proof: makeProof(Array(key.publicKey.derRepresentation)),
-            addresses: addresses, now: now)
+            to: peer, key: key, proof: makeProof(key.keyInfo), addresses: addresses, now: now)
         self.peer = peer
-        authorityPEM = try authority.certificate.serializeAsPEM().pemString
-        certificatePEM = try certificate.serializeAsPEM().pemString
-        keyPEM = key.pemRepresentation
+        authorityPEM = try authority.certificate.pem
+        certificatePEM = try certificate.pem
+        keyPEM = try key.pem
         self.authority = try NIOSSLCertificate(bytes: Array(authorityPEM.utf8), format: .pem)
         self.certificate = try NIOSSLCertificate(bytes: Array(certificatePEM.utf8), format: .pem)
         self.key = try NIOSSLPrivateKey(bytes: Array(keyPEM.utf8), format: .pem)

@@ -29,6 +29,36 @@ import Testing
             try ClusterAuthority(secret).keyInfo.suffix(32) == Multibase.decode("f" + y)[...])
     }
 
+    /// Clients keep their CA file, and verifiers find an issuer by the bytes of these three fields.
+    @Test func theAuthorityMatchesOneThatRelease040Wrote() throws {
+        let released = """
+            -----BEGIN CERTIFICATE-----
+            MIIBnzCCAUWgAwIBAgIUSa05uFwSfRVTu2yIEY6HzRxRpikwCgYIKoZIzj0EAwIw
+            KzEpMCcGA1UEAwwgaW5nZXN0ZCBjbHVzdGVyIGI1OWMzN2FhZjM4YjNiOWMwIBcN
+            MDAwMTAxMDAwMDAwWhgPOTk5OTEyMzEyMzU5NTlaMCsxKTAnBgNVBAMMIGluZ2Vz
+            dGQgY2x1c3RlciBiNTljMzdhYWYzOGIzYjljMFkwEwYHKoZIzj0CAQYIKoZIzj0D
+            AQcDQgAEGqnicqgcossZ1RyzmSgF7furI9UNPSnzA1T/4I7MxjTYebcYHW84ZmYt
+            vLOxLiq7X/vQ96GZ8eyweH0BtQ3/J6NFMEMwEgYDVR0TAQH/BAgwBgEB/wIBADAO
+            BgNVHQ8BAf8EBAMCAgQwHQYDVR0OBBYEFOnslTTpWKMXxbGGUAGWhHsVslIyMAoG
+            CCqGSM49BAMCA0gAMEUCIQDjqkDKTs8OguGbGPKgL0xgCkjzTi1NLn1j+5pLKvqw
+            ZwIgbgf/RCir0Kxrog+olTIVR8y13mJKHZERAKB/qKJ3z3w=
+            -----END CERTIFICATE-----
+            """
+        let secret = try #require(ClusterSecret(bytes: [UInt8](repeating: 0, count: 31) + [7]))
+        let current = try APICertificate(secret: secret, hosts: ["one"], now: Date()).authorityPEM
+        let fields = try [released, current].map { pem in
+            let certificate = try Certificate(der: der(pem))
+            let keyIdentifier = try #require(certificate.extensionValue(oid: "2.5.29.14"))
+            return [try certificate.subject, try certificate.keyInfo, keyIdentifier]
+        }
+        #expect(fields[0] == fields[1])
+    }
+
+    @Test(arguments: [0, 0xFF] as [UInt8])
+    func aScalarOutsideTheGroupIsNoKey(byte: UInt8) throws {
+        #expect(try CertificateKey(scalar: [UInt8](repeating: byte, count: 32)) == nil)
+    }
+
     @Test func aCertificateProvesItsPeer() throws {
         let identity = PeerIdentity()
         let credentials = try credentials(of: identity)
@@ -77,7 +107,7 @@ import Testing
     @Test func aProofOverAnotherKeyIsRefused() throws {
         let victim = PeerIdentity()
         let thief = try PeerCredentials(secret: secret, peer: victim.peer, now: Date()) { keyInfo in
-            try PeerProof(victim, over: keyInfo.reversed())
+            PeerProof(victim, over: keyInfo.reversed())
         }
         #expect(throws: PeerCertificateError.wrongSignature(of: victim.peer)) {
             try PeerID(provenBy: der(thief.certificatePEM))
@@ -89,7 +119,7 @@ import Testing
         let credentials = try PeerCredentials(
             secret: secret, peer: PeerIdentity().peer, now: Date()
         ) { keyInfo in
-            try PeerProof(thief, over: keyInfo)
+            PeerProof(thief, over: keyInfo)
         }
         #expect(try PeerID(provenBy: der(credentials.certificatePEM)) == thief.peer)
     }

@@ -1,4 +1,3 @@
-import Crypto
 import DatasetEditing
 import EditService
 import Importer
@@ -61,8 +60,8 @@ struct PlanItem: Hashable, Sendable {
     }
 
     static func digest(_ fields: [String]) -> String {
-        let hash = SHA256.hash(data: Array(fields.joined(separator: "\0").utf8))
-        return Hexadecimal.text(Array(hash).prefix(16))
+        let hash = Digest.Function.sha256.hash(fields.joined(separator: "\0").utf8)
+        return Hexadecimal.text(hash.prefix(16))
     }
 }
 

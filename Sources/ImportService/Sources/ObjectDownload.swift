@@ -1,7 +1,7 @@
 import CoreMetrics
-import Crypto
 import Multiformats
 import NIOCore
+import S3Protocol
 import Synchronization
 
 /// Reads one version of an object, or a range of it, and resumes after a cut connection.
@@ -14,7 +14,7 @@ struct ObjectDownload {
     private var position: Int
     /// Its `offset` is that of its next piece.
     private var body: OpenedObject?
-    private var hash: SHA256?
+    private var hash: Digest?
     private(set) var head: OpenedObject
 
     /// - Parameter range: Of the listed version. `nil` reads all of whatever version is current.
@@ -34,7 +34,7 @@ struct ObjectDownload {
             head.byteCount = object.byteCount
         }
         head.next = { nil }
-        if range == nil, object.sha256 != nil { hash = SHA256() }
+        if range == nil, object.sha256 != nil { hash = Digest(.sha256) }
         guard range == nil || isListedVersion else { throw SourceFault.changed }
     }
 
@@ -48,7 +48,7 @@ struct ObjectDownload {
         while true {
             do {
                 guard let piece = try await nextPiece() else { break }
-                piece.withUnsafeReadableBytes { hash?.update(bufferPointer: $0) }
+                piece.withUnsafeReadableBytes { hash?.update($0) }
                 return piece
             } catch let fault as SourceFault where fault.isOutage {
                 body = nil
@@ -59,7 +59,7 @@ struct ObjectDownload {
                 }
             }
         }
-        if let digest = hash.take().map({ Hexadecimal.text($0.finalize()) }),
+        if let digest = hash.take().map({ Hexadecimal.text($0.finish()) }),
             digest != object.sha256
         {
             throw SourceFault(.permanent, "its SHA-256 is \(digest), not the one in the list")

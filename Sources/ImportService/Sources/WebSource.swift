@@ -1,9 +1,9 @@
 import AsyncHTTPClient
-import Crypto
 import Foundation
 import IngestAPI
 import Multiformats
 import NIOHTTP1
+import S3Protocol
 
 /// Reads the URLs of a list.
 struct WebSource: SourceReader {
@@ -81,7 +81,7 @@ struct WebSource: SourceReader {
         }
         let text = items.isEmpty ? "\(url)" : "\(url)?" + items.joined(separator: "&")
         return text.utf8.count <= targetByteLimit
-            ? text : Hexadecimal.text(SHA256.hash(data: Array(text.utf8)))
+            ? text : Hexadecimal.text(Digest.Function.sha256.hash(text.utf8))
     }
 
     /// - Returns: A validator is unique only for one resource, so the version includes the target

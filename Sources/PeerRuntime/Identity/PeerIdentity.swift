@@ -1,4 +1,3 @@
-import Crypto
 import Foundation
 import Multiformats
 
@@ -10,12 +9,12 @@ package struct PeerIdentity: Sendable {
     package static let fileName = "identity.json"
 
     package let peer: PeerID
-    private let key: Curve25519.Signing.PrivateKey
+    private let key: Ed25519Key
 
-    private init(_ key: Curve25519.Signing.PrivateKey) {
-        self.key = key
+    private init(seed: [UInt8]) {
+        key = Ed25519Key(seed: seed)
         do {
-            peer = try PeerID(publicKey: Array(key.publicKey.rawRepresentation))
+            peer = try PeerID(publicKey: key.publicKey)
         } catch {
             preconditionFailure("an Ed25519 public key has 32 bytes: \(error)")
         }
@@ -23,11 +22,11 @@ package struct PeerIdentity: Sendable {
 
     /// An identity that is nowhere on disk, from the system's random numbers.
     package init() {
-        self.init(Curve25519.Signing.PrivateKey())
+        self.init(seed: (0..<32).map { _ in UInt8.random(in: .min ... .max) })
     }
 
     /// The seed, 32 bytes: for certificates that are bound to this identity.
-    package var seed: [UInt8] { Array(key.rawRepresentation) }
+    package var seed: [UInt8] { key.seed }
 }
 
 // MARK: - Signing
@@ -35,8 +34,11 @@ package struct PeerIdentity: Sendable {
 extension PeerIdentity {
     /// Signs a message for one purpose: 64 bytes.
     package func sign(_ message: [UInt8], for purpose: SignaturePurpose) throws -> [UInt8] {
-        Array(try key.signature(for: purpose.signed(message)))
+        sign(bytes: purpose.signed(message))
     }
+
+    /// Signs exactly these bytes, whose protocol has its own prefix.
+    package func sign(bytes: [UInt8]) -> [UInt8] { key.signature(for: bytes) }
 }
 
 // MARK: - The file
@@ -70,13 +72,7 @@ extension PeerIdentity {
         guard framed.count == 68, framed.starts(with: frame) else {
             throw .malformed(path: path, finding: "the private key is not a libp2p Ed25519 key")
         }
-        let identity: PeerIdentity
-        do {
-            identity = PeerIdentity(
-                try Curve25519.Signing.PrivateKey(rawRepresentation: framed[4..<36]))
-        } catch {
-            throw .malformed(path: path, finding: "the private key is not an Ed25519 key")
-        }
+        let identity = PeerIdentity(seed: Array(framed[4..<36]))
         guard Array(framed[36...]) == identity.peer.publicKey else {
             throw .malformed(path: path, finding: "the public key does not match the private key")
         }

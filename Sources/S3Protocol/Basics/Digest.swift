@@ -1,11 +1,11 @@
 import CLibcrypto
 
 /// A running SHA-1 or SHA-2.
-final class Digest {
+package final class Digest {
     /// An implementation, looked up once because the lookup costs more than hashing a request.
     /// libcrypto's are immutable and may be shared between threads.
-    struct Function: @unchecked Sendable {
-        static let sha1 = Function("SHA1"), sha256 = Function("SHA2-256")
+    package struct Function: @unchecked Sendable {
+        package static let sha1 = Function("SHA1"), sha256 = Function("SHA2-256")
         static let sha512 = Function("SHA2-512")
 
         fileprivate let implementation: OpaquePointer?
@@ -13,7 +13,7 @@ final class Digest {
         /// S3 uses SHA-1 to detect corruption, which is allowed where FIPS mode is the default.
         private init(_ name: String) { implementation = EVP_MD_fetch(nil, name, "-fips") }
 
-        func hash(_ bytes: some Sequence<UInt8>) -> [UInt8] {
+        package func hash(_ bytes: some Sequence<UInt8>) -> [UInt8] {
             let digest = Digest(self)
             Array(bytes).withUnsafeBytes(digest.update)
             return digest.finish()
@@ -22,20 +22,20 @@ final class Digest {
 
     private let context = EVP_MD_CTX_new()
 
-    init(_ function: Function) {
+    package init(_ function: Function) {
         let result = EVP_DigestInit_ex2(context, function.implementation, nil)
         precondition(result == 1, "libcrypto lacks SHA-1 or SHA-2")
     }
 
     deinit { EVP_MD_CTX_free(context) }
 
-    func update(_ bytes: UnsafeRawBufferPointer) {
+    package func update(_ bytes: UnsafeRawBufferPointer) {
         let result = EVP_DigestUpdate(context, bytes.baseAddress, bytes.count)
         precondition(result == 1, "libcrypto could not hash")
     }
 
     /// Returns the digest and starts a new message.
-    func finish() -> [UInt8] {
+    package func finish() -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: Int(EVP_MAX_MD_SIZE))
         var count: UInt32 = 0
         let result = EVP_DigestFinal_ex(context, &digest, &count)
