@@ -211,7 +211,9 @@ package struct APIResponder: HTTPResponder {
     ) async -> Response {
         let problem = await Problem(error).namingDisks(in: resolver.driver)
         // No room is an answer, not a failure.
-        if problem.code.status >= 500, problem.code != .noSpace, problem.code != .notImplemented {
+        if problem.code.status >= 500,
+            ![.noSpace, .notImplemented, .readOnly].contains(problem.code)
+        {
             log.error(
                 "request failed",
                 metadata: ["request": "\(requestID)", "error": "\(problem.message)"])
