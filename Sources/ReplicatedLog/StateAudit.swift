@@ -61,7 +61,8 @@ package struct StateAudit: Sendable {
             defer { levels[peer.peer] = level }
             // A capacity may shrink below what is there; then no command may add to it.
             // What the first state has was raised before it.
-            if level > peer.capacityByteCount, level > levels[peer.peer] ?? level {
+            let reserve = state.reserveByteCount(of: peer)
+            if level - reserve > peer.capacityByteCount, level > levels[peer.peer] ?? level {
                 throw StateAuditError.overfull(
                     peer.peer, index: state.appliedIndex, level: level,
                     capacity: peer.capacityByteCount)
@@ -86,7 +87,7 @@ package enum StateAuditError: Error, CustomStringConvertible {
         case .overfull(let peer, let index, let level, let capacity):
             """
             the command at log index \(index) raised the used and reserved space of peer \(peer) \
-            to \(level) bytes, above its capacity of \(capacity)
+            to \(level) bytes, above its capacity of \(capacity) and its reserve
             """
         case .unsound(let finding): "the state is inconsistent: \(finding)"
         case .unloadableSnapshot(let cause):
