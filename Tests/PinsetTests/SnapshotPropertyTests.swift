@@ -31,6 +31,15 @@ struct SnapshotPropertyTests {
         #expect(missing == [], "one state must have rows of all tables")
     }
 
+    @Test(arguments: 1...ClusterVersion.newest)
+    func aRecoveredStateLoadsAtEveryClusterVersion(version: Int) throws {
+        var state = TestCluster(version: version).state
+        state.beginEpoch(complete: state.appliedIndex, after: .beforeFirst)
+        var rows: [StateRow] = []
+        state.forEachRow { rows.append($0) }
+        #expect(try StateSnapshot.read(Self.snapshot(of: rows)).digest() == state.digest())
+    }
+
     private static func snapshot(of rows: [StateRow]) throws -> [[UInt8]] {
         var writer = StateSnapshotWriter()
         let lines = try rows.map { try writer.line(of: $0) }

@@ -4,7 +4,9 @@ extension PinsetState {
     /// The invariants of claims, datasets and owners that do not hold.
     func catalogFindings() -> [String] {
         guard hasClaims else {
-            return catalog.lastID == 0 ? [] : ["claims exist before cluster version 3"]
+            // A recovery reserves IDs at any cluster version, so `lastID` proves nothing.
+            let isEmpty = catalog.claims.isEmpty && catalog.datasets.isEmpty
+            return isEmpty ? [] : ["claims exist before cluster version 3"]
         }
         let stored = Array(roots.values) + removedRoots.values.map(\.record)
         var findings = stored.compactMap(finding(forRoot:))
