@@ -85,6 +85,8 @@ package final class Compactor: BackgroundWorker {
                 }
                 let changed = hasMissedChanges ? nil : hints.changes
                 hasMissedChanges = !isResponsible
+                // What this peer has postponed is now the work of another.
+                if !isResponsible, job?.isRunning != true { monitor.setBacklog(0) }
                 guard isResponsible, try await pass(.init(following: changed), machine) != nil
                 else { break }
                 try await Task.sleep(for: interval * Self.intervalsAfterFailure)
@@ -131,6 +133,8 @@ package final class Compactor: BackgroundWorker {
                 } ?? unmerged
             if failure == nil { break }
         }
+        // A requested pass does not return to what it has skipped.
+        monitor.setBacklog(0)
         let message = (failure ?? job?.totals.shortage).map { "\($0)" }
         latestJob.withLock { job in
             job?.isRunning = false
