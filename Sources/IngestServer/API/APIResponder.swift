@@ -216,7 +216,10 @@ package struct APIResponder: HTTPResponder {
         {
             log.error(
                 "request failed",
-                metadata: ["request": "\(requestID)", "error": "\(problem.message)"])
+                metadata: [
+                    "request": "\(requestID)", "status": "\(problem.code.status)",
+                    "error": "\(problem.message)",
+                ])
         }
         if case BlockReadError.corrupt = error { metrics.foundCorruptBlock() }
         let shown = path.map { String($0.prefix(200)) }

@@ -131,9 +131,14 @@ struct BucketStore: Sendable {
             return S3Error(.noSuchBucket, message)
         }
         let failure = S3Error(S3Error.Code(code), message)
-        if [.internalError, .serviceUnavailable].contains(failure.code), !Task.isCancelled {
+        if [.internalError, .serviceUnavailable].contains(failure.code), code != .readOnly,
+            !Task.isCancelled
+        {
             maker.log.error(
-                "request failed", metadata: ["request": "\(requestID)", "error": "\(message)"])
+                "request failed",
+                metadata: [
+                    "request": "\(requestID)", "status": "\(code.status)", "error": "\(message)",
+                ])
         }
         return failure
     }
