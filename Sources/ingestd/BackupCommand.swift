@@ -47,7 +47,7 @@ struct RestoreCommand: AsyncParsableCommand {
         discussion: """
             Stop the daemon first. Existing files are never overwritten. A cluster peer gets its \
             state from the other peers when it starts. If no peer has a state, continue with \
-            `ingestd recover --force-new-cluster --from-backup`.
+            `ingestd recover --from-disks`.
 
             A standalone peer gets the backup's state, updated with any newer root records on \
             disk. The output lists each pin and token that was recovered, revived, deleted or lost. \
@@ -118,9 +118,13 @@ struct RestoreCommand: AsyncParsableCommand {
         if configuration.cluster != nil {
             try listDisks()
             print("pins and tokens were not restored: this peer gets them from the cluster")
-            print(
-                "if every peer has lost its state, run on one of them: ingestd recover --data "
-                    + "\(directory) --force-new-cluster --from-backup \(folder)")
+            // A recovery in place activates cluster version 4.
+            let advice =
+                configuration.maxVersion >= 4
+                ? "follow \"Recover in place\" in the manual: ingestd recover --from-disks, with "
+                    + "the surveys of all other servers and"
+                : "run on one of them: ingestd recover --data \(directory) --force-new-cluster"
+            print("if every peer has lost its state, \(advice) --from-backup \(folder)")
         } else if try Backup.loadUsableState(settings.data.stateFile) == nil {
             try await RebuildCommand.rebuild(
                 configuration, values, peer: saved.peer, disks: disks,

@@ -72,7 +72,8 @@ struct RecoverCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             """
             A directory created by `ingestd backup`. With --from-disks, it adds the tokens. With \
-            --force-new-cluster, an empty etcd starts from its state, without later versions.
+            --force-new-cluster, an empty etcd starts from its state, without later versions; use \
+            that only before cluster version 4.
             """, valueName: "backup"))
     var fromBackup: String?
 
@@ -253,6 +254,12 @@ struct RecoverCommand: AsyncParsableCommand {
         let applied = state.appliedIndex
         if let own = try Backup.loadUsableState(data.stateFile)?.appliedIndex, own > applied {
             throw RecoverError.newerState(path: data.stateFile, index: own, backupIndex: applied)
+        }
+        if state.clusterVersion >= 4 {
+            print(
+                "warning: this starts from the backup although the disks may be newer, and a later "
+                    + "recovery can then lose versions. Unless the disks are lost, do not start the "
+                    + "daemon; run ingestd recover --from-disks --from-backup \(folder) instead")
         }
         let suspended = SuspendedDeletions(in: &state, at: .wallClock())
         let interrupted = try state.forgetOpenUploads()
