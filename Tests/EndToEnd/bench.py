@@ -5,14 +5,18 @@ import random
 
 from daemon import Daemon
 
+EVIDENCE = 'logs-of-the-failure'
+
 
 class Bench:
     """The options, a private directory, a seeded generator, and daemons that are killed after the check."""
 
-    def __init__(self, options, directory, is_reduced=False):
+    def __init__(self, options, directory, is_reduced=False, has_valid_state=True):
         self.options, self.directory = options, pathlib.Path(directory)
         # Whether the check runs in its reduced form; see catalog.mark.
         self.is_reduced = is_reduced
+        # Whether the standing checks of the state apply; see standing.py.
+        self.has_valid_state = has_valid_state
         self.random = random.Random(options.seed)
         # Shown beside the outcome.
         self.note = ''
@@ -40,6 +44,16 @@ class Bench:
         daemon = self.make_daemon(*arguments, **settings).start()
         yield daemon
         daemon.stop()
+
+    @property
+    def daemons(self):
+        return list(self._daemons)
+
+    def keep_evidence(self):
+        """Saves the complete logs, and makes the runner keep the directory."""
+        (folder := self.directory / EVIDENCE).mkdir(exist_ok=True)
+        for daemon in self._daemons:
+            (folder / f'{daemon.directory.name}.log').write_text(''.join(daemon.log))
 
     def end(self):
         for daemon in self._daemons:

@@ -30,4 +30,4 @@ def bearer(token):
 
 
 def with_token(daemon, token):
-    return API(daemon.api.host, daemon.api.port, bearer(token))
+    return API(daemon.api.host, daemon.api.port, bearer(token), daemon.api.tls)

@@ -18,6 +18,8 @@ class Client:
             file = bench.directory / 'token-of-the-client'
             file.write_text(token)
             self._variables['INGEST_TOKEN_FILE'] = str(file)
+        if authority := getattr(api.tls, 'authority', None):
+            self._variables['INGEST_CA_FILE'] = str(authority)
         if not os.access(self.program, os.X_OK):
             raise CheckSkipped('there is no program %s' % self.program)
 

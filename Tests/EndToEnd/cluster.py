@@ -356,6 +356,8 @@ class Cluster:
         try:
             if kind is None and self.running == self.peers and not self.gives_up_copies:
                 self.expect_sound()
+            if kind is None and self.bench.has_valid_state:
+                expect_in_time(self.digest_disagreement)
             for peer in self._made:
                 if kind is None and peer.is_meant_to_run:
                     peer.stop()

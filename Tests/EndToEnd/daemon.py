@@ -41,11 +41,12 @@ def expect(condition, message, *values):
 
 def eventually(condition, message):
     """Waits until `condition()` is true. Removal of files follows the answer, and no answer tells its end."""
-    deadline = time.monotonic() + SETTLE_SECONDS
+    start = time.monotonic()
     while not (outcome := condition()):
-        if time.monotonic() >= deadline:
+        if (waited := time.monotonic() - start) >= SETTLE_SECONDS:
             raise TookTooLong('after %d seconds: %s' % (SETTLE_SECONDS, message))
-        time.sleep(0.02)
+        # Frequent requests would take the processor from the work that is awaited.
+        time.sleep(min(max(0.02, waited / 5), Daemon.longest_poll_seconds))
     return outcome
 
 
@@ -95,6 +96,8 @@ class Daemon:
     prefix = ()
     # Environment variables for the `timers` settings. The scheduler sets them for each check.
     timers = {}
+    # The longest pause between two attempts of `eventually`. A check that awaits no transient state may raise it.
+    longest_poll_seconds = 0.02
 
     def __init__(self, program, directory, arguments=(), environment=None, headers=(), tls=None):
         self.program, self.directory = str(program), pathlib.Path(directory)

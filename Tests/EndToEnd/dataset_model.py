@@ -20,6 +20,7 @@ class Redundancy:
 DEFAULT = Redundancy(['--rmin', 2, '--rmax', 2], {'replicas_min': 2, 'replicas_max': 2}, 1)
 THREE_REPLICAS = Redundancy(['--rmin', 3, '--rmax', 3], {'replicas_min': 3, 'replicas_max': 3}, 2)
 CODED = Redundancy(['--erasure', '2+1'], {'erasure': '2+1'}, 1)
+WIDE_CODE = Redundancy(['--erasure', '4+2'], {'erasure': '4+2'}, 2)
 REDUNDANCIES = [DEFAULT, THREE_REPLICAS, CODED]
 
 

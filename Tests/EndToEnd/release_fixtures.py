@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Saves data directories written by release 0.2.0 or later, and checks that another build finds everything in them.
+"""Saves data directories written by release 0.4.0 or later, and checks that another build finds everything in them.
 
     Tests/EndToEnd/release_fixtures.py DIRECTORY_OF_RELEASED_PROGRAMS VERSION
 
@@ -17,12 +17,13 @@ import types
 
 import release_datasets
 import release_features
+import release_servers
 from bench import Bench
 from calls import bearer, call, with_token
 from uploads.checks_resume import Resumable
 from client import DONE, PARTIAL, Client
 from cluster import Cluster, copies, dataset, entries
-from cluster_version import active_version
+from cluster_version import expect_newest_version
 from daemon import eventually, expect
 from forms import Entry, Form, add, random_bytes
 from release_features import LIFETIME
@@ -112,10 +113,9 @@ def populate_completely(bench, daemons):
     answer = upload.patch(0, upload_of('version')[1][:SENT_BYTES])
     expect(answer.status == 204, 'cannot start the upload with a base: %s', answer)
     manifest['uploads']['version'] = {'path': upload.path, 'offset': upload.head()[0], 'token': 'uploader'}
-    paths = [*LISTINGS, '/datasets']
-    if active_version(daemons[0]) >= 3:
-        add_datasets(bench, daemons, manifest)
-        paths += release_datasets.LISTINGS
+    manifest['servers'] = release_servers.populate(bench, daemons[0])
+    add_datasets(bench, daemons, manifest)
+    paths = [*LISTINGS, '/datasets', *release_datasets.LISTINGS, *release_servers.LISTINGS]
     manifest['listings'] = {path: daemons[0].api.get_lines(path) for path in paths}
     return manifest
 
@@ -159,6 +159,8 @@ def expect_usable(bench, daemons, manifest):
             answer = with_token(daemon, manifest['tokens'][name]).get('/allocations')
             expect(answer.status == status, 'token %s: %s', name, answer)
     daemon = daemons[0]
+    if saved := manifest.get('servers'):
+        release_servers.expect_complete(bench, daemon, saved)
     if saved := manifest.get('datasets'):
         for peer in daemons:
             release_datasets.expect_contents(peer, saved)
@@ -209,16 +211,31 @@ def unpack(name, directory):
 
 
 def generate(bench, version):
-    daemon = bench.make_daemon('--name', 'standalone')
+    daemon = bench.make_daemon('--name', 'standalone', directory=bench.directory / 'standalone/data')
     # The state keeps these addresses until each peer restarts. On 127.0.0.1, another check could own their ports.
     cluster = Cluster(bench, arguments=['--peer-listen', '127.0.10.1:0'])
-    require_tokens(bench, [*cluster.peers, daemon])
-    serve_s3([*cluster.peers, daemon])
-    manifest = populate_completely(bench, [daemon.start()])
+    daemons = [*cluster.peers, daemon]
+    require_tokens(bench, daemons)
+    serve_s3(daemons)
+    release_servers.configure(bench, daemons)
+    daemon.directory.parent.mkdir()
+    release_servers.initialize(daemon)
+    for peer in cluster.peers:
+        release_servers.initialize(peer, '--cluster', '--secret-file', cluster.secret_file)
+
+    def fill(daemons):
+        expect_newest_version(daemons[0])
+        eventually(
+            lambda: sum(disk['state'] == 'up' for disk in daemons[0].api.get_lines('/disks')) == 3 * len(daemons),
+            'the disks are not up')
+        manifest = populate_completely(bench, daemons)
+        release_servers.save_copies_of_the_state(daemons[0])
+        return manifest
+    manifest = fill([daemon.start()])
     daemon.stop()
-    pack(daemon.directory, manifest, FOLDER / f'{version}-standalone.tar.xz')
+    pack(daemon.directory.parent, manifest, FOLDER / f'{version}-standalone.tar.xz')
     with cluster:
-        manifest = populate_completely(bench, cluster.peers)
+        manifest = fill(cluster.peers)
     pack(cluster.directory, manifest, FOLDER / f'{version}-cluster.tar.xz')
 
 

@@ -42,11 +42,22 @@ class S3Client:
 
     def request(self, method, path, parameters=None, headers=None, body=b''):
         """`path` is BUCKET or BUCKET/KEY."""
+        target, headers = self.prepare(method, path, parameters, headers, body)
+        return successful(f'{method} {target}', self.api.request(method, target, headers, body))
+
+    def prepare(self, method, path, parameters=None, headers=None, body=b''):
+        """The target and the signed headers of a request."""
         path = '/' + urllib.parse.quote(path)
         query = urllib.parse.urlencode(sorted((parameters or {}).items()), quote_via=urllib.parse.quote)
         headers = self._signed(method, path, query, headers or {}, body) if self._credentials else headers or {}
-        target = f'{path}?{query}' if query else path
-        return successful(f'{method} {target}', self.api.request(method, target, headers.items(), body))
+        return f'{path}?{query}' if query else path, headers.items()
+
+    def tags(self, path):
+        return {tag['Key']: tag['Value'] for tag in _items(self._document('GET', path, {'tagging': ''})[0], 'Tag')}
+
+    def put_tags(self, path, tags):
+        listed = ''.join(f'<Tag><Key>{key}</Key><Value>{value}</Value></Tag>' for key, value in tags.items())
+        self.request('PUT', path, {'tagging': ''}, body=f'<Tagging><TagSet>{listed}</TagSet></Tagging>'.encode())
 
     def objects(self, bucket):
         """{key: its fields in the listing}"""

@@ -10,8 +10,9 @@ import tempfile
 import time
 import traceback
 
-from bench import Bench
+from bench import EVIDENCE, Bench
 from daemon import CheckFailed, CheckSkipped, Daemon
+from standing import expect_standing, has_valid_state
 from wire import WireError
 
 PASSED, FAILED, SKIPPED = 'passed', 'FAILED', 'skipped'
@@ -67,8 +68,8 @@ class _Job:
         self._timeout, self._is_interrupted = options.timeout or check.timeout, False
         self._directory = tempfile.mkdtemp(prefix='ingestd-end-to-end-', dir=options.directory)
         self.reports, writer = multiprocessing.Pipe(duplex=False)
-        self._process = multiprocessing.get_context('fork').Process(
-            target=_work, args=(check, Bench(options, self._directory, check.is_reduced), writer))
+        bench = Bench(options, self._directory, check.is_reduced, has_valid_state(check.function))
+        self._process = multiprocessing.get_context('fork').Process(target=_work, args=(check, bench, writer))
         self._start = time.monotonic()
         self._process.start()
         os.setpgid(self._process.pid, self._process.pid)
@@ -102,7 +103,7 @@ class _Job:
             os.killpg(self._process.pid, signal.SIGKILL)
         self._process.join()
         self.reports.close()
-        if self._keep:
+        if self._keep or os.path.exists(os.path.join(self._directory, EVIDENCE)):
             print(f'    kept {self._directory}')
         else:
             shutil.rmtree(self._directory, ignore_errors=True)
@@ -123,6 +124,8 @@ def _work(check, bench, reports):
 def _perform(check, bench):
     try:
         check.function(bench)
+        bench.end()
+        expect_standing(check.function, bench)
         return PASSED, bench.note
     except CheckSkipped as reason:
         return SKIPPED, str(reason)

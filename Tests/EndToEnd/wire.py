@@ -40,6 +40,13 @@ class Answer:
         return '%d %s' % (self.status, self.body[:300].decode('utf-8', 'replace').strip())
 
 
+def trusting(authority):
+    """A TLS context that also remembers its CA file, for programs that connect to the same API."""
+    context = ssl.create_default_context(cafile=authority)
+    context.authority = authority
+    return context
+
+
 class TLSConnection:
     """TLS that one thread may send on while another receives. An SSL object must not be used by two threads at
     once, so each call holds it for as long as it needs no waiting."""

@@ -37,12 +37,14 @@ struct ConfigurationTests {
 
     @Test(arguments: [
         ("api:\n  listn: 127.0.0.1:1\n", "api.listen"), ("apii:\n  listen: x\n", "api"),
+        ("storage:\n  capactiy: 5GiB\n", "storage.capacity"),
+        ("api:\n  max_uploads: 3\n", "api.max-uploads"), ("log:\n  levels: info\n", "log.level"),
     ])
     func anUnknownKeyNamesTheNearestOne(file: String, nearest: String) async throws {
         await #expect {
             _ = try await load(file: file)
         } throws: { error in
-            "\(error)".contains("did you mean '\(nearest)'")
+            "\(error)".contains("did you mean '\(nearest)'") && "\(error)".contains(".yaml")
         }
     }
 

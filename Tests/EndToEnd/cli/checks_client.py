@@ -19,6 +19,7 @@ from uploads.checks_resume import Resumable
 from client import CHANGED, DONE, LOCAL, NO_SPACE, PARTIAL, REFUSED, VERIFICATION_FAILED, Client
 from daemon import eventually, expect
 from forms import Entry, add, random_bytes, small_files
+from standing import CORRUPTION, expects_errors
 
 MIB = 1 << 20
 
@@ -68,6 +69,7 @@ def a_tree_added_and_got_is_the_same(bench):
         client.run('verify', root, status=REFUSED)
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def damage_on_disk_is_found_by_verify(bench):
     source = bench.directory / 'file'
@@ -115,6 +117,7 @@ def long_lists_come_in_pages(bench):
             expect(len(wanted) >= 5 and found == wanted, '%s by pages has %d of %d', path, len(found), len(wanted))
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def damage_among_blocks_like_list_nodes_is_found_by_verify(bench):
     root, archive = archives.archive_of_records([b'first record', b'other record', b'third record'])

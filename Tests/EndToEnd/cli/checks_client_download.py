@@ -11,6 +11,7 @@ from cluster import Cluster
 from daemon import eventually, expect
 from forms import random_bytes
 from proxies import Proxy
+from standing import CORRUPTION, expects_errors
 
 MIB = 1 << 20
 
@@ -84,6 +85,7 @@ def a_killed_download_resumes_and_leaves_no_partial_files(bench):
         expect(not list(folder.glob('.ingest-*')), 'abandoned output remains')
 
 
+@expects_errors(CORRUPTION)
 def corrupt_files_are_named_and_the_others_are_saved(bench):
     files = {name: random_bytes(name, 300_000) for name in ('a', 'd/b', 'd/c', 'e')}
     files['twin'] = files['a']

@@ -8,6 +8,7 @@ from client import LOCAL, VERIFICATION_FAILED, Client
 from cluster import Cluster
 from daemon import expect
 from forms import random_bytes
+from standing import CORRUPTION, expects_errors
 
 # Kubo's CIDs for "hello\n", and for a directory with that file as `a`.
 HELLO = 'bafkreicysg23kiwv34eg2d7qweipxwosdo2py4ldv42nbauguluen5v6am'
@@ -106,6 +107,7 @@ def receipts_survive_editors_but_not_edits(bench):
         client.run('receipt', 'verify', write(bench, 'receipt', edited), status=VERIFICATION_FAILED)
 
 
+@expects_errors(CORRUPTION)
 def get_exports_a_verified_car(bench):
     write(bench, 'tree/inner/a')
     content = random_bytes('export', 3 << 20)

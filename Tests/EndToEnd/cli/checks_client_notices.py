@@ -7,6 +7,7 @@ from client import DONE, LOCAL, NO_SPACE, PARTIAL, REFUSED, VERIFICATION_FAILED,
 from daemon import eventually, expect
 from forms import random_bytes
 from release_fixtures import require_tokens
+from standing import CORRUPTION, expects_errors
 
 
 def expect_notice(client, text, *words, **settings):
@@ -142,6 +143,7 @@ def a_mirror_keeps_what_was_written_at_the_destination(bench):
         expect(tags(left) == [[]] * 4, 'the source has %s', tags(left))
 
 
+@expects_errors(CORRUPTION)
 def the_lost_files_of_a_draft_are_listed(bench):
     contents = {name: random_bytes(name, 600_000) for name in 'abc'}
     tree = write(bench.directory / 'tree', contents)
@@ -158,6 +160,7 @@ def the_lost_files_of_a_draft_are_listed(bench):
         expect(client.run(*status)[0] == '', 'a removed file is listed')
 
 
+@expects_errors(CORRUPTION)
 def a_commit_can_skip_a_lost_write(bench):
     tree = write(bench.directory / 'tree', {name: random_bytes(name, 1000) for name in 'ab'})
     with bench.daemon() as daemon:

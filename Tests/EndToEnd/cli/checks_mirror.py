@@ -14,6 +14,7 @@ from cluster import Cluster
 from daemon import eventually, expect
 from forms import Entry, add, random_bytes
 from release_fixtures import require_tokens
+from standing import CORRUPTION, expects_errors
 
 MIB = 1 << 20
 
@@ -119,6 +120,7 @@ def a_mirror_reports_locks_until_the_copies_have_them(bench):
             expect(('locks are not mirrored' in notices) == is_reported, 'the notices are %r', notices)
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def a_mirror_continues_past_a_corrupt_pin(bench):
     tree = write_tree(bench.directory / 'tree', {name: random_bytes(name, 2 * MIB) for name in 'ab'})

@@ -11,6 +11,7 @@ from durability.checks_damage import scrub
 from durability.checks_erasure import SETTINGS, contents, fragment_path, shards
 from forms import Entry, add, random_bytes
 from s3_clients import listening
+from standing import CORRUPTION, FAILED_REQUESTS, expects_errors
 from uploads.checks_resume import Resumable
 
 NO_LIBRARY = {'INGESTD_ZSTD_LIBRARY': 'libabsent.so'}
@@ -40,6 +41,7 @@ def expect_repaired(bench, cluster, original):
     expect_in_time(find)
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def corrupt_compressed_files_are_masked_and_repaired(bench):
     with Cluster(bench, environment=SETTINGS) as cluster:
@@ -92,6 +94,7 @@ def reassemble_yields_the_plain_shard(bench):
         expect('is corrupt' in reassemble(stored), 'a corrupt shard is not reported')
 
 
+@expects_errors(FAILED_REQUESTS)
 @mark('ci')
 def a_peer_without_libzstd_names_its_unreadable_data_and_keeps_it(bench):
     files = mixed_files(1)

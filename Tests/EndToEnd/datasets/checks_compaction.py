@@ -18,6 +18,7 @@ from client import DONE, PARTIAL, Client
 from cluster import Cluster, copies, entries
 from daemon import eventually, expect
 from forms import add
+from standing import ANY_ERROR, expects_errors
 from wire import WireError
 
 
@@ -106,6 +107,7 @@ def compact_until_failure(daemon):
         daemon.expect_agreement()
 
 
+@expects_errors(ANY_ERROR)
 @mark('full')
 def a_power_failure_at_any_step_of_compaction_loses_nothing(bench):
     old = first_version(count=8)

@@ -6,6 +6,7 @@ from datasets.checks_edits import edit, put
 from datasets.checks_policy import LAYERED, replica_counts
 from durability.checks_damage import scrub
 from forms import random_bytes
+from standing import CORRUPTION, expects_errors
 
 
 def lose(client, daemon, *contents):
@@ -22,6 +23,7 @@ def expect_healed(daemon):
                'the newest version still needs a lost shard')
 
 
+@expects_errors(CORRUPTION)
 def edits_do_not_wait_for_repair(bench):
     cluster = Cluster(bench, peers=2, environment={'INGESTD_CLUSTER_REPAIR_RATE': '1KiB'})
     cluster.gives_up_copies = True
@@ -40,6 +42,7 @@ def edits_do_not_wait_for_repair(bench):
         expect(1 in replica_counts(peer, root), 'the repair has completed, so the edits may have waited for it')
 
 
+@expects_errors(CORRUPTION)
 def a_draft_with_lost_data_is_committed(bench):
     damaged = random_bytes('damaged', 2 * MIB)
     with bench.daemon() as daemon:
@@ -62,6 +65,7 @@ def a_draft_with_lost_data_is_committed(bench):
         expect_healed(daemon)
 
 
+@expects_errors(CORRUPTION)
 def a_layered_version_heals_after_the_commit_of_a_lost_write(bench):
     damaged = random_bytes('damaged', 2 * MIB)
     with bench.daemon() as daemon:
@@ -75,6 +79,7 @@ def a_layered_version_heals_after_the_commit_of_a_lost_write(bench):
         expect_healed(daemon)
 
 
+@expects_errors(CORRUPTION)
 def putting_the_lost_files_also_restores_their_directories(bench):
     files = {'last/x': random_bytes('x', 2 * MIB), 'last/y': random_bytes('y', 2 * MIB)}
     with bench.daemon() as daemon:

@@ -5,6 +5,7 @@ from client import Client
 from cluster import MIB, Cluster, copies, dataset
 from daemon import eventually, expect
 from forms import random_bytes
+from standing import CORRUPTION, expects_errors
 from wire import Exchange
 
 # One file per shard, and more shards than a flat new version may have.
@@ -30,6 +31,7 @@ def expect_stack(daemon, base, root):
     expect(last[:len(first)] == first, 'the version does not list the shards of its base first')
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def a_coded_stack_is_read_without_its_indexes_and_a_peer(bench):
     with Cluster(bench, environment=FAST) as cluster:
@@ -49,6 +51,7 @@ def a_coded_stack_is_read_without_its_indexes_and_a_peer(bench):
         expect_tree(writer, roots[-1], files)
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def a_download_of_a_stack_continues_after_compaction(bench):
     with Cluster(bench, peers=2) as cluster:

@@ -12,6 +12,7 @@ from cluster import Cluster, VotingCluster, expect_in_time
 from cluster_version import expect_newest_version
 from daemon import CheckFailed, expect
 from dataset_model import REDUNDANCIES, Model
+from standing import CORRUPTION, expects_errors
 from trees import read_tree, synchronize
 from wire import WireError
 
@@ -376,6 +377,7 @@ class User:
         return self._model.add(root, name, files, redundancy, expires), ' '.join(map(str, [root, *options, *arguments]))
 
 
+@expects_errors(CORRUPTION)
 @mark('full', reduced=True)
 def random_operations_agree_with_a_model_of_the_pins(bench):
     generator = bench.scaled(bench.random, reduced=random.Random(SHORT_SEED))

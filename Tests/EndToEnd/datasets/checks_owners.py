@@ -2,6 +2,7 @@
 from client import REFUSED, Client
 from cluster import Cluster
 from daemon import eventually, expect
+from standing import FAILED_REQUESTS, expects_errors
 from wire import API
 
 ADMIN = 'a-token-of-the-operator'
@@ -50,6 +51,7 @@ def an_upload_belongs_to_its_token_on_every_peer(bench):
         eventually(lambda: first.api.get_json(others)['state'] == 'aborted', 'the upload of a revoked token stays open')
 
 
+@expects_errors(FAILED_REQUESTS)
 def a_restricted_token_uses_only_its_datasets_on_every_peer(bench):
     path, source = bench.directory / 'tokens', bench.directory / 'source'
     token = 'a-restricted-token-of-the-lab'

@@ -12,6 +12,7 @@ from daemon import eventually, expect
 from datasets.checks_compaction import compact
 from datasets.checks_reuse import KIB, first_version, upload
 from forms import Entry, add, random_bytes
+from standing import ANY_ERROR, expects_errors
 from uploads.checks_space import small_disk
 
 MIB = 1 << 20
@@ -63,6 +64,7 @@ def delete_from_full_store(bench, daemon, s3, overhead, **redundancy):
         expect(s3.request('GET', f'/photos/{name}').body == files[name], '%s has changed', name)
 
 
+@expects_errors(ANY_ERROR)
 def a_full_daemon_can_delete_commit_and_compact(bench):
     environment, s3 = s3_clients.listening()
     with bench.daemon('--capacity', '5MiB', environment=environment) as daemon:
@@ -89,16 +91,19 @@ def delete_from_full_cluster(bench, overhead, **redundancy):
         delete_from_full_store(bench, cluster.start().peers[0], s3, overhead, **redundancy)
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def a_full_replicated_cluster_can_delete_commit_and_compact(bench):
     delete_from_full_cluster(bench, overhead=2, **copies(2))
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def a_full_coded_cluster_can_delete_commit_and_compact(bench):
     delete_from_full_cluster(bench, overhead=1.5, erasure='2+1')
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def compaction_does_not_fill_the_reserve_with_a_larger_form(bench):
     with Cluster(bench, peers=0) as cluster:
@@ -120,6 +125,7 @@ def compaction_does_not_fill_the_reserve_with_a_larger_form(bench):
         compact(bench, daemon, '--all')
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def compaction_does_not_fill_the_reserve_with_optional_replicas(bench):
     with Cluster(bench, peers=0) as cluster:
@@ -136,6 +142,7 @@ def compaction_does_not_fill_the_reserve_with_optional_replicas(bench):
         daemon.expect_reads('photos/file-1', files['file-1'])
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def a_raise_that_does_not_fit_blocks_no_removal(bench):
     with Cluster(bench, peers=0) as cluster:

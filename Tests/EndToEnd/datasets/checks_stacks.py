@@ -4,6 +4,7 @@ from durability.checks_damage import scrub
 from datasets.checks_reuse import KIB, blocks_of, edited, expect_files, first_version, upload
 from client import VERIFICATION_FAILED, Client
 from daemon import eventually, expect
+from standing import ANY_ERROR, CORRUPTION, expects_errors
 
 # With more than 64 shards, a base shares its layers.
 FILE_COUNT = 140
@@ -19,6 +20,7 @@ def stored_bytes(daemon):
     return sum(path.stat().st_size for path in daemon.shard_paths) + daemon.index_bytes
 
 
+@expects_errors(ANY_ERROR)
 def pruned_layers_take_the_space_of_a_fresh_upload(bench):
     files = first_version(count=FILE_COUNT, size=4 * KIB)
     with bench.daemon(environment={'INGESTD_CLUSTER_REPAIR_RATE': '0'}) as daemon:
@@ -42,6 +44,7 @@ def pruned_layers_take_the_space_of_a_fresh_upload(bench):
         expect(compacted <= 1.05 * fresh, '%s', bench.note)
 
 
+@expects_errors(CORRUPTION)
 def putting_the_lost_files_makes_the_new_version_available(bench):
     files = first_version(count=FILE_COUNT, size=4 * KIB)
     with bench.daemon() as daemon:

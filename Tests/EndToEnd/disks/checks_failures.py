@@ -16,6 +16,7 @@ from daemon import CheckSkipped, eventually, expect
 from disks.servers import Disk, Server, Servers, server
 from durability.checks_disk import debug_daemon
 from forms import add
+from standing import ANY_ERROR, DISK_FAULTS, expects_errors
 from uploads.checks_space import fill_disk, small_disk
 
 MIB = 1 << 20
@@ -178,6 +179,7 @@ def break_disks_in_turn(bench, daemon, disks, faults, names):
     bench.note = f'slowest request {load.slowest:.1f} s'
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def a_disk_fails_under_load_and_returns_without_a_copy(bench):
     faults = Faults(bench)
@@ -185,6 +187,7 @@ def a_disk_fails_under_load_and_returns_without_a_copy(bench):
         break_disks_in_turn(bench, daemon, daemon.disks, faults, [*KINDS, 'slow:100', 'full'])
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def a_disk_of_another_peer_fails_under_load(bench):
     faults = Faults(bench)
@@ -193,6 +196,7 @@ def a_disk_of_another_peer_fails_under_load(bench):
         break_disks_in_turn(bench, first, second.disks + first.disks, faults, ['hung', 'errors', 'unmounted'])
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def a_daemon_starts_and_stops_with_a_broken_disk(bench):
     faults = Faults(bench)
@@ -213,6 +217,7 @@ def a_daemon_starts_and_stops_with_a_broken_disk(bench):
         faults.expect_no_misplaced_calls()
 
 
+@expects_errors(DISK_FAULTS)
 @mark('ci')
 def an_emptied_disk_is_rebuilt_elsewhere_and_not_written_to(bench):
     environment = SHORT_TIMERS | {'INGESTD_CLUSTER_GRACE_PERIOD': '2s'}
@@ -248,6 +253,7 @@ def frozen(mount_point):
         yield
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def a_full_file_system_stays_readable_and_gets_no_new_files(bench):
     with small_disk(bench, 64 * MIB) as mount_point:
@@ -318,6 +324,7 @@ def a_disk_hangs_for_five_minutes(bench):
         faults.expect_no_misplaced_calls()
 
 
+@expects_errors(ANY_ERROR)
 @mark('full', exclusive=True)
 def a_file_system_is_frozen_for_five_minutes(bench):
     with small_disk(bench, 512 * MIB) as mount_point:

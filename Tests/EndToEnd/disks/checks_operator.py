@@ -7,6 +7,7 @@ from disks.servers import Servers, server
 from forms import random_bytes
 from s3_clients import listening
 from s3_requests import S3Client
+from standing import DISK_FAULTS, FAILED_REQUESTS, expects_errors
 
 LARGE = 300_000
 
@@ -17,6 +18,7 @@ def source(bench, name, content):
     return path
 
 
+@expects_errors(DISK_FAULTS)
 def a_disk_is_drained_and_removed(bench):
     with server(bench, 4, '--erasure', '2+1') as daemon:
         client, files = Client(bench, daemon.api), dataset(1, LARGE)
@@ -41,6 +43,7 @@ def a_disk_is_drained_and_removed(bench):
         daemon.expect_files(root, files)
 
 
+@expects_errors(DISK_FAULTS)
 def a_missing_disk_is_named(bench):
     with server(bench, 3, '--erasure', '2+1') as daemon:
         client = Client(bench, daemon.api)
@@ -108,6 +111,7 @@ def a_write_during_an_outage_is_reported(bench):
         client.run('status', 'new', '--wait', '2m')
 
 
+@expects_errors(FAILED_REQUESTS)
 @mark('ci')
 def small_writes_succeed_while_the_code_lacks_a_host(bench):
     cluster = Cluster(bench, 3, environment={'INGESTD_CLUSTER_ERASURE': '2+1'})

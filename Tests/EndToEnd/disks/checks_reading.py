@@ -7,6 +7,7 @@ from disks.servers import Servers, server
 from durability.checks_disk import debug_daemon
 from forms import random_bytes
 from reads.checks_index import NO_REPAIR, PARTIAL, expect_tree, flip, listing, tree, upload
+from standing import ANY_ERROR, CORRUPTION, DISK_FAULTS, expects_errors
 
 UNKNOWN = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
 RAW = {'raw_leaves': 'true', 'cid_version': 1}
@@ -17,6 +18,7 @@ def expect_bare_cids(daemon, root, files):
         daemon.expect_reads(cid, files['d1/' + name])
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def reads_do_not_wait_for_a_hung_disk(bench):
     bench.options.daemon = debug_daemon(bench)
@@ -35,6 +37,7 @@ def reads_do_not_wait_for_a_hung_disk(bench):
                 faults.unlink()
 
 
+@expects_errors(ANY_ERROR)
 def a_missing_disk_is_unreachable_and_costs_the_files_that_status_names(bench):
     files = tree('missing')
     with server(bench, 3, environment=NO_REPAIR) as daemon:
@@ -68,6 +71,7 @@ def a_missing_disk_is_unreachable_and_costs_the_files_that_status_names(bench):
         expect_tree(daemon, root, files)
 
 
+@expects_errors(CORRUPTION, DISK_FAULTS)
 @mark('ci')
 def a_peer_serves_and_verifies_each_of_its_disks(bench):
     files, content = tree('peers'), random_bytes('everywhere', 50_000)

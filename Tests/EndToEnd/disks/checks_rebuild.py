@@ -9,6 +9,7 @@ from cluster import MIB, dataset
 from daemon import eventually, expect
 from disks.servers import server
 from forms import Entry, add
+from standing import DISK_FAULTS, expects_errors
 from trees import read_tree
 
 
@@ -51,6 +52,7 @@ def lose_state(daemon):
         path.unlink()
 
 
+@expects_errors(DISK_FAULTS)
 def a_lost_data_directory_is_rebuilt_in_place_from_the_disks(bench):
     with server(bench, 12, '--erasure', '8+2') as daemon:
         roots = fill(daemon)
@@ -92,6 +94,7 @@ def a_lost_data_directory_is_rebuilt_in_place_from_the_disks(bench):
             daemon.expect_files(root, files)
 
 
+@expects_errors(DISK_FAULTS)
 @mark('ci')
 def a_backup_restores_a_daemon_with_disks_and_what_was_added_since(bench):
     backup, export = bench.directory / 'backup', bench.directory / 'export'
@@ -124,6 +127,7 @@ def a_backup_restores_a_daemon_with_disks_and_what_was_added_since(bench):
         expect_draft(daemon)
 
 
+@expects_errors(DISK_FAULTS)
 @mark('ci')
 def a_disk_that_missed_a_deletion_does_not_undo_it_in_a_rebuild(bench):
     with server(bench, 5, '--erasure', '2+1') as daemon:
@@ -153,6 +157,7 @@ def a_disk_that_missed_a_deletion_does_not_undo_it_in_a_rebuild(bench):
         daemon.expect_files(kept, files)
 
 
+@expects_errors(DISK_FAULTS)
 @mark('ci')
 def disks_that_a_rebuild_has_skipped_keep_their_files_for_the_next(bench):
     with server(bench, 3, '--erasure', '2+1', environment={'INGESTD_TIMERS_DISK_PROBE': '1s'}) as daemon:

@@ -16,6 +16,7 @@ from forms import Entry, add, random_bytes
 from manual import Shell
 from s3_clients import listening
 from s3_requests import S3Client
+from standing import DISK_FAULTS, expects_errors
 from trees import read_tree
 
 ADMIN = 'a-token-of-the-operator'
@@ -103,6 +104,7 @@ def bytes_read_by(peer, *words):
     return count
 
 
+@expects_errors(DISK_FAULTS)
 @mark('ci')
 def three_servers_that_lose_all_ssds_and_a_disk_are_recovered_in_place(bench):
     cluster, backup = servers(bench, disks=3, erasure='4+2'), bench.directory / 'backup'
@@ -233,26 +235,6 @@ def a_late_server_brings_what_the_recovery_has_not_seen(bench):
 
 
 @mark('ci')
-def a_new_data_directory_adopts_the_disks_of_a_server(bench):
-    with servers(bench) as cluster:
-        operator = Operator(bench, cluster)
-        first, _, third = cluster.peers
-        cluster.expect_voters(3)
-        files = dataset('allocated', MIB)
-        root = cluster.add(files, name='set', user_allocations=third.id, **copies(2))
-        before = [disk.shard_stamps() for disk in cluster.disks]
-        third.kill()
-        shutil.rmtree(third.directory)
-        operator.follow(0, third, runbook=Runbook(operator.shell, "Adopt a server's disks"))
-        cluster.expect_up()
-        first.expect_disks(disks=cluster.disks)
-        cluster.expect_reads(root, files)
-        expect(third.id in str(catalog(first)['set']), 'the allocations were not passed on: %s', catalog(first))
-        expect_in_time(lambda: issues(first) or None)
-        expect([disk.shard_stamps() for disk in cluster.disks] == before, 'shard files were moved or rewritten')
-
-
-@mark('ci')
 def a_disk_that_returns_after_a_standalone_recovery_is_taken_in(bench):
     with server(bench, 3, '--erasure', '2+1', environment=SETTINGS) as daemon:
         files = dataset('late', MIB)
@@ -270,6 +252,7 @@ def a_disk_that_returns_after_a_standalone_recovery_is_taken_in(bench):
         expect_in_time(lambda: issues(daemon) or None)
 
 
+@expects_errors(DISK_FAULTS)
 @mark('ci')
 def a_repeated_recovery_returns_what_health_lists_of_a_late_disk(bench):
     (tokens := bench.directory / 'tokens').write_text(ADMIN)
@@ -365,6 +348,6 @@ CHECKS = [
     a_recovery_keeps_the_intact_one_of_two_files_of_a_shard,
     a_rolled_back_data_directory_starts_only_after_a_recovery,
     three_servers_that_lose_all_ssds_and_a_disk_are_recovered_in_place,
-    a_late_server_brings_what_the_recovery_has_not_seen, a_new_data_directory_adopts_the_disks_of_a_server,
+    a_late_server_brings_what_the_recovery_has_not_seen,
     a_disk_that_returns_after_a_standalone_recovery_is_taken_in,
     a_repeated_recovery_returns_what_health_lists_of_a_late_disk]

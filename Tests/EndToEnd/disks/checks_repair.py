@@ -5,6 +5,7 @@ from cluster import copies, dataset
 from daemon import eventually, expect
 from disks.servers import server
 from reads.checks_index import NO_REPAIR, flip
+from standing import CORRUPTION, DISK_FAULTS, expects_errors
 
 SMALL_SHARDS = 128 << 10
 
@@ -18,6 +19,7 @@ def worker(daemon, name):
     return status
 
 
+@expects_errors(DISK_FAULTS)
 @mark('ci')
 def the_other_disks_of_a_standalone_daemon_rebuild_a_lost_one(bench):
     settings = {'INGESTD_CLUSTER_GRACE_PERIOD': '2s', 'INGESTD_TIMERS_DISK_PROBE': '1s'}
@@ -38,6 +40,7 @@ def the_other_disks_of_a_standalone_daemon_rebuild_a_lost_one(bench):
         daemon.expect_files(root, files)
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def a_scrub_covers_all_disks_and_reports_missing_files_in_batches(bench):
     with server(bench, 3, environment=NO_REPAIR) as daemon:

@@ -12,6 +12,7 @@ from disks.servers import Server, Servers, server
 from forms import random_bytes
 from s3_clients import listening
 from s3_requests import S3Client
+from standing import CORRUPTION, DISK_FAULTS, expects_errors
 from uploads.checks_resume import MIB, Resumable
 
 QUICK_PROBES = {'INGESTD_TIMERS_DISK_PROBE': '2s'}
@@ -53,6 +54,7 @@ def expect_healthy(bench, daemon):
     client.run('health')
 
 
+@expects_errors(DISK_FAULTS)
 @mark('full', reduced=True)
 def three_servers_survive_a_server_or_four_disks(bench):
     disks, parity = (3, 2) if bench.is_reduced else (12, 4)
@@ -100,6 +102,7 @@ def three_servers_survive_a_server_or_four_disks(bench):
         expect_healthy(bench, first)
 
 
+@expects_errors(DISK_FAULTS)
 def a_standalone_server_survives_two_disks(bench):
     environment, api = listening()
     with server(bench, 12, '--erasure', '8+2', environment=environment | QUICK_PROBES) as daemon:
@@ -131,6 +134,7 @@ def a_standalone_server_survives_two_disks(bench):
             expect(old.items() <= new.items(), 'files were rewritten: %s, then %s', old, new)
 
 
+@expects_errors(DISK_FAULTS, 'cannot reload storage.disks')
 def disks_are_added_and_unlisted_while_the_daemon_runs(bench):
     with server(bench, 2, environment=QUICK_PROBES) as daemon:
         added = daemon.new_disk('added')
@@ -166,6 +170,7 @@ def disks_are_added_and_unlisted_while_the_daemon_runs(bench):
         daemon.expect_disks()
 
 
+@expects_errors(DISK_FAULTS)
 @mark('ci')
 def swapped_and_foreign_disks_are_told_apart(bench):
     with server(bench, 3, '--erasure', '2+1', environment=QUICK_PROBES | NO_SCRUB) as daemon:
@@ -195,6 +200,7 @@ def swapped_and_foreign_disks_are_told_apart(bench):
         expect(stamps([second, first]) == before, 'files were rewritten')
 
 
+@expects_errors(CORRUPTION, DISK_FAULTS)
 @mark('ci')
 def an_emptied_disk_is_filled_again(bench):
     with server(bench, 3, '--erasure', '2+1', environment=QUICK_PROBES) as daemon:
@@ -256,6 +262,7 @@ def disks_wait_for_the_cluster_version_and_serve_without_quorum(bench):
         cluster.expect_up()
 
 
+@expects_errors(DISK_FAULTS)
 def health_names_a_replaced_disk_by_its_id(bench):
     with server(bench, 2, environment=QUICK_PROBES) as daemon:
         disk = daemon.disks[0]

@@ -12,12 +12,14 @@ from cluster import MIB, copies, dataset
 from daemon import CheckFailed, CheckSkipped, eventually, expect
 from disks.servers import Disk, Server, Servers, server
 from releases.checks_release import expect_activated, released_daemon, switch
+from standing import DISK_FAULTS, expects_errors
 
 
 def stamps(disks):
     return {disk.path: disk.shard_stamps() for disk in disks}
 
 
+@expects_errors(DISK_FAULTS)
 @mark('ci')
 def the_manual_on_disks_works_on_one_server(bench):
     daemon, mounts = Server(bench, 0), bench.directory / 'mnt'
@@ -224,11 +226,13 @@ def merge_cluster(bench, hosts, program):
     bench.note = f'{reader.rounds} rounds of reads during the merges'
 
 
+@expects_errors('is a disk of peer')
 @mark('ci')
 def daemons_merge_without_rewriting_a_shard(bench):
     merge_cluster(bench, 2, bench.options.daemon)
 
 
+@expects_errors('is a disk of peer')
 @mark('full')
 def a_released_cluster_of_six_daemons_becomes_three(bench):
     merge_cluster(bench, 3, released_daemon())

@@ -14,7 +14,7 @@ JOURNALED_BYTES = 1 << 20
 class Disk:
     def __init__(self, path):
         self.path = path
-        self._unmounted = path.with_name(path.name + '.unmounted')
+        self.unmounted = path.with_name(path.name + '.unmounted')
 
     @property
     def label(self):
@@ -40,13 +40,13 @@ class Disk:
 
     def unmount(self):
         """Leaves an empty mount point."""
-        self.path.rename(self._unmounted)
+        self.path.rename(self.unmounted)
         self.path.mkdir()
 
     def mount(self):
         """Fails if anything was written below the mount point."""
         expect(not (names := os.listdir(self.path)), 'the mount point %s has %s', self.path, names)
-        self._unmounted.rename(self.path)
+        self.unmounted.rename(self.path)
 
 
 class WithDisks:

@@ -17,6 +17,7 @@ from durability.journal import NO_CHECKPOINTS
 from forms import random_bytes
 from s3_clients import listening
 from s3_requests import S3Client
+from standing import ANY_ERROR, expects_errors
 from uploads.checks_space import small_disk
 
 # Stops a file system without writing its dirty pages or its journal.
@@ -75,6 +76,7 @@ class Blackout:
             expect(self._s3[peer].request('GET', key).body == content, '%s has other content', key)
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def a_power_cut_on_all_peers_and_the_loss_of_two_loses_nothing(bench):
     with contextlib.ExitStack() as stack:
@@ -95,6 +97,7 @@ def a_power_cut_on_all_peers_and_the_loss_of_two_loses_nothing(bench):
         blackout.expect_everything(survivor.start())
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def a_recovery_from_the_state_first_applies_the_log(bench):
     with contextlib.ExitStack() as stack:
@@ -107,6 +110,7 @@ def a_recovery_from_the_state_first_applies_the_log(bench):
         blackout.expect_everything(survivor.start())
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def a_lagging_survivor_gets_edits_and_puts_back_from_root_records(bench):
     cluster, clients = VotingCluster(bench, environment={'INGESTD_CLUSTER_ERASURE': '2+1'}), {}

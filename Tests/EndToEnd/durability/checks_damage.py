@@ -14,6 +14,7 @@ from uploads.checks_resume import Resumable
 from cluster import MIB, Cluster, copies, dataset, expect_in_time
 from daemon import eventually, expect
 from forms import Entry, add, random_bytes
+from standing import CORRUPTION, expects_errors
 
 # As fast as the disk allows; the usual pace would take a while.
 FAST = {'INGESTD_STORAGE_SCRUB_RATE': '100GiB'}
@@ -111,6 +112,7 @@ def scrub(client, status=0):
     return client.run('scrub', '--start', '--wait', status=status)[0]
 
 
+@expects_errors(CORRUPTION)
 @mark('full', reduced=True)
 def every_kind_of_damage_is_found_and_made_good(bench):
     source, library, control = (bench.directory / name for name in ('unreadable.c', 'unreadable.so', 'unreadable'))
@@ -149,6 +151,7 @@ def every_kind_of_damage_is_found_and_made_good(bench):
         bench.note = '%d files damaged in %d ways' % (count, len(done))
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def a_damaged_copy_makes_room_for_the_next_one(bench):
     """Both disks are nearly full: there is no room for a third file of the shard."""
@@ -179,6 +182,7 @@ def a_file_that_is_gone_hides_no_other_one(bench):
         expect(whole.cut or whole.status >= 400, 'a file looks whole that lacks a part: %s', whole)
 
 
+@expects_errors(CORRUPTION)
 @mark('full', reduced=True)
 def of_damaged_copies_a_whole_one_is_made(bench):
     """No copy is whole, and each block is in one of them."""
@@ -199,6 +203,7 @@ def of_damaged_copies_a_whole_one_is_made(bench):
         cluster.expect_reads(root, files)
 
 
+@expects_errors(CORRUPTION)
 def the_last_copy_stays_however_damaged(bench):
     content = dataset('last', 3 * MIB)['file-0']
     with bench.daemon(environment=FAST) as daemon:
@@ -228,6 +233,7 @@ def the_last_copy_stays_however_damaged(bench):
         client.run('verify', root)
 
 
+@expects_errors(CORRUPTION)
 def a_requested_scrub_rereads_what_the_scheduled_one_has_passed(bench):
     with bench.daemon(environment={'INGESTD_STORAGE_SCRUB_RATE': '2MiB'}) as daemon:
         for name, content in dataset('passed', *[2 * MIB] * 3).items():
@@ -241,6 +247,7 @@ def a_requested_scrub_rereads_what_the_scheduled_one_has_passed(bench):
         expect('2 replicas intact, 1 corrupt' in report, 'the scrub reports %s', report)
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def verify_reads_the_copies_of_one_peer(bench):
     with Cluster(bench, peers=2) as cluster:

@@ -18,6 +18,7 @@ from daemon import CheckFailed, CheckSkipped, Daemon, TookTooLong, eventually, e
 from disk_sites import expect_reached, quiet_files
 from durability import journal
 from forms import Entry, Form, random_bytes
+from standing import ANY_ERROR, expects_errors
 from wire import WireError, query
 
 MIB = 1 << 20
@@ -436,6 +437,7 @@ def a_fault_at_any_change_of_the_disk_loses_nothing_that_was_acknowledged(bench)
         cases, lambda name, fault: run(program, bench.directory / name, fault, roots, is_long=True))
 
 
+@expects_errors(ANY_ERROR)
 def acknowledged_uploads_survive_a_power_cut(bench):
     """A sample of the matrix above: unsynced data, names or both are lost when the last upload is opened."""
     program = debug_daemon(bench)
@@ -446,6 +448,7 @@ def acknowledged_uploads_survive_a_power_cut(bench):
         expect('kept' in interrupted.roots and interrupted.failures, 'the cut at %s tested nothing', cut)
 
 
+@expects_errors(ANY_ERROR)
 @mark('full', exclusive=True, reduced=True)
 def a_power_cut_after_a_kill_and_a_start_loses_nothing_that_was_told(bench):
     """What a killed process has not synchronised is there for the next one, and gone with the power."""
@@ -457,6 +460,7 @@ def a_power_cut_after_a_kill_and_a_start_loses_nothing_that_was_told(bench):
         program, bench.directory / name, case[:2], changes.ingest.roots, then=(CUT, case[2]), is_long=True))
 
 
+@expects_errors(ANY_ERROR)
 @mark('full', exclusive=True, reduced=True)
 def each_synchronisation_that_is_left_out_loses_something(bench):
     """What the check above is worth: it finds a single fsync that is missing."""

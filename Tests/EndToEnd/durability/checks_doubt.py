@@ -13,6 +13,7 @@ from durability.checks_damage import forget_state
 from durability.checks_restore import expect_report, run
 from forms import add, random_bytes
 from release_fixtures import require_tokens
+from standing import CORRUPTION, expects_errors
 
 PROMPT = {'INGESTD_TIMERS_HOUSEKEEPING': '200ms'}
 
@@ -147,6 +148,7 @@ def a_recovered_cluster_names_newer_versions_and_deletes_only_on_request(bench):
         expect(all(peer.names('unknown/shards') for peer in cluster.peers), 'unknown shards were deleted')
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def a_recovery_names_newer_claims_on_known_roots_and_waits_for_compacted_ones(bench):
     backup = bench.directory / 'backup'

@@ -12,6 +12,7 @@ from client import VERIFICATION_FAILED, Client
 from cluster import MIB, Cluster, copies, dataset, expect_in_time
 from daemon import eventually, expect
 from forms import random_bytes
+from standing import CORRUPTION, FAILED_REQUESTS, expects_errors
 
 SETTINGS = {
     'INGESTD_TIMERS_LIVENESS': '1s', 'INGESTD_TIMERS_REPAIR': '1s', 'INGESTD_TIMERS_REPAIR_RETRY': '5s',
@@ -70,6 +71,7 @@ def add_peers(cluster, *names, arguments=()):
     return added
 
 
+@expects_errors(FAILED_REQUESTS)
 @mark('full', reduced=True)
 def any_two_of_six_peers_may_stop(bench):
     source, output = bench.directory / 'source', bench.directory / 'output'
@@ -141,6 +143,7 @@ def spare_peers_rebuild_two_lost_peers_from_k_fragments(bench):
         bench.note = f'{len(lost)} fragments rebuilt, reading {ratio:.3f} k fragments each'
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def damaged_fragments_are_detected_and_rebuilt(bench):
     files = dataset('fragments', *[MIB] * 7)

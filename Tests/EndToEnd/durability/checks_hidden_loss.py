@@ -13,8 +13,10 @@ from durability.checks_restore import expect_report, run
 from forms import random_bytes
 from release_datasets import s3_client
 from release_fixtures import require_tokens, serve_s3
+from standing import CORRUPTION, expects_errors
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def verify_fails_for_a_version_whose_blocks_only_a_later_one_has(bench):
     daemon, content = bench.make_daemon(), random_bytes('lost', 2_000_000)
@@ -49,6 +51,7 @@ def verify_fails_for_a_version_whose_blocks_only_a_later_one_has(bench):
     daemon.stop()
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def a_recovery_names_newer_s3_attributes_and_multipart_uploads(bench):
     backup, cluster = bench.directory / 'backup', VotingCluster(bench, peers=1, environment=PROMPT)

@@ -10,6 +10,7 @@ from daemon import eventually, expect
 from durability import journal
 from durability.checks_disk import CUT, LOSSES, debug_daemon
 from forms import Entry, add, random_bytes
+from standing import ANY_ERROR, expects_errors
 from wire import WireError
 
 FOLDERS = ('shards', 'roots')
@@ -81,6 +82,7 @@ class Rig:
         self.daemon.stop()
 
 
+@expects_errors(ANY_ERROR)
 def small_uploads_survive_a_power_cut_before_their_checkpoint(bench):
     for mode in LOSSES:
         rig = Rig(bench, mode)
@@ -90,6 +92,7 @@ def small_uploads_survive_a_power_cut_before_their_checkpoint(bench):
     expect(journal.replayed_files(rig.data, *FOLDERS) != before, 'the sync of the journal makes no difference')
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def a_rebuild_replays_its_own_and_collected_journals(bench):
     rig = Rig(bench, 'crashed')
@@ -110,6 +113,7 @@ def a_rebuild_replays_its_own_and_collected_journals(bench):
             daemon.expect_reads(root, content)
 
 
+@expects_errors(ANY_ERROR)
 @mark('full', reduced=True)
 def a_power_cut_at_any_step_of_a_replay_loses_nothing(bench):
     crashed = Rig(bench, 'crashed')
@@ -167,6 +171,7 @@ def a_clean_stop_leaves_durable_ordinary_files(bench):
             expect(not survives(count, lie)[0], '%s makes no difference', lie)
 
 
+@expects_errors(ANY_ERROR)
 def the_journal_is_cleared_without_a_stop_and_unused_before_version_4(bench):
     for version in 3, 4:
         with bench.daemon(environment={'INGESTD_CLUSTER_MAX_VERSION': str(version)}) as daemon:

@@ -3,6 +3,7 @@ from datasets.checks_reuse import edited, expect_files, first_version, upload
 from client import Client
 from cluster import MIB, Cluster, copies, dataset
 from daemon import eventually, expect
+from standing import CORRUPTION, expects_errors
 
 
 def a_changed_host_label_is_reported_and_repaired(bench):
@@ -35,6 +36,7 @@ def a_changed_host_label_is_reported_and_repaired(bench):
         cluster.expect_reads(root, files)
 
 
+@expects_errors(CORRUPTION)
 def a_rollback_onto_corrupt_shards_keeps_the_intact_ones(bench):
     for is_corrupt in False, True:
         roll_back(bench, is_corrupt)

@@ -3,8 +3,10 @@ from catalog import mark
 from client import VERIFICATION_FAILED, Client
 from cluster import MIB, Cluster, dataset
 from daemon import expect
+from standing import FAILED_REQUESTS, expects_errors
 
 
+@expects_errors(FAILED_REQUESTS)
 @mark('ci')
 def a_receipt_for_a_coded_root_needs_k_trusted_fragments(bench):
     with Cluster(bench, zones=['north', 'north', 'south']) as cluster:

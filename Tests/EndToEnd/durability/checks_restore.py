@@ -9,6 +9,7 @@ from durability.checks_damage import forget_state
 from daemon import eventually, expect
 from forms import Entry, add
 from release_fixtures import expect_usable, populate, require_tokens
+from standing import ANY_ERROR, expects_errors
 from uploads.checks_space import MIB, fill_disk, small_disk
 
 
@@ -101,6 +102,7 @@ def rebuild_keeps_acknowledged_changes_and_discards_an_elapsed_expiry(bench):
     run(daemon, 'state', 'check')
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def a_rebuild_that_runs_out_of_space_keeps_the_state(bench):
     """Raises the free space in small steps, so that each stage of the rebuild runs out of it."""

@@ -1,6 +1,7 @@
 """Follows the runbooks of docs/operations/recovery.md after the loss of disks, peers and states."""
 import itertools
 import re
+import shlex
 import shutil
 
 from catalog import mark
@@ -12,6 +13,7 @@ from cluster import MIB, Cluster, VotingCluster, copies, dataset, entries
 from daemon import eventually, expect
 from forms import add
 from manual import Shell, examples
+from standing import CORRUPTION, expects_errors
 
 SHARD_BYTES = 700_000
 
@@ -19,8 +21,8 @@ SHARD_BYTES = 700_000
 class Runbook:
     """The command blocks of one section."""
 
-    def __init__(self, shell, section):
-        self._shell, self._steps = shell, examples('docs/operations/recovery.md', section)
+    def __init__(self, shell, section, page='recovery'):
+        self._shell, self._steps = shell, examples(f'docs/operations/{page}.md', section)
 
     def follow(self, number, peer=None, replacing=None):
         """Runs a block with `peer` as DIR and as the API, and returns its output. The check starts daemons itself."""
@@ -28,7 +30,7 @@ class Runbook:
         for old, new in {'DIR': peer and peer.directory, '--wait 1h': '--wait 90s', **(replacing or {})}.items():
             script = script.replace(old, str(new))
         variables = peer.environment | ({'INGEST_API': peer.api.url} if peer.api else {}) if peer else {}
-        lines = [*(f'export {name}={value}' for name, value in variables.items()), script]
+        lines = [*(f'export {name}={shlex.quote(value)}' for name, value in variables.items()), script]
         output = self._shell.run('\n'.join(lines))
         if starts:
             peer.start()
@@ -116,6 +118,9 @@ def one_backup_restores_a_cluster_that_lost_all_state(bench):
         # The backup's own state lacks the later root, which a recovery in place then adds.
         status, output = first.command('recover', '--force-new-cluster', '--from-backup', backup)
         expect(status == 0 and 'roots pinned: 1' in output, 'status %d: %s', status, output)
+        expect_report(output, 'warning: this starts from the backup', '--from-disks')
+        advice = run(second, 'restore', backup)
+        expect('--from-disks' in advice and '--force-new-cluster' not in advice, 'restore advises: %s', advice)
         runbook = Runbook(shell, 'Recover in place')
         first.start()
         runbook.follow(3, second, {'one:9096': first.address})
@@ -132,6 +137,7 @@ def one_backup_restores_a_cluster_that_lost_all_state(bench):
         expect_files(second, {root: files, later: later_files})
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def deleted_files_and_a_replaced_disk_are_refilled(bench):
     backup, files = bench.directory / 'backup', dataset('refilled', MIB)

@@ -9,8 +9,10 @@ from client import VERIFICATION_FAILED, Client
 from cluster import MIB, Cluster, copies, dataset, entries
 from daemon import eventually, expect
 from forms import add
+from standing import FAILED_REQUESTS, expects_errors
 
 
+@expects_errors(FAILED_REQUESTS)
 def workers_report_their_backlog_and_last_error(bench):
     daemon = bench.make_daemon().start()
     client = Client(bench, daemon.api)

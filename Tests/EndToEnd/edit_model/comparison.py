@@ -24,18 +24,20 @@ def _markers(tree):
     """The bytes that identify the attributes of a tree on the disks."""
     return {
         f'the attributes of {path}': attributes_of(content).metadata['marker'].encode()
-        for path, content in tree.items() if attributes_of(content)}
+        for path, content in tree.items() if attributes_of(content) and attributes_of(content).metadata}
 
 
 class Comparison:
     def __init__(self, service, datasets, disks=None):
         """Without `disks`, the daemon is standalone and redundancy is not compared."""
         self.service, self.datasets, self.disks = service, datasets, disks
+        # Datasets that the model does not describe.
+        self.other_names = set()
 
     # Contents
 
     def expect_catalog(self):
-        names = sorted(entry['name'] for entry in self.service.get('/catalog'))
+        names = sorted(entry['name'] for entry in self.service.get('/catalog') if entry['name'] not in self.other_names)
         expect(names == sorted(dataset.name for dataset in self.datasets), 'the datasets are %s', names)
         for dataset in self.datasets:
             self.expect_listings(dataset)
@@ -46,8 +48,8 @@ class Comparison:
             versions = {n: version for n, version in dataset.versions.items() if version.is_removed == is_removed}
             expect_equal(
                 f'the {"removed " * is_removed}versions of {dataset.name}',
-                {n: (line['pin']['root'], set(line['tags'])) for n, line in listed.items()},
-                {n: (version.root, version.tags) for n, version in versions.items()})
+                {n: (line['pin']['root'], set(line['tags']), 'locked_until' in line) for n, line in listed.items()},
+                {n: (version.root, version.tags, version.is_locked) for n, version in versions.items()})
             if self.disks:
                 expect_equal(
                     f'the redundancy of the versions of {dataset.name}',
@@ -56,6 +58,8 @@ class Comparison:
         entry, = self.service.get('/catalog/' + dataset.name)
         drafts = sorted(entry.get('drafts') or [])
         expect(drafts == sorted(dataset.drafts), '%s has the drafts %s', dataset.name, drafts)
+        compresses = entry['policy'].get('compress', False)
+        expect(dataset.compresses in (None, compresses), 'the compression of %s is %s', dataset.name, compresses)
         if self.disks:
             found, wanted = entry['policy'].get('redundancy'), dataset.redundancy.description
             expect(found == wanted, 'the policy of %s is %s, expected %s', dataset.name, found, wanted)
@@ -80,6 +84,9 @@ class Comparison:
             expect(response.body == content, '%s/%s has other content', bucket, key)
             found = metadata_of(response)
             expect(found == (attributes.metadata if attributes else {}), '%s/%s has %s', bucket, key, found)
+            is_tagged = 'x-amz-tagging-count' in response.headers
+            tags = self.service.s3_read(S3Client.tags, f'{bucket}/{key}') if is_tagged else {}
+            expect(tags == (attributes.tags if attributes else {}), '%s/%s has the tags %s', bucket, key, tags)
 
     def expect_everything(self):
         self.expect_catalog()
@@ -121,7 +128,8 @@ class Comparison:
             holders = [holder for holder in shard['peers'] if holder['state'] == 'stored']
             fragments = {holder['fragment'] for holder in holders if 'fragment' in holder}
             replicas = [holder for holder in holders if 'fragment' not in holder]
-            if max(len(replicas) - 1, len(fragments) - 2) < redundancy.tolerated_failures:
+            data_count = int(shard.get('erasure', '1').partition('+')[0])
+            if max(len(replicas) - 1, len(fragments) - data_count) < redundancy.tolerated_failures:
                 return f'shard {shard["number"]} of {root} has {shard["peers"]}, but needs {redundancy.description}'
         return None
 

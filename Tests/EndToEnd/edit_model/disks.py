@@ -16,13 +16,14 @@ def is_traceable(data):
 
 
 class Disks:
-    def __init__(self, peers):
-        self._peers = peers
+    def __init__(self, folders):
+        """`folders` returns the directories that can hold shards now."""
+        self._folders = folders
         # {path: content}. Shard files are immutable.
         self._files = {}
 
     def tolerated_failures(self, items):
-        """For each of these random byte strings, the peers that can fail without losing its end; -1 if it is lost."""
+        """For each of these random byte strings, the holders that can fail without losing its end; -1 if it is lost."""
         self._refresh()
         fragments = collections.defaultdict(set)
         for shard, number in filter(None, map(_fragment, self._files.values())):
@@ -50,7 +51,7 @@ class Disks:
         return max([len(holders) - 1, *coded])
 
     def _paths(self):
-        return {path for peer in self._peers for path in (peer.directory / 'shards').iterdir()}
+        return {path for folder in self._folders() for path in folder.glob('shards/*')}
 
     def _refresh(self):
         """Repeats until no file has changed meanwhile, so that a file that moves between peers is not overlooked."""

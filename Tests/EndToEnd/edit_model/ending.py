@@ -3,7 +3,7 @@ import copy
 import shutil
 
 from client import DONE, PARTIAL
-from cluster import VotingCluster, expect_in_time
+from cluster import expect_in_time
 from daemon import eventually, expect
 from dataset_model import THREE_REPLICAS
 from durability.checks_damage import forget_state
@@ -59,10 +59,6 @@ class Ending:
         first, *others = peers = self._cluster.peers
 
         def recover(peer, *words):
-            if not isinstance(self._cluster, VotingCluster):
-                return run(
-                    peer, 'recover', '--etcd', self._cluster.etcd.url, '--cluster-secret', self._cluster.secret_file,
-                    *words)
             # The addresses of its etcd are in the peer's environment.
             status, output = peer.command('recover', *words)
             expect(status == 0, 'recover exited with %d: %s', status, output)

@@ -1,7 +1,7 @@
 """Operations that kill a peer. Each returns a description."""
 import time
 
-from cluster import VotingCluster, expect_in_time
+from cluster import expect_in_time
 from edit_model.races import in_background
 from wire import WireError
 
@@ -11,12 +11,11 @@ class Faults:
         """`endpoints`: {peer: its endpoint}. `operations`: those that a client can repeat safely."""
         self._cluster, self._endpoints, self._comparison = cluster, endpoints, comparison
         self._inputs, self._random, self._operations = inputs, inputs.random, operations
-        self.kill_count = 0
 
     def outage(self, _):
         """Everything that was acknowledged is readable without any one peer."""
         peer = self._random.choice(self._cluster.peers)
-        self._kill(peer)
+        peer.kill()
         others = [endpoint for other, endpoint in self._endpoints.items() if other is not peer]
         with self._comparison.service.through(others, is_disrupted=True):
             self._comparison.expect_everything()
@@ -30,7 +29,7 @@ class Faults:
 
         def restart():
             time.sleep(delay)
-            self._kill(peer)
+            peer.kill()
             peer.spawn()
         with self._comparison.service.through(endpoints, is_disrupted=True), in_background(restart) as restarted:
             description = operation(dataset)
@@ -38,10 +37,6 @@ class Faults:
         peer.wait_until_listening()
         start_all(self._cluster)
         return f'kill {peer.directory.name} during: {description or "nothing"}'
-
-    def _kill(self, peer):
-        peer.kill()
-        self.kill_count += 1
 
 
 def start_all(cluster):
@@ -62,5 +57,4 @@ def start_all(cluster):
         peer.wait_until_listening()
     expect_in_time(find_absent)
     cluster.expect_up()
-    if isinstance(cluster, VotingCluster):
-        cluster.expect_voters(3)
+    cluster.expect_voters(3)

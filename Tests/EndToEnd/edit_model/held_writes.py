@@ -59,21 +59,24 @@ class HeldWrites:
 
     def put_object(self, dataset):
         change = self._inputs.object(content=self._inputs.new_content())
-        headers = metadata_headers(change.attributes.metadata).items()
-        api = self._service.endpoint().s3.api
-        finish = _hold(api, 'PUT', f'/{dataset.name}/{change.path}', headers, change.content)
+        headers = metadata_headers(change.attributes.metadata)
+        finish = self._hold_put(f'{dataset.name}/{change.path}', None, headers, change.content)
         return HeldWrite(finish, self._recorder(dataset, 's3', change))
 
     def put_part(self, dataset):
         if dataset.upload:
             return None
         upload, part = self._writes.begin_upload(dataset), self._inputs.first_part()
-        target = f'/{dataset.name}/{upload.key}?uploadId={upload.id}&partNumber=1'
+        parameters = {'uploadId': upload.id, 'partNumber': 1}
 
         def record(minimum):
             upload.parts.append(part)
             self._comparison.expect_stored({'the part': part}, minimum)
-        return HeldWrite(_hold(self._service.endpoint().s3.api, 'PUT', target, [], part), record)
+        return HeldWrite(self._hold_put(f'{dataset.name}/{upload.key}', parameters, None, part), record)
+
+    def _hold_put(self, path, parameters, headers, body):
+        s3 = self._service.endpoint().s3
+        return _hold(s3.api, 'PUT', *s3.prepare('PUT', path, parameters, headers, body), body)
 
     def _recorder(self, dataset, draft, change):
         def record(minimum):

@@ -19,8 +19,8 @@ def is_bulk(path):
 
 
 class Inputs:
-    def __init__(self, generator):
-        self.random = generator
+    def __init__(self, generator, redundancies=REDUNDANCIES):
+        self.random, self._redundancies = generator, redundancies
         # A version shares layers above 1,024 blocks, which takes either small chunks or many files.
         self.chunk_bytes = generator.choice([4 * KIB, MIB])
         self._contents, self._numbers = [b''], itertools.count(1)
@@ -66,7 +66,7 @@ class Inputs:
         return self.random.choice([None, None, 'work'])
 
     def other_redundancy(self, current):
-        return self.random.choice([redundancy for redundancy in REDUNDANCIES if redundancy != current])
+        return self.random.choice([redundancy for redundancy in self._redundancies if redundancy != current])
 
     def metadata(self):
         """Its value identifies it on the disks."""

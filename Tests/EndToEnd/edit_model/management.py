@@ -85,7 +85,7 @@ class Management:
     def remove_version(self, dataset):
         """Possibly the newest, so that the drafts lie over an older one."""
         number, is_permanent = self._random.choice(dataset.live[-2:]), self._inputs.chance(0.5)
-        if len(dataset.live) == 1 or dataset.versions[number].tags:
+        if len(dataset.live) == 1 or dataset.versions[number].is_protected:
             return None
         self._service.change('DELETE', f'/catalog/{dataset.name}/versions/{number}', **undo_window(is_permanent))
         dataset.remove([number], is_permanent)
@@ -110,6 +110,7 @@ class Management:
         """Later operations overlap with the conversion, so datasets mix both forms."""
         flag = self._random.choice(['--compress', '--compress', '--no-compress'])
         self._service.cli('dataset', 'set', dataset.name, flag)
+        dataset.compresses = flag == '--compress'
         return f'set {dataset.name} {flag}'
 
     def compact(self, _=None):

@@ -12,6 +12,7 @@ from dataset_model import Redundancy
 class Attributes:
     etag: str
     metadata: dict
+    tags: dict = dataclasses.field(default_factory=dict)
 
 
 class Object(bytes):
@@ -41,8 +42,13 @@ class Version:
     redundancy: Redundancy
     tags: set = dataclasses.field(default_factory=set)
     is_removed: bool = False
+    is_locked: bool = False
     # The tree after edits that changed only attributes.
     amended: dict | None = None
+
+    @property
+    def is_protected(self):
+        return bool(self.tags) or self.is_locked
 
 
 @dataclasses.dataclass
@@ -64,6 +70,8 @@ class Dataset:
     # {name: changes, oldest first}
     drafts: dict = dataclasses.field(default_factory=dict)
     upload: Multipart | None = None
+    # None until it has been set.
+    compresses: bool | None = None
 
     @property
     def live(self):
@@ -117,7 +125,7 @@ class Dataset:
 
     def prunable(self, keep_last):
         newest_with_files = [number for number in self.live if self.versions[number].tree][-1:]
-        return [n for n in self.live[:-keep_last] if not self.versions[n].tags and n not in newest_with_files]
+        return [n for n in self.live[:-keep_last] if not self.versions[n].is_protected and n not in newest_with_files]
 
 
 def option_of(changes):

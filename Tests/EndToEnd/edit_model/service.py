@@ -49,7 +49,7 @@ class Service:
             self._endpoints, self.is_disrupted = previous
 
     def endpoint(self):
-        return self._routing.choice(self._endpoints)
+        return self._routing.choice(list(self._endpoints))
 
     def get(self, path, /, **parameters):
         return self._attempt(lambda endpoint: call(endpoint.api, 'GET', path, **parameters).lines)
@@ -62,7 +62,7 @@ class Service:
         return self._attempt(lambda endpoint: read_tree(endpoint.api, root))
 
     def cli(self, *words, status=DONE):
-        self._attempt(lambda endpoint: Client(self._bench, endpoint.api).run(*words, status=status))
+        return self._attempt(lambda endpoint: Client(self._bench, endpoint.api).run(*words, status=status))
 
     def s3_read(self, method, *arguments):
         """Calls a method of `S3Client`."""

@@ -7,11 +7,13 @@ from client import LOCAL, PARTIAL, REFUSED
 from daemon import eventually, expect
 from imports.sources import SECRET_KEY, Importer, Source, expect_fields, settings
 from ports import free_port
+from standing import expects_errors
 from trees import read_tree, synchronize
 
 ADMIN = 'a-token-of-the-operator'
 
 
+@expects_errors('an import has failed')
 def no_import_reads_outside_its_prefixes(bench):
     files = {'pub/file': b'public', 'public': b'secret', 'private/file': b'secret'}
     top = synchronize(bench.directory / 'top', files)
@@ -48,6 +50,7 @@ def no_import_reads_outside_its_prefixes(bench):
             expect(read_tree(daemon.api, job['root']) == {'file': b'public'}, 'more than the share was read')
 
 
+@expects_errors('an import has failed')
 @mark('ci')
 def tokens_limit_imports_and_credentials_stay_secret(bench):
     files = {'lab/a': b'a', 'lab/b': bench.random.randbytes(900_000), 'other/c': b'c'}
@@ -99,6 +102,7 @@ def tokens_limit_imports_and_credentials_stay_secret(bench):
             expect(secret not in ''.join([*output, *daemon.log]) and secret.encode() not in state, '%s leaks', secret)
 
 
+@expects_errors('an import has failed')
 @mark('ci')
 def a_unit_that_fails_after_a_revocation_reports_the_revocation(bench):
     (bench.directory / 'tokens').write_text(ADMIN + '\n')
@@ -115,6 +119,7 @@ def a_unit_that_fails_after_a_revocation_reports_the_revocation(bench):
         expect_fields(Importer(bench, daemon).watch(job, status=REFUSED), error_code='forbidden')
 
 
+@expects_errors('an import has failed')
 @mark('ci')
 def errors_of_a_source_name_their_cause(bench):
     unused = f'http://127.0.0.1:{free_port()}'

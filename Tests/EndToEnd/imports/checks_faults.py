@@ -8,6 +8,7 @@ from client import NO_SPACE, PARTIAL, REFUSED
 from cluster import Cluster
 from daemon import eventually, expect
 from imports.sources import Importer, Source, expect_fields, settings
+from standing import expects_errors
 from trees import read_tree, synchronize
 
 
@@ -101,6 +102,7 @@ def an_import_copes_with_unreliable_servers(bench):
         expect_import('without-lengths', lambda *_: False, has_lengths=False)
 
 
+@expects_errors('an import has failed')
 @mark('ci')
 def objects_that_change_or_have_no_valid_path_are_named(bench):
     files = {'large': bench.random.randbytes(400_000), 'a': b'file', 'a/b': b'below', 'x/../y': b'1', 'p//q': b'2'}
@@ -154,6 +156,7 @@ def a_file_that_is_written_through_mmap_is_never_stored_torn(bench):
         expect(read_tree(daemon.api, job['root']) == {'mapped': bytes(mapped)}, 'the content differs')
 
 
+@expects_errors('an import has failed')
 def an_import_follows_a_rename_and_ends_with_a_removal_or_a_cancellation(bench):
     files = numbered_files(bench, 3)
     with Source(files) as source, bench.daemon(
@@ -187,6 +190,7 @@ def an_import_follows_a_rename_and_ends_with_a_removal_or_a_cancellation(bench):
         expect_fields(client.watch(job, status=REFUSED), state='failed', kept_bytes=None)
 
 
+@expects_errors('an import has failed')
 @mark('ci')
 def a_full_store_stops_an_import_and_a_rerun_continues_it(bench):
     files = numbered_files(bench, 12, size=900_000)

@@ -12,6 +12,7 @@ from daemon import CheckSkipped, eventually, expect
 from disks.servers import server
 from durability.checks_damage import forget_state
 from imports.sources import Importer, Source, etag, expect_fields, settings
+from standing import CORRUPTION, expects_errors
 from trees import read_tree, synchronize
 from workers import is_idle
 
@@ -31,6 +32,7 @@ def lose_shards(daemon, client, is_lost):
     client.run('scrub', '--start', '--wait', status=(DONE, VERIFICATION_FAILED))
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def a_repeated_import_fetches_the_files_of_a_lost_shard(bench):
     files = {f'd/f{number}': bench.random.randbytes(70_000) for number in range(4)}
@@ -48,6 +50,7 @@ def a_repeated_import_fetches_the_files_of_a_lost_shard(bench):
             client.run('verify', 'data')
 
 
+@expects_errors(CORRUPTION, 'an import has failed')
 @mark('ci')
 def lost_attributes_fail_an_import_before_it_fetches(bench):
     files = {f'f{number}': bench.random.randbytes(100) for number in range(3)}
@@ -146,6 +149,7 @@ def an_import_without_changes_protects_the_version_as_an_add_does(bench):
         expect('expire' not in version, 'the version still expires: %s', version)
 
 
+@expects_errors('an import has failed')
 @mark('ci')
 def an_import_fails_if_its_unchanged_files_were_removed_meanwhile(bench):
     files = {'file': b'old'}
@@ -167,6 +171,7 @@ def an_import_fails_if_its_unchanged_files_were_removed_meanwhile(bench):
         expect(read_tree(daemon.api, job['root']) == files and set(source.fetched()) == {'file'}, 'the rerun: %s', job)
 
 
+@expects_errors('an import has failed')
 @mark('ci')
 def an_archive_replaces_no_directory_with_a_file(bench):
     share = synchronize(bench.directory / 'share', {'old/data/a': b'1', 'new/data': b'2'})
@@ -182,6 +187,7 @@ def an_archive_replaces_no_directory_with_a_file(bench):
         expect(set(read_tree(daemon.api, job['root'])) == {'data/a', 'data/b'}, 'the rerun did not merge: %s', job)
 
 
+@expects_errors('an import has failed')
 @mark('ci')
 def an_import_with_delete_revives_no_file(bench):
     files = {'secret': b'1', 'other': b'2'}
@@ -245,6 +251,7 @@ def hold(source, held):
     source.hook = lambda _, key: key == held and not source.released.wait()
 
 
+@expects_errors('an import has failed')
 @mark('ci')
 def an_import_replaces_no_directory_that_was_put_meanwhile(bench):
     mine = synchronize(bench.directory / 'mine', {'data': b'1'})
@@ -259,6 +266,7 @@ def an_import_replaces_no_directory_that_was_put_meanwhile(bench):
         expect(client.run('cat', 'set/x/data')[0] == '1', 'the directory is gone')
 
 
+@expects_errors(CORRUPTION, 'an import has failed')
 @mark('ci')
 def an_import_fails_if_it_has_lost_fetched_data(bench):
     files = {name: bench.random.randbytes(70_000) for name in 'ab'}

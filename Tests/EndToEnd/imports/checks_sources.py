@@ -13,6 +13,7 @@ from imports.sources import Importer, Source, expect_fields, minio, settings, we
 from manual import Shell, examples
 from s3_clients import listening
 from s3_requests import S3Client, etag_of
+from standing import expects_errors
 from trees import read_tree, synchronize
 
 SMALL_CHUNKS = '--chunker', 'size-16384'
@@ -25,6 +26,7 @@ def sample_files(bench):
     return {name: bench.random.randbytes(size) for name, size in sizes.items()}
 
 
+@expects_errors('an import has failed')
 def a_bucket_is_imported_and_then_only_its_changes(bench):
     files = sample_files(bench)
     with Source(files) as source, bench.daemon(

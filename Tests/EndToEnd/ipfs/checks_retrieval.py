@@ -15,6 +15,7 @@ from daemon import eventually, expect
 from forms import add
 from packages import conda_program
 from ports import free_port
+from standing import CORRUPTION, expects_errors
 from wire import API
 
 ABSENT = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
@@ -95,6 +96,7 @@ def the_read_only_listener_delays_requests_above_the_rate(bench):
         expect(time.monotonic() - start > 1.4, 'the 30 requests after the burst were not limited')
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def the_read_only_listener_negotiates_http2(bench):
     port, files, output = free_port(), dataset('http2', 9 * MIB), bench.directory / 'output'

@@ -14,6 +14,7 @@ from client import PARTIAL, REFUSED, Client
 from cluster import MIB, Cluster, copies, dataset, expect_in_time
 from daemon import CheckSkipped, end_of, eventually, expect
 from forms import Entry, Form, add, random_bytes
+from standing import FAILED_REQUESTS, expects_errors
 from wire import Exchange, query
 
 MONITORING = pathlib.Path(__file__).resolve().parents[3] / 'packaging' / 'monitoring'
@@ -182,6 +183,7 @@ def copies_move_until_peers_are_equally_full(bench):
             len(plan['moves']), sum(move['bytes'] for move in plan['moves']) / MIB, plan['least_bytes'] / MIB)
 
 
+@expects_errors(FAILED_REQUESTS)
 @mark('ci')
 def a_read_only_cluster_serves_what_it_has_and_takes_nothing(bench):
     content = random_bytes('read-only', MIB)

@@ -5,8 +5,10 @@ from cluster import MIB, Cluster
 from disks.servers import server
 from forms import random_bytes
 from operations.checks_page import expect_matrix, expect_value, matrix
+from standing import DISK_FAULTS, expects_errors
 
 
+@expects_errors(DISK_FAULTS)
 @mark('ci')
 def the_page_shows_a_failed_disk_and_its_repair(bench):
     with server(bench, 3, '--erasure', '2+1') as daemon, open_browser(bench) as page:

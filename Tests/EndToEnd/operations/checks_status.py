@@ -5,6 +5,7 @@ from catalog import mark
 from client import LOCAL, PARTIAL, REFUSED, Client
 from cluster import Cluster, copies, dataset
 from daemon import eventually, expect
+from standing import CORRUPTION, expects_errors
 
 
 def metrics(peer):
@@ -16,6 +17,7 @@ def expect_words(text, *words):
     expect(all(word in text for word in words), 'expected %s in:\n%s', words, text)
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def status_predicts_exactly_the_files_that_a_failure_costs(bench):
     files = dataset('files', *[60_000] * 20, 600_000)

@@ -23,6 +23,7 @@ from cluster import MIB, SHARD_BYTES, Cluster, Etcd, VotingCluster, copies, data
 from daemon import CheckFailed, CheckSkipped, eventually, expect
 from forms import Entry, add, random_bytes
 from ports import free_port
+from standing import CORRUPTION, expects_errors
 from wire import API
 
 
@@ -202,6 +203,7 @@ def a_plan_names_the_shards_and_the_peers_an_upload_then_has(bench):
 
 # ---- failures
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def a_good_copy_is_read_where_the_other_is_damaged(bench):
     files = dataset('damaged', 11_000_003, 9 * MIB, 0, 1, 9 * MIB + 1, 700_000)
@@ -593,6 +595,7 @@ def wipe(peer):
     path.write_bytes(identity)
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def a_wiped_peer_is_refused_and_then_taken_with_an_empty_disk(bench):
     files = dataset('wiped', 9 * MIB)
@@ -695,6 +698,7 @@ def a_peer_that_was_given_up_brings_back_what_only_it_had(bench):
         cluster.expect_agreement()
 
 
+@expects_errors(CORRUPTION)
 @mark('full', reduced=True)
 def nobody_relies_on_a_peer_that_has_lost_its_files(bench):
     """It comes back with its state, from a backup or after a repair of its disk, and without its shards."""
@@ -715,6 +719,7 @@ def nobody_relies_on_a_peer_that_has_lost_its_files(bench):
         cluster.expect_reads(root, files)
 
 
+@expects_errors(CORRUPTION, 'was removed from its cluster')
 @mark('full', reduced=True)
 def a_removed_peer_keeps_its_files_while_their_shards_lack_copies(bench):
     """Nobody has read the copies that are left: one of them may have rotted."""
@@ -742,6 +747,7 @@ def a_removed_peer_keeps_its_files_while_their_shards_lack_copies(bench):
         expect_in_time(lambda: None if copies_told(Client(bench, kept.api), root)[1] == 0 else 'a copy stays damaged')
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def an_upload_is_not_done_while_only_lost_peers_have_a_part_of_it(bench):
     content = random_bytes('stranded', 5 * MIB)
@@ -936,6 +942,7 @@ def who_has_no_etcd_installed_is_told_how_to_get_it(bench):
         cluster.expect_agreement()
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def peers_stop_when_told_to_also_without_etcd(bench):
     with Cluster(bench) as cluster:

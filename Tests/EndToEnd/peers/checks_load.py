@@ -24,6 +24,7 @@ from daemon import CheckFailed, eventually, expect
 from forms import Entry, add, random_bytes
 from proxies import Proxy
 from reference_solver import best_placement
+from standing import ANY_ERROR, expects_errors
 from wire import WireError
 
 
@@ -116,6 +117,7 @@ def sixteen_uploads_into_a_nearly_full_cluster_commit_or_are_refused_in_time(ben
             watch.fullest, watch.count, check_states(bench, cluster))
 
 
+@expects_errors(ANY_ERROR)
 @mark('full', exclusive=True)
 def sixteen_uploads_onto_disks_that_are_their_etcds_too_fill_none(bench):
     """What a peer lends is what its disk has, beside the spool, the records and the member of etcd on it."""

@@ -13,6 +13,7 @@ from cluster import MIB, SHARD_BYTES, copies, dataset, entries
 from daemon import eventually, expect
 from forms import add, random_bytes
 from machines import Machines, VotingMachines
+from standing import FAILED_REQUESTS, expects_errors
 from wire import WireError
 
 # Neither a client nor an operator waits longer for news of a machine that is gone.
@@ -389,6 +390,7 @@ def receiving(peers):
     return lambda peer: any('/' in name for name in peer.names('staging')) or len(peer.shard_paths) > before[peer.id]
 
 
+@expects_errors(FAILED_REQUESTS)
 @mark('ci', exclusive=True)
 def a_coordinator_that_is_cut_off_is_told_no_false_success(bench):
     # The link of one is slow, so that it can be cut while a shard is under way.

@@ -9,6 +9,7 @@ from client import PARTIAL, Client
 from cluster import MIB, Cluster, VotingCluster, copies, dataset, members
 from daemon import eventually, expect
 from ports import free_port
+from standing import FAILED_REQUESTS, expects_errors
 
 PASSWORD = 'pa55-w0rd'
 
@@ -37,6 +38,7 @@ def expect_reads_only(peer, root):
         expect(response.status == 503 and b'quorum' in response.body, '%s %s: %s', method, path, response)
 
 
+@expects_errors(FAILED_REQUESTS)
 def a_peer_with_stale_state_serves_reads_and_deletes_nothing(bench):
     old, new, remote = (dataset(name, MIB) for name in ('old', 'new', 'remote'))
     cluster = Cluster(bench, peers=2)

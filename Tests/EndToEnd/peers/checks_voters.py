@@ -17,6 +17,7 @@ from client import DONE, LOCAL, PARTIAL, REFUSED, Client
 from cluster import MIB, VotingCluster, VotingPeer, copies, dataset, entries, expect_in_time, make_secret, members
 from daemon import CheckFailed, eventually, expect
 from forms import add, random_bytes
+from standing import ANY_ERROR, CORRUPTION, expects_errors
 from wire import WireError
 
 # By the number of peers.
@@ -286,6 +287,7 @@ def a_voter_that_lost_its_etcd_joins_anew(bench):
         cluster.expect_agreement()
 
 
+@expects_errors('cannot run etcd')
 @mark('full')
 def an_etcd_that_dies_is_started_again(bench):
     with VotingCluster(bench, peers=1) as cluster:
@@ -309,6 +311,7 @@ def sockets(pid):
     return {name for name in found if name.startswith('socket:')}
 
 
+@expects_errors('etcd quota exceeded')
 @mark('full')
 def an_etcd_that_has_used_up_its_quota_is_cleaned_and_written_again(bench):
     files = dataset('quota', 5 * MIB)
@@ -339,6 +342,7 @@ def an_etcd_that_has_used_up_its_quota_is_cleaned_and_written_again(bench):
         cluster.expect_agreement()
 
 
+@expects_errors(ANY_ERROR)
 @mark('full')
 def a_full_disk_gets_back_what_was_kept_for_etcd(bench):
     files = dataset('ballast', 5 * MIB)
@@ -468,6 +472,7 @@ def a_cluster_without_voters_is_recovered_from_the_state_of_a_peer_that_had_no_v
         expect_recovery(cluster, survivor, follower, [], root, files)
 
 
+@expects_errors(CORRUPTION)
 @mark('full', reduced=True)
 def who_comes_back_after_a_recovery_keeps_what_it_takes(bench):
     """They were given up for lost, and are enough to go on without the one that was recovered."""
@@ -501,6 +506,7 @@ def who_comes_back_after_a_recovery_keeps_what_it_takes(bench):
         others[0].expect_states({**dict.fromkeys((peer.id for peer in others), 'up'), recovered.id: 'down'})
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def what_a_recovered_cluster_knows_nothing_of_is_set_aside(bench):
     files = dataset('recovered', 3 * MIB)
@@ -532,6 +538,7 @@ def what_a_recovered_cluster_knows_nothing_of_is_set_aside(bench):
         cluster.peers = [recovered, others[0]]
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def half_of_a_recovery_takes_nothing_from_the_others(bench):
     files = dataset('half', 3 * MIB)
@@ -698,6 +705,7 @@ def decisions_are_explained_again_and_planned_ahead(bench):
 
 
 
+@expects_errors('cannot run etcd')
 @mark('full')
 def health_names_a_voter_whose_etcd_cannot_run(bench):
     with VotingCluster(bench) as cluster:

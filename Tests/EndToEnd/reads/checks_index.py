@@ -16,6 +16,7 @@ from client import Client
 from cluster import MIB, Cluster, copies, dataset, entries
 from daemon import eventually, expect
 from forms import Entry, Form, add, random_bytes
+from standing import ANY_ERROR, CORRUPTION, expects_errors
 from wire import Exchange
 
 FAST = {'INGESTD_TIMERS_REPAIR': '1s', 'INGESTD_TIMERS_REPAIR_RETRY': '1s', 'INGESTD_TIMERS_CONNECT': '20s'}
@@ -68,6 +69,7 @@ def is_intact(path):
     return True
 
 
+@expects_errors(CORRUPTION)
 def a_dead_peer_costs_exactly_the_files_that_status_names(bench):
     files, output = tree('dead'), bench.directory / 'output'
     with Cluster(bench) as cluster:
@@ -142,6 +144,7 @@ def tar_rejects_names_that_leave_the_directory(bench):
             expect(answer.cut and b'content' not in answer.body, '%s were exported', names)
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def a_lost_or_corrupt_index_is_rebuilt_and_yields_no_wrong_bytes(bench):
     datasets = []
@@ -188,6 +191,7 @@ def backfill_builds_the_index_that_an_upload_would(bench):
         eventually(lambda: index_cids(daemon) == wanted, 'the backfill built other indexes, or none')
 
 
+@expects_errors(ANY_ERROR)
 @mark('full')
 def a_disk_fault_during_a_backfill_is_retried(bench):
     def start_copy(name, **variables):
@@ -251,6 +255,7 @@ def an_upload_that_resumes_after_a_kill_gets_the_same_index(bench):
         eventually(lambda: index_cids(daemon) == wanted, 'the resumed upload has another index, or none')
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def a_rebuilt_index_of_a_version_omits_dead_blocks(bench):
     files = tree('versions')
@@ -303,6 +308,7 @@ def a_corrupt_remote_replica_is_bypassed_and_checked_by_its_holder(bench):
         eventually(lambda: not any(path.exists() for path in paths), 'the corrupt replicas were not replaced')
 
 
+@expects_errors(CORRUPTION)
 @mark('full', exclusive=True)
 def reads_do_not_wait_for_a_frozen_peer(bench):
     files, durations = dataset('frozen', 12 * MIB), []
@@ -324,6 +330,7 @@ def reads_do_not_wait_for_a_frozen_peer(bench):
     expect(max(durations) < 10, bench.note)
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def coded_shards_are_read_by_bare_cid_with_and_without_an_index(bench):
     files = tree('coded')
@@ -347,6 +354,7 @@ def coded_shards_are_read_by_bare_cid_with_and_without_an_index(bench):
         expect(answer.status == 503 or answer.cut and files['large'].startswith(answer.body), '%s', answer)
 
 
+@expects_errors(CORRUPTION)
 @mark('full')
 def the_whole_cluster_dag_of_many_shards_is_served(bench):
     def links(cid):

@@ -11,6 +11,7 @@ from catalog import mark
 from daemon import eventually, expect, resident_bytes
 from fixtures import external_fixture
 from forms import Entry, add, random_bytes
+from standing import CORRUPTION, expects_errors
 from wire import Exchange, query
 
 MIB = 1 << 20
@@ -271,6 +272,7 @@ def raw_and_car_answers_verify(bench):
         expect(len(blocks) == 3, 'two bytes of one chunk took %d blocks, not directory, file node and leaf', len(blocks))
 
 
+@expects_errors(CORRUPTION)
 def a_damaged_block_is_never_sent_as_good(bench):
     content = random_bytes('damage', 1_500_000)
     with bench.daemon() as daemon:

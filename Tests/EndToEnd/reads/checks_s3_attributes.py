@@ -13,6 +13,7 @@ from disks.servers import server
 from packages import install
 from s3_clients import AWS, listening, rclone
 from s3_requests import S3Client, metadata_of
+from standing import CORRUPTION, expects_errors
 from trees import read_tree, synchronize
 
 PATHS = [folder + name for folder in ('', 'd/', 'd/e/') for name in 'ab']
@@ -204,6 +205,7 @@ def a_mirror_copies_attributes_and_times(bench):
         expect(notes == ['new', 'note 3', 'note 4'], 'the copies have the notes %s', notes)
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def lost_attributes_are_given_up_only_on_request(bench):
     with serving(bench) as (daemon, _, s3):

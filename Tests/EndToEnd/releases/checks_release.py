@@ -8,6 +8,7 @@ import urllib.parse
 
 import archives
 import release_datasets
+import release_servers
 from calls import call
 from catalog import mark
 from durability.checks_damage import forget_state
@@ -25,7 +26,9 @@ from trees import read_tree
 
 HOLD_BACK = 'INGESTD_CLUSTER_MAX_VERSION'
 # The highest cluster version of each release.
-RELEASES = {'0.1.0': 1, '0.2.0': 2, '0.3.0': 3}
+RELEASES = {'0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4}
+# Those whose fixtures store shards in the data directory.
+RELEASES_WITHOUT_DISKS = [release for release, version in RELEASES.items() if version < 4]
 # The formats of the root records at each cluster version. Format 5 describes a layer or a write to a draft, and
 # format 6 a root with many claims or one of those.
 RECORD_FORMATS = {1: {2}, 2: {3}, 3: {4, 5}, 4: {4, 5, 6}}
@@ -124,7 +127,7 @@ def standalone_fixture(bench, release):
 
 
 def a_released_standalone_directory_opens_verifies_and_resumes(bench):
-    for release in RELEASES:
+    for release in RELEASES_WITHOUT_DISKS:
         daemon, manifest = standalone_fixture(bench, release)
         expect_migrated(daemon.start(), manifest)
         expect_usable(bench, [daemon], manifest)
@@ -136,7 +139,7 @@ def a_released_standalone_directory_opens_verifies_and_resumes(bench):
 
 
 def a_released_standalone_directory_is_restored_and_rebuilt(bench):
-    for release in RELEASES:
+    for release in RELEASES_WITHOUT_DISKS:
         restore_and_rebuild(bench, release)
 
 
@@ -196,6 +199,47 @@ def open_cluster_fixture(bench, release):
         cluster.checked_states()
 
 
+def a_released_server_opens_and_loads_its_backup_and_export(bench):
+    daemon = bench.make_daemon(directory=bench.directory / 'standalone/data')
+    configure_for_fixture(bench, [daemon])
+    release_servers.configure(bench, [daemon])
+    manifest = unpack('0.4.0-standalone', folder := daemon.directory.parent)
+    verify_export(daemon, folder)
+    expect_disks_up(daemon.start(), 3)
+    expect_usable(bench, [daemon], manifest)
+    daemon.stop()
+    forget_state(daemon)
+    disks = [f'--disk={disk}' for disk in release_servers.disks_of(daemon)]
+    # The settings have the paths at which the fixture was made.
+    run(daemon, 'restore', folder / release_servers.BACKUP, '--skip-missing-disks', *disks)
+    expect_disks_up(daemon.start(), 3)
+    release_servers.expect_complete(bench, daemon, manifest['servers'])
+
+
+def a_released_cluster_that_has_imported_gives_its_state_to_a_peer(bench):
+    cluster = Cluster(bench)
+    configure_for_fixture(bench, cluster.peers)
+    release_servers.configure(bench, cluster.peers)
+    manifest = unpack('0.4.0-cluster', cluster.directory)
+    verify_export(cluster.peers[0], cluster.directory)
+    forget_state(last := cluster.peers[-1])
+    with cluster:
+        expect(any('installed a state snapshot' in line for line in last.log), 'the peer needed no snapshot')
+        for peer in cluster.peers:
+            expect_disks_up(peer, 9)
+        expect_usable(bench, cluster.peers, manifest)
+
+
+def verify_export(daemon, folder):
+    done = subprocess.run(
+        [daemon.program, 'state', 'verify', folder / release_servers.EXPORT], capture_output=True, text=True)
+    expect(done.returncode == 0, 'the exported state is refused: %s', done.stderr)
+
+
+def expect_disks_up(daemon, count):
+    eventually(lambda: [disk['state'] for disk in daemon.api.get_lines('/disks')] == ['up'] * count, 'a disk is not up')
+
+
 def released_daemon():
     if not (directory := os.environ.get('INGEST_RELEASED_BIN')):
         raise CheckSkipped('INGEST_RELEASED_BIN does not name a directory with the programs of a release')
@@ -229,6 +273,8 @@ def switch(daemon, program, hold_back=False):
 
 def expect_release_refuses(daemon):
     switch(daemon, released_daemon())
+    if released_version() == NEWEST_VERSION:
+        return
     shards = daemon.names('shards')
     daemon.spawn()
     expect(daemon.wait() != 0, 'the release accepted the state of a newer cluster version')
@@ -387,5 +433,7 @@ CHECKS = [
     released_cluster_directories_open_verify_and_resume, released_cluster_directories_keep_their_fragments_and_versions,
     released_cluster_directories_keep_their_drafts_attributes_and_owners,
     released_records_rebuild_versions_drafts_and_attributes,
+    a_released_server_opens_and_loads_its_backup_and_export,
+    a_released_cluster_that_has_imported_gives_its_state_to_a_peer,
     a_held_back_standalone_peer_can_be_downgraded, a_cluster_is_upgraded_downgraded_and_activated_peer_by_peer,
     the_released_client_adds_lists_gets_prunes_and_mirrors, a_mirror_follows_a_rollback_from_and_to_the_release]

@@ -3,8 +3,10 @@ from catalog import mark
 from client import REFUSED, VERIFICATION_FAILED, Client
 from cluster import MIB, Cluster, copies, dataset
 from daemon import expect
+from standing import CORRUPTION, expects_errors
 
 
+@expects_errors(CORRUPTION)
 @mark('ci')
 def a_receipt_proves_where_a_root_is_without_the_service(bench):
     path = bench.directory / 'receipt'

@@ -8,6 +8,7 @@ from catalog import mark
 from client import Client
 from daemon import CheckSkipped, eventually, expect
 from forms import Added, Entry, Form, add, random_bytes
+from standing import ANY_ERROR, expects_errors
 from wire import Exchange, query
 
 MIB = 1 << 20
@@ -136,6 +137,7 @@ def a_disk_of_which_all_is_kept_free_is_told_of_at_the_start(bench):
         expect(daemon.log_text.count('no shard fits on this peer') == 1, 'the log does not say it once:\n%s', daemon.log_text)
 
 
+@expects_errors(ANY_ERROR)
 @mark('full')
 def a_full_disk_ends_the_upload_and_nothing_else(bench):
     small, long = random_bytes('small', 2 * MIB), random_bytes('long', MIB)

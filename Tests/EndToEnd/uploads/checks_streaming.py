@@ -11,6 +11,7 @@ from cluster import MIB, Cluster, copies, dataset, entries
 from cluster_version import expect_newest_version
 from daemon import eventually, expect
 from forms import Added, Form, add
+from standing import ANY_ERROR, expects_errors
 from wire import Exchange, query
 
 CODED = {'erasure': '2+1'}
@@ -207,6 +208,7 @@ INTAKE_STEPS = (
     'write /staging/ID/0 1', 'synchronize /staging/ID/0 0', 'rename /received/ID.0 0', 'synchronize /shards 1')
 
 
+@expects_errors(ANY_ERROR)
 @mark('full')
 def a_disk_error_during_a_stream_is_retried(bench):
     faults = [(1, f'eio@{step}', THREE_OF_FOUR[index % 2]) for index, step in enumerate(INTAKE_STEPS)]
@@ -214,6 +216,7 @@ def a_disk_error_during_a_stream_is_retried(bench):
     inject_disk_faults(bench, [*faults, own_fragment, (1, f'full@{INTAKE_STEPS[0]}', THREE_OF_FOUR[1])])
 
 
+@expects_errors(ANY_ERROR)
 @mark('full', reduced=True)
 def a_power_loss_during_a_stream_loses_nothing(bench):
     faults = [(1, f'lost@{step}', THREE_OF_FOUR[1 - index % 2]) for index, step in enumerate(INTAKE_STEPS)]

@@ -17,6 +17,7 @@ from datasets.checks_reuse import expect_error
 from forms import random_bytes
 from ipfs.checks_kubo import Kubo
 from manual import Shell, examples
+from standing import expects_errors
 from uploads.checks_resume import Resumable
 from wire import query
 
@@ -274,6 +275,7 @@ def a_huge_member_and_a_million_members_stay_within_the_memory_budget(bench):
         expect(max(peaks) < 256 and daemon.peak_memory < (256 + 48) * MIB, bench.note)
 
 
+@expects_errors('an import has failed')
 @mark('ci')
 def the_peers_import_an_archive(bench):
     require('zip')

@@ -11,6 +11,7 @@ from uploads.checks_resume import Resumable
 from datasets.checks_reuse import blocks_of, expect_error
 from daemon import CheckFailed, eventually, expect
 from forms import Entry, Form, add, random_bytes
+from standing import ANY_ERROR, expects_errors
 from wire import API, WireError
 
 TUS = ('Tus-Resumable', '1.0.0')
@@ -56,6 +57,7 @@ def every_root_of_several_cars_is_pinned(bench):
         daemon.expect_empty()
 
 
+@expects_errors(ANY_ERROR)
 @mark('full')
 def a_power_cut_pins_all_roots_of_a_car_or_none(bench):
     archive = car([FIRST, SECOND, THREE], [FIRST, SECOND, ONE, TWO, THREE])
@@ -110,6 +112,7 @@ def a_power_cut_pins_all_roots_of_a_car_or_none(bench):
     expect(set(outcomes) == {False, True}, bench.note)
 
 
+@expects_errors(ANY_ERROR)
 def stored_blocks_complete_a_car_only_with_access(bench):
     tokens = bench.directory / 'tokens'
     tokens.write_text(f'{"r" * 32} read,ingest\n{"w" * 32} ingest\n')
@@ -122,6 +125,7 @@ def stored_blocks_complete_a_car_only_with_access(bench):
         expect(add_cars(reader, car([FIRST], [FIRST, ONE])).root, 'a readable block was not used')
 
 
+@expects_errors(ANY_ERROR)
 @mark('ci')
 def kubo_adds_and_imports_several_roots(bench):
     kubo, paths = Kubo(bench), [bench.directory / name for name in ('a', 'd', 'z')]
@@ -142,6 +146,7 @@ def kubo_adds_and_imports_several_roots(bench):
         expect_error(daemon.api.request('POST', '/add', [form.header], form.bytes), 400, 'several-roots')
 
 
+@expects_errors(ANY_ERROR)
 def tus_clients_can_retry_and_terminate(bench):
     headers = [TUS, ('Upload-Length', '1'), ('Content-Type', 'application/offset+octet-stream')]
     with bench.daemon(environment={'INGESTD_API_MAX_UPLOADS': '1'}) as daemon:

@@ -1,0 +1,110 @@
+"""Steps of the lifetime test that issue and revoke tokens, and the model of what each token may do."""
+import dataclasses
+
+from calls import Refused, call, with_token
+from cluster import MIB, expect_in_time
+from daemon import expect
+from edit_model.comparison import expect_equal
+from edit_model.inputs import KIB
+from forms import Entry, add
+from trees import read_tree
+
+QUOTA_BYTES = 2 * MIB
+
+
+@dataclasses.dataclass(eq=False)
+class Team:
+    """An owner with a quota and one dataset of its own name, whose token is restricted to that dataset."""
+    name: str
+    token: str = None
+    files: dict = dataclasses.field(default_factory=dict)
+
+
+class Access:
+    def __init__(self, sequence):
+        self._comparison, self._service = sequence.comparison, sequence.comparison.service
+        self._inputs, self._random = sequence.inputs, sequence.inputs.random
+        self._teams, self._revoked = [], []
+
+    @property
+    def steps(self):
+        return [self.add_team, self.exceed_quota, self.replace_token]
+
+    @property
+    def tokens(self):
+        """The valid ones."""
+        return {team.token for team in self._teams}
+
+    def add_team(self, _):
+        self._teams.append(team := Team(self._inputs.new_name('team')))
+        self._comparison.other_names.add(team.name)
+        self._issue(team, quota=QUOTA_BYTES)
+        self._write(team)
+        return f'add {team.name}'
+
+    def exceed_quota(self, _):
+        if not self._teams:
+            return None
+        team = self._random.choice(self._teams)
+        # Random bytes, because a quota counts what compression leaves.
+        added = self._put(team, 'too-large', self._random.randbytes(2 * QUOTA_BYTES))
+        expect(not added.root and 'quota' in str(added), '%s exceeded its quota: %s', team.name, added)
+        self._write(team)
+        return f'{team.name} exceeds its quota'
+
+    def replace_token(self, _):
+        """The new token gets the owner's dataset and quota through its name."""
+        if not self._teams:
+            return None
+        team = self._random.choice(self._teams)
+        previous = team.token
+        listed, = [line for line in self._service.get('/tokens') if line.get('name') == team.name]
+        self._issue(team)
+        self._service.change('DELETE', '/tokens/' + listed['id'])
+        self._revoked.append(previous)
+        self._write(team)
+        return f'replace the token of {team.name}'
+
+    def restore(self, saved_tokens):
+        """After a recovery in place, recreates the tokens that its backup lacks."""
+        for team in self._teams:
+            if team.token not in saved_tokens:
+                self._revoked.append(team.token)
+                self._issue(team, quota=QUOTA_BYTES)
+
+    def expect_modelled(self, endpoints):
+        for endpoint in endpoints:
+            for token in self._revoked:
+                expect_in_time(lambda: _status_other_than(401, with_token(endpoint, token)))
+            for team in self._teams:
+                api = with_token(endpoint, team.token)
+                names = [entry['name'] for entry in call(api, 'GET', '/catalog').lines]
+                expect(names == [team.name], '%s sees the datasets %s', team.name, names)
+                root = call(api, 'GET', '/resolve', ref=team.name).json['root']
+                expect_equal(f'the files of {team.name}', read_tree(api, root), team.files, False)
+                hidden = api.get('/ipfs/' + self._comparison.datasets[0].newest.root)
+                expect(hidden.status == 404, '%s reads the dataset of another owner: %s', team.name, hidden.status)
+        quotas = {line.get('name'): line.get('quota_bytes') for line in self._service.get('/tokens')}
+        expect_equal('the quotas', quotas, {team.name: QUOTA_BYTES for team in self._teams})
+
+    def _issue(self, team, **options):
+        created, = self._service.change(
+            'POST', '/tokens', name=team.name, scopes='read,ingest', dataset=team.name, **options)
+        team.token = created['token']
+
+    def _write(self, team):
+        name, content = self._inputs.new_name('f'), self._random.randbytes(70 * KIB)
+        expect((added := self._put(team, name, content)).root, '%s cannot write: %s', team.name, added)
+        team.files[name] = content
+
+    def _put(self, team, name, content):
+        api = with_token(self._service.endpoint(), team.token)
+        return add(api, [Entry('file', content)], name=team.name, target=name)
+
+
+def _status_other_than(status, api):
+    try:
+        call(api, 'GET', '/catalog')
+    except Refused as refusal:
+        return None if refusal.status == status else str(refusal)
+    return 'a revoked token is accepted'
