@@ -4,6 +4,7 @@ import dataclasses
 from calls import Refused, call, with_token
 from cluster import MIB, expect_in_time
 from daemon import expect
+from dataset_model import WIDE_CODE
 from edit_model.comparison import expect_equal
 from edit_model.inputs import KIB
 from forms import Entry, add
@@ -99,7 +100,8 @@ class Access:
 
     def _put(self, team, name, content):
         api = with_token(self._service.endpoint(), team.token)
-        return add(api, [Entry('file', content)], name=team.name, target=name)
+        # The servers' defaults have a judge of their own.
+        return add(api, [Entry('file', content)], name=team.name, target=name, **WIDE_CODE.parameters)
 
 
 def _status_other_than(status, api):
