@@ -164,6 +164,21 @@ struct LayerRecoveryTests {
         }
     }
 
+    @Test(arguments: [false, true])
+    func aWriteWithoutItsLayersIsLostOnlyIfItHasNoSuccessor(hasSuccessor: Bool) async throws {
+        try await RecordingPeer.run(version: 3) { peer in
+            try await peer.recorder.recordWrite(of: peer.writeWithPayload())
+            let write = try await peer.draft("d").writes[0]
+            let stale = try peer.roots.loadAll().filter { $0.file.layer?.write != nil }
+            try await peer.compact(write.layers, in: write.id)
+            try await peer.recordAll()
+            let current = hasSuccessor ? try peer.roots.loadAll() : []
+            let rebuild = try await peer.rebuild(from: current + stale)
+            #expect(rebuild.conflicts.isEmpty == hasSuccessor, "\(rebuild.conflicts)")
+            #expect(rebuild.state.allDrafts.count == (hasSuccessor ? 1 : 0))
+        }
+    }
+
     @Test func aCompactedWriteIsRecordedUnderItsNewID() async throws {
         try await RecordingPeer.run(version: 3) { peer in
             let upload = try await peer.write("x")

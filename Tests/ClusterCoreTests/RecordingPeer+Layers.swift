@@ -43,6 +43,18 @@ extension RecordingPeer {
         return id
     }
 
+    /// Appends a write of two layers to the draft `d`, without recording it.
+    func writeWithPayload() async throws -> UploadID {
+        let (payload, shard) = try await seal("payload", Self.options(draft: nil))
+        var options = try Self.options(draft: "d")
+        options.sources = [payload]
+        let (id, _) = try await seal("run", options)
+        var commit = try Self.commit(of: id, "run")
+        commit.absorbed = [SealedUpload(upload: payload, root: shard.cid, shardCount: 1)]
+        try await perform(.catalog(.writeDraft(commit, after: nil)))
+        return id
+    }
+
     /// Replaces all writes of the draft `d` with one.
     func mergeWrites() async throws {
         let draft = try await draft("d")

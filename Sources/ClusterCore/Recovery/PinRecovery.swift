@@ -231,19 +231,30 @@ struct PinRecovery {
     /// The draft writes whose shards are known.
     private mutating func recordedWrites() -> [DraftRecovery.Source] {
         var sources: [DraftRecovery.Source] = []
+        var incomplete: [(SavedWrite, missingLayer: UploadID)] = []
         for (_, file) in files.sorted(by: { $0.key < $1.key }) {
             guard let layer = file.layer, let saved = layer.write else { continue }
             let source = DraftRecovery.Source(
                 saved: saved, time: layer.time, sequence: layer.sequence)
             if facts.hasEnded(source) { continue }
             if let missing = saved.write.layers.first(where: { !hasShardList($0) }) {
-                conflicts.append(
-                    .layerMissing(
-                        missing, root: saved.write.run, name: saved.dataset.name,
-                        draft: saved.draft.id.name))
+                incomplete.append((saved, missing))
             } else {
                 sources.append(source)
             }
+        }
+        // A leftover record of a write that was merged or compacted later is no loss.
+        for (saved, missing) in incomplete {
+            let hasSuccessor = sources.contains {
+                $0.saved.draft.id == saved.draft.id
+                    && $0.saved.write.firstSequence <= saved.write.firstSequence
+                    && $0.saved.write.sequence >= saved.write.sequence
+            }
+            if hasSuccessor { continue }
+            conflicts.append(
+                .layerMissing(
+                    missing, root: saved.write.run, name: saved.dataset.name,
+                    draft: saved.draft.id.name))
         }
         return sources
     }
