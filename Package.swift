@@ -143,6 +143,14 @@ let package = Package(
                 .product(name: "Logging", package: "swift-log"),
             ]),
         .target(
+            name: "Recovery",
+            dependencies: [
+                "ClusterCore", "ErasureCoding", "EtcdSupervisor", "IngestAPI", "Multiformats",
+                "PeerRuntime", "Pinset",
+                "PosixIO", "ReplicatedLog", "ShardPlanner", "ShardStorage", "Spill",
+                .product(name: "Logging", package: "swift-log"),
+            ]),
+        .target(
             name: "Telemetry",
             dependencies: [
                 "IngestAPI", "Multiformats",
@@ -256,7 +264,8 @@ let package = Package(
                 "AsyncSupport", "CShims", "ClusterCore", "EditService", "ErasureCoding",
                 "EtcdClient",
                 "EtcdSupervisor", "ImportPipeline", "IngestAPI", "IngestServer", "Multiformats",
-                "PeerRuntime", "PeerTransport", "Pinset", "PosixIO", "ReplicatedLog", "S3Server",
+                "PeerRuntime", "PeerTransport", "Pinset", "PosixIO", "Recovery", "ReplicatedLog",
+                "S3Server",
                 "ShardPlanner", "ShardReading", "ShardStorage", "Spill", "Telemetry",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
@@ -315,7 +324,7 @@ let package = Package(
             name: "ClusterCoreTests",
             dependencies: [
                 "AsyncSupport", "ClusterCore", "ErasureCoding", "Multiformats", "PeerRuntime",
-                "Pinset", "PosixIO", "ReplicatedLog", "ShardPlanner", "ShardStorage",
+                "Pinset", "PosixIO", "Recovery", "ReplicatedLog", "ShardPlanner", "ShardStorage",
                 "StorageTestSupport",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -420,6 +429,12 @@ let package = Package(
             exclude: ["Scenarios", "Vectors"]),
         .testTarget(name: "PosixIOTests", dependencies: ["CLibcrypto", "PosixIO", "Spill"]),
         .testTarget(
+            name: "RecoveryTests",
+            dependencies: [
+                "ClusterCore", "Multiformats", "Pinset", "Recovery", "SeededRandom", "ShardPlanner",
+                "ShardStorage",
+            ]),
+        .testTarget(
             name: "ReplicatedLogTests",
             dependencies: [
                 "EtcdClient", "LogTestSupport", "Multiformats", "PeerRuntime", "Pinset",
@@ -470,7 +485,7 @@ let package = Package(
             dependencies: [
                 "ImportService",
                 "ClusterCore", "EditService", "EtcdClient", "EtcdSupervisor", "Importer",
-                "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset",
+                "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset", "Recovery",
                 "ShardPlanner", "S3Protocol", "S3Server", "ShardReading", "Spill", "UploadService",
                 "ingestd",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
@@ -490,7 +505,8 @@ let package = Package(
         .executableTarget(
             name: "PinsetBenchmark",
             dependencies: [
-                "CShims", "ClusterCore", "Multiformats", "Pinset", "PosixIO", "ReplicatedLog",
+                "CShims", "ClusterCore", "Multiformats", "Pinset", "PosixIO", "Recovery",
+                "ReplicatedLog",
                 "SeededRandom", "ShardPlanner", "ShardStorage",
             ], path: "benchmarks/Sources/PinsetBenchmark"),
     ],

@@ -250,6 +250,11 @@ package struct EtcdSettings: Sendable {
         return arguments
     }
 
+    /// Whether the member exited because the leader knows that it once had entries which it lacks.
+    var hasLostEntries: Bool {
+        lastWords.contains("Was the raft log corrupted, truncated, or lost?")
+    }
+
     /// Why the member ended, or else the last lines of its own log, for messages.
     var lastWords: String {
         guard let bytes = try? FileSystem.loadFile(logPath, byteLimit: 64 << 20) else { return "" }

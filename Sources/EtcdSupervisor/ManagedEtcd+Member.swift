@@ -84,6 +84,10 @@ extension ManagedEtcd {
             if !Task.isCancelled, await isGone() {
                 log.notice("this peer is no longer a voter; removing its etcd data")
                 try settings.removeData()
+            } else if !Task.isCancelled, settings.hasLostEntries {
+                // Only a leader can have sent the position, so the other voters have quorum.
+                log.warning("this peer's etcd data was rolled back; rejoining as a new member")
+                try settings.setDataAside()
             }
         } else if isFirst {
             try await runMember(.new)

@@ -122,6 +122,12 @@ package final class PeerClient: PeerNetwork {
         _ = try await call(.finishRecovery, on: peer, timeout: Self.patience, limit: 64)
     }
 
+    package func saveRecord(_ id: UploadID, asOf index: LogIndex, on peer: PeerRecord) async throws
+    {
+        _ = try await call(
+            .saveRecord(id, minimumIndex: index), on: peer, timeout: Self.patience, limit: 64)
+    }
+
     /// A transfer of a whole state may take this long.
     private static let statePatience = Duration.seconds(3600)
 

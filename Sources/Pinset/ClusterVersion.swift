@@ -5,7 +5,7 @@ package enum ClusterVersion {
     /// The version of an empty state, and of peers that advertise none.
     package static let first = 1
     /// The highest version that this program supports.
-    package static let newest = 4
+    package static let newest = 5
 }
 
 extension Command {
@@ -58,6 +58,7 @@ extension PinsetState {
             migrateShardRowsToVersion4()
             updateSharedShards()
         }
+        updateSpread()
         effects.changes.settings = true
         return .done
     }

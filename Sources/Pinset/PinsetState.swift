@@ -61,7 +61,7 @@ package struct PinsetState: Sendable {
     var draftShardCount = 0
     var placements = PlacementIndex()
     /// Of the holders that are not draining.
-    var spread = Spread()
+    package internal(set) var spread = Spread(countsPeers: false)
     var pinOverheads = PinOverheads()
     /// Layouts of pinned roots that need an index and have none.
     var unindexedLayouts = SortedSet<UploadID>()
@@ -122,7 +122,11 @@ package struct PinsetState: Sendable {
         let firstGeneration = lastGeneration + 1
         let command = proposed.unattributed
         let baseline = beginAudit(of: command)
+        // Cluster version 4 notes only the epoch, and only after a recovery.
+        let epochStart = logIndex.epoch > 0 ? LogIndex(firstOf: logIndex.epoch) : nil
+        catalog.changePosition = clusterVersion >= 5 ? logIndex : epochStart
         let outcome = perform(proposed)
+        catalog.changePosition = nil
         regroup()
         finishAudit(of: proposed, since: baseline, isRefused: outcome.refusal != nil)
         erasures.note(

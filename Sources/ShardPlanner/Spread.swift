@@ -8,12 +8,17 @@ package struct Spread: Sendable {
 
     package let sites: [Site]
     package let failureDomain: FailureDomain
+    package let countsPeers: Bool
     /// The host and the zone of each file, numbered from 0, in the order of placement.
     private var places: [(host: Int, zone: Int)] = []
 
-    /// - Parameter sites: In the same order on every peer.
-    package init(sites: [Site] = [], failureDomain: FailureDomain = .host) {
-        (self.sites, self.failureDomain) = (sites, failureDomain)
+    /// - Parameters:
+    ///   - sites: In the same order on every peer.
+    ///   - countsPeers: False for the rule before cluster version 5, by which a replica on every peer
+    ///     is stronger than anything else.
+    package init(sites: [Site] = [], failureDomain: FailureDomain = .host, countsPeers: Bool = true)
+    {
+        (self.sites, self.failureDomain, self.countsPeers) = (sites, failureDomain, countsPeers)
         var hosts = Self.hosts(of: sites, in: failureDomain)
         var filesInZone = [Int](repeating: 0, count: hosts.count)
         // The order is that of `Crowding`. Files beyond the last holder assume similar new ones.
@@ -34,14 +39,36 @@ package struct Spread: Sendable {
     /// The spread over the holders that allocations include.
     package func restricted(to allocations: [PeerID]) -> Spread {
         guard !allocations.isEmpty else { return self }
-        return Spread(
-            sites: sites.filter { $0.isAllowed(by: allocations) }, failureDomain: failureDomain)
+        return with(sites.filter { $0.isAllowed(by: allocations) })
+    }
+
+    /// The same rules for other holders.
+    package func with(_ others: [Site]) -> Spread {
+        Spread(sites: others, failureDomain: failureDomain, countsPeers: countsPeers)
     }
 
     /// Whether a redundancy survives as many disk, host and zone failures as another one, both on a
     /// commit and after repair.
     package func isAtLeastAsStrong(_ redundancy: Redundancy, as other: Redundancy) -> Bool {
-        redundancy.requiredStrength >= other.requiredStrength && reaches(other, with: redundancy)
+        redundancy.requiredStrength >= other.requiredStrength
+            && reaches(counted(other), with: counted(redundancy))
+    }
+
+    /// The redundancy that satisfies both. See `Redundancy.stricter`.
+    package func stricter(_ redundancy: Redundancy, than other: Redundancy) -> Redundancy {
+        let (one, two) = (counted(redundancy), counted(other))
+        let nominal = redundancy.stricter(than: other)
+        return counted(nominal).targetStrength < max(one.targetStrength, two.targetStrength)
+            ? one.stricter(than: two) : nominal
+    }
+
+    /// One of the two if it is at least as strong as the other, and else a form that reaches both.
+    package func stronger(_ redundancy: Redundancy, _ other: Redundancy) -> Redundancy {
+        if isAtLeastAsStrong(redundancy, as: other) { return redundancy }
+        if isAtLeastAsStrong(other, as: redundancy) { return other }
+        return [redundancy, other].reduce(stricter(redundancy, than: other)) {
+            narrowing($0, toReach: $1)
+        }
     }
 
     /// The code with the same parity and the most data fragments, up to those of `redundancy`, that
@@ -50,7 +77,7 @@ package struct Spread: Sendable {
     /// - Parameter redundancy: Must survive as many disk failures as `other`.
     package func narrowing(_ redundancy: Redundancy, toReach other: Redundancy) -> Redundancy {
         var result = redundancy
-        while let scheme = result.scheme, !reaches(other, with: result) {
+        while let scheme = result.scheme, !reaches(counted(other), with: result) {
             result = Redundancy(
                 minimumFactor: result.minimumFactor, maximumFactor: result.maximumFactor,
                 scheme: scheme.narrower)
@@ -59,13 +86,19 @@ package struct Spread: Sendable {
     }
 
     package func strength(of redundancy: Redundancy) -> PlacementRule.Strength {
-        let files = places.prefix(redundancy.targetFileCount)
+        let files = places.prefix(counted(redundancy).targetFileCount)
         func count(_ domains: [Int]) -> Int {
             var fileCounts = [Int](repeating: 0, count: (domains.max() ?? 0) + 1)
             for domain in domains { fileCounts[domain] += 1 }
             return max(1, PlacementRule.fatalLossCount(among: fileCounts, of: redundancy.scheme))
         }
         return .init(hosts: count(files.map(\.host)), zones: count(files.map(\.zone)))
+    }
+
+    /// A replica on every peer is one for each server, however many disks that has.
+    private func counted(_ redundancy: Redundancy) -> Redundancy {
+        guard countsPeers, redundancy.isEverywhere else { return redundancy }
+        return .replicas(min: 1, max: max(1, Set(sites.map(\.owner)).count))
     }
 
     private func reaches(_ other: Redundancy, with redundancy: Redundancy) -> Bool {

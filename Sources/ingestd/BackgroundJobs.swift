@@ -50,7 +50,9 @@ struct BackgroundJobs {
             all.append(
                 RegularBackups(
                     settings: settings, dataDirectory: configuration.dataDirectory, peer: peer.id,
-                    recovery: peer.reconciler.recovery, workers: peer.storage.workers,
+                    driver: peer.driver, tokenFile: configuration.tokenFile,
+                    tokenInterval: timers.housekeeping, recovery: peer.reconciler.recovery,
+                    workers: peer.storage.workers,
                     metrics: DaemonMetrics(), log: log))
         }
     }

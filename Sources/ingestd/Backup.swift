@@ -1,8 +1,10 @@
+import ArgumentParser
 import EtcdSupervisor
+import Multiformats
 import PeerRuntime
 import Pinset
 import PosixIO
-import ReplicatedLog
+import Recovery
 
 /// What cannot be made again from shards or by other peers, or only with much work.
 enum Backup {
@@ -20,7 +22,7 @@ enum Backup {
         do {
             try FileSystem.makeDirectory(unfinished, permissions: 0o700)
             for name in files { _ = try copy(name, from: directory, to: unfinished) }
-            try copyState(from: directory, to: unfinished)
+            try StateFiles(in: directory).copy(to: StateFiles(in: unfinished))
             try FileSystem.synchronizeDirectory(unfinished)
             try FileSystem.rename(unfinished, to: folder)
         } catch {
@@ -31,42 +33,34 @@ enum Backup {
         try FileSystem.synchronizeDirectory(FileSystem.directory(of: folder))
     }
 
-    /// Copies a state, which comes as a whole.
-    private static func copyState(from source: String, to target: String) throws {
-        guard try FileSystem.loadStatus(DataOption.stateFile(in: source)) != nil else { return }
-        let path = DataOption.stateFile(in: target)
-        let unfinished = path + FileSystem.unfinishedSuffix
-        // What an attempt that was cut off has left.
-        try removeDatabase(unfinished)
-        try StateStore.copy(from: DataOption.stateFile(in: source), to: unfinished)
-        try FileSystem.rename(unfinished, to: path)
-        try FileSystem.synchronizeDirectory(target)
-    }
-
-    /// Reads the state in `source` through a temporary copy in `directory`, because opening a state
-    /// writes to it.
+    /// The backup that an operator means: `folder` itself, or the newest in `backup.directory`.
     ///
-    /// - Returns: `nil` if there is no state, or only the empty one that a refused start leaves.
-    static func loadState(in source: String, through directory: String) throws -> PinsetState? {
-        let path = DataOption.stateFile(in: source)
-        guard try FileSystem.loadStatus(path) != nil else { return nil }
-        let copy = DataOption.stateFile(in: directory) + FileSystem.unfinishedSuffix
-        try removeDatabase(copy)
-        let loaded = Result<PinsetState, any Error> {
-            try StateStore.copy(from: path, to: copy)
-            let store = try StateStore(path: copy)
-            let state = try store.loadState()
-            try store.close()
-            return state
+    /// - Parameter peers: If not empty, only their backups qualify. `nil` accepts those of any peer.
+    static func find(in folder: String, of peers: Set<PeerID>?) throws -> String {
+        func status(_ path: String) throws -> FileStatus? {
+            guard try FileSystem.loadStatus(path)?.kind == .directory else { return nil }
+            return try FileSystem.loadStatus("\(path)/\(PeerIdentity.fileName)")
         }
-        try removeDatabase(copy)
-        let state = try loaded.get()
-        return state.members.isEmpty ? nil : state
-    }
-
-    /// Removes an SQLite file together with its side files.
-    static func removeDatabase(_ path: String) throws {
-        for suffix in RebuildCommand.suffixes { try FileSystem.removeFile(path + suffix) }
+        guard try FileSystem.loadStatus(folder)?.kind == .directory, try status(folder) == nil
+        else { return folder }
+        var newest: [PeerID: (seconds: Int64, path: String)] = [:]
+        for name in try FileSystem.loadNames(ifPresent: folder)
+        where !name.hasSuffix(FileSystem.unfinishedSuffix) {
+            let path = "\(folder)/\(name)"
+            guard let seconds = try status(path)?.modifiedSeconds else { continue }
+            let peer = try PeerIdentity.load(from: path).peer
+            if newest[peer].map({ $0 < (seconds, path) }) ?? true { newest[peer] = (seconds, path) }
+        }
+        let own = newest.filter { peers?.isEmpty != false || peers?.contains($0.key) == true }
+            .values.sorted(by: <)
+        guard let path = own.last?.path, peers == nil || own.count == 1 else {
+            if newest.isEmpty { return folder }
+            throw ValidationError(
+                "\(folder) has backups of other or several peers; name one of this peer. The newest are "
+                    + newest.values.map(\.path).sorted().joined(separator: ", "))
+        }
+        print("using the backup \(path)")
+        return path
     }
 
     /// - Returns: Whether there is such a file.

@@ -1,10 +1,11 @@
 import ArgumentParser
 import EtcdSupervisor
 import Foundation
+import Multiformats
 import PeerRuntime
 import Pinset
 import PosixIO
-import ReplicatedLog
+import Recovery
 import ShardStorage
 
 struct BackupCommand: ParsableCommand {
@@ -62,7 +63,8 @@ struct RestoreCommand: AsyncParsableCommand {
 
     @OptionGroup var settings: SettingOptions
 
-    @Argument(help: "Directory created by `ingestd backup`.")
+    @Argument(
+        help: "Directory created by `ingestd backup`, or backup.directory for its newest backup.")
     var folder: String
 
     @Option(
@@ -75,6 +77,7 @@ struct RestoreCommand: AsyncParsableCommand {
 
     func run() async throws {
         let directory = settings.data.directory
+        let folder = try Backup.find(in: folder, of: knownIdentities())
         guard try FileSystem.loadStatus("\(folder)/\(PeerIdentity.fileName)") != nil else {
             throw RebuildError.badBackup(
                 path: folder, cause: "it is not a directory created by `ingestd backup`")
@@ -96,6 +99,11 @@ struct RestoreCommand: AsyncParsableCommand {
                 try Backup.copy(name, from: folder, to: directory)
             else { return }
             print("restored \(name)")
+            guard name == APICredentials.tokenFileName else { return }
+            print(
+                "warning: every token in the backup's \(name) is valid again; to revoke those that you had "
+                    + "deleted since, delete them from \(directory)/\(name) before you start the daemon"
+            )
         }
         for name in Backup.files.dropFirst() { try restore(name) }
         if var file = try ClusterFile.load(from: directory) {
@@ -117,7 +125,9 @@ struct RestoreCommand: AsyncParsableCommand {
         }
         if configuration.cluster != nil {
             try listDisks()
-            print("pins and tokens were not restored: this peer gets them from the cluster")
+            print(
+                "pins and cluster-wide tokens were not restored: this peer gets them from the cluster"
+            )
             // A recovery in place activates cluster version 4.
             let advice =
                 configuration.maxVersion >= 4
@@ -125,10 +135,11 @@ struct RestoreCommand: AsyncParsableCommand {
                     + "the surveys of all other servers and"
                 : "run on one of them: ingestd recover --data \(directory) --force-new-cluster"
             print("if every peer has lost its state, \(advice) --from-backup \(folder)")
-        } else if try Backup.loadUsableState(settings.data.stateFile) == nil {
-            try await RebuildCommand.rebuild(
-                configuration, values, peer: saved.peer, disks: disks,
-                backup: try Backup.loadSavedState(in: folder, through: directory), from: folder)
+        } else if try StateFiles(in: directory).loadUsableIndex(report: { print($0) }) == nil {
+            try await disks.withServer(configuration, values, peer: saved.peer) {
+                try await RecoveryPipeline($0, backup: folder) { print($0) }.run(
+                    from: .disks(surveys: [], keepsTokens: false))
+            }
             print("restored \(DataOption.stateFileName)")
         } else {
             try listDisks()
@@ -137,5 +148,14 @@ struct RestoreCommand: AsyncParsableCommand {
         // Behind the state: a directory with an identity is complete.
         try restore(PeerIdentity.fileName)
         print("start: ingestd --data \(directory)")
+    }
+
+    /// The peer that the data directory or the named disks belong to, if they tell.
+    private func knownIdentities() throws -> Set<PeerID> {
+        let directory = settings.data.directory
+        guard try FileSystem.loadStatus("\(directory)/\(PeerIdentity.fileName)") == nil else {
+            return [try PeerIdentity.load(from: directory).peer]
+        }
+        return Set(try disks.paths.compactMap { try DiskLabel.load(from: $0)?.owner })
     }
 }

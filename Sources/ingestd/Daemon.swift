@@ -8,6 +8,7 @@ import Multiformats
 import PeerRuntime
 import Pinset
 import PosixIO
+import Recovery
 import ReplicatedLog
 import S3Server
 import ServiceLifecycle

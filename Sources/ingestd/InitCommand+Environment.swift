@@ -22,10 +22,9 @@ extension InitCommand {
                 throw ValidationError(
                     "INGESTD_INIT_PEERS requires INGESTD_CLUSTER_ADVERTISE, this peer's HOST:PORT")
             }
-            let file = try await findCluster(
+            membership = try await findCluster(
                 own: values.text(.advertise), peers: peers, secret: secret,
                 log: .daemon(.notice, isJSON: values.text(.logFormat) == "json"))
-            membership = (secret, file, [:])
         }
         try await command.create(
             membership, adminToken: environment.adminToken, replacingCredentials: true)
@@ -33,26 +32,31 @@ extension InitCommand {
 
     private static func findCluster(
         own: String, peers: [String], secret: ClusterSecret, log: Logger
-    ) async throws -> ClusterFile {
+    ) async throws -> Membership {
         let workers = try WorkerPool(name: "join", threadCount: 1)
         defer { workers.shutDown() }
         let client = PeerClient(
             credentials: try PeerCredentials(secret: secret, identity: PeerIdentity(), now: Date()),
             workers: workers)
         return try await Backoff(first: .milliseconds(250), limit: .seconds(5)).poll {
-            var isMember: [String: Bool] = [:]
+            var members: [String: ClusterInfo] = [:]
             for address in peers where address != own {
                 do {
                     let info = try await client.clusterInfo(at: address)
                     try info.check(cluster: secret.fingerprint, now: .wallClock())
-                    isMember[address] = !info.endpoints.isEmpty
+                    members[address] = info
                 } catch {
                     log.notice("peer is not available", metadata: ["error": "\(error)"])
                 }
             }
-            switch BootstrapPlan(own: own, peers: peers, isMember: isMember) {
-            case .create: return ClusterFile()
-            case .join(let address): return ClusterFile(joins: address)
+            switch BootstrapPlan(
+                own: own, peers: peers, isMember: members.mapValues { !$0.endpoints.isEmpty })
+            {
+            case .create: return (secret, ClusterFile(), [:])
+            case .join(let address):
+                return (
+                    secret, ClusterFile(joins: address), members[address]?.inheritedSettings ?? [:]
+                )
             case .wait(let missing):
                 log.notice(
                     "waiting for all initial peers before creating a cluster",

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterCore
 import EtcdSupervisor
 import Foundation
 import IngestAPI
@@ -8,6 +9,7 @@ import PeerRuntime
 import PeerTransport
 import Pinset
 import PosixIO
+import Recovery
 import ShardPlanner
 
 struct InitCommand: AsyncParsableCommand {
@@ -50,8 +52,9 @@ struct InitCommand: AsyncParsableCommand {
 
     @Flag(
         help: """
-            Replace a lost data directory: take over the disks with their data. With --join, the new \
-            peer takes the place of their former one. Otherwise, run `ingestd recover` next.
+            Replace a lost data directory: take over the disks with their data and default \
+            redundancy. With --join, the new peer takes the place of their former one. Otherwise, run \
+            `ingestd recover` next.
             """)
     var adopt = false
 
@@ -155,6 +158,11 @@ struct InitCommand: AsyncParsableCommand {
             try replacingCredentials && FileSystem.loadStatus(data.configurationFile) != nil
         if !isRetry { try credentials?.checkFilesAreNew() }
         var defaults = membership?.defaults ?? [:]
+        let former = adopt ? try ServerSettings.load(from: paths) : nil
+        if let former, copies == nil, erasure == nil {
+            (defaults[Setting.copies.name], defaults[Setting.erasure.name]) = (nil, nil)
+            defaults.merge(former.inherited) { $1 }
+        }
         // On a hard disk, the flushes of each shard take as long as several MiB of transfer.
         if !paths.isEmpty { defaults[Setting.shardSize.name] = "1GiB" }
         // A peer that joins must not change the rule of an existing cluster.
@@ -182,6 +190,16 @@ struct InitCommand: AsyncParsableCommand {
         // Last: a directory with an identity is complete.
         try identity.save(to: directory)
         print("peer \(identity.peer)")
+        if let former {
+            former.printMissing(
+                from: try await SettingValues.load(
+                    flags: [:], file: data.configurationFile, fileIsRequired: true,
+                    environment: ProcessInfo.processInfo.environment))
+        } else if adopt {
+            print(
+                "warning: the disks do not list this server's settings; check its default redundancy, S3, imports and backups"
+            )
+        }
         let next = isRecovering ? "continue with: ingestd recover" : "start: ingestd"
         print("edit \(data.configurationFile), then \(next) --data \(directory)")
         if let credentials {
@@ -270,10 +288,7 @@ extension InitCommand {
                         + "on this peer; see cluster.failure-domain")
             }
             // An erasure code would take precedence over --copies.
-            if copies == nil {
-                defaults[Setting.copies.name] = info.copies.flatMap { $0 > 1 ? "\($0)" : nil }
-                defaults[Setting.erasure.name] = info.erasure
-            }
+            if copies == nil { defaults.merge(info.inheritedSettings) { $1 } }
         }
         return (secret, file, defaults)
     }

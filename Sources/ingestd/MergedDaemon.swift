@@ -3,6 +3,7 @@ import PeerRuntime
 import PeerTransport
 import Pinset
 import PosixIO
+import Recovery
 
 /// A stopped daemon whose data directory is about to become a disk of another member.
 ///
@@ -17,7 +18,7 @@ struct MergedDaemon {
         guard peer != owner.peer else { throw DiskError.sameDisk(path, as: owner.dataDirectory) }
         guard try !NoShardsMarker(in: path).exists else { throw DiskError.storesNoShards(path) }
         // A lost or corrupt state must not prevent the rescue of the shards.
-        let state = try? Backup.loadState(in: path, through: path)
+        let state = try? StateFiles(in: path).load(through: StateFiles(in: path))
         let secret = ClusterConfiguration.secretFile(in: path)
         if try FileSystem.loadStatus(secret) != nil {
             guard try ClusterSecret.load(from: secret).fingerprint == owner.cluster else {

@@ -3,6 +3,7 @@ import Multiformats
 import PeerRuntime
 import Pinset
 import PosixIO
+import Recovery
 import ShardStorage
 
 /// The options with which `rebuild` and `restore` find the disks of a daemon.
@@ -16,6 +17,34 @@ struct RebuildDiskOptions: ParsableArguments {
 
     @Flag(help: "Continue without the disks in storage.disks that are missing or unusable.")
     var skipMissingDisks = false
+
+    /// Checks and locks the disks of a daemon for the duration of a recovery.
+    func withServer<Result>(
+        _ configuration: DaemonConfiguration, _ values: SettingValues, peer: PeerID,
+        _ body: (RecoveringServer) async throws -> Result
+    ) async throws {
+        let locked = try RebuildDisks(
+            of: DiskOwner(configuration, peer: peer), self, values: values)
+        defer { withExtendedLifetime(locked) {} }
+        var server = try RecoveringServer(configuration, peer: peer)
+        server.disks = locked.joins
+        _ = try await body(server)
+    }
+}
+
+extension RecoveringServer {
+    init(_ configuration: DaemonConfiguration, peer: PeerID) throws {
+        let directory = configuration.dataDirectory
+        let join = PeerJoin(
+            peer: peer, name: configuration.peerName, zone: configuration.zone,
+            host: configuration.hostTag,
+            storageID: try StorageID.load(from: directory), capacityByteCount: .max / 1024)
+        self.init(
+            join, directory: directory, cluster: configuration.cluster?.secret.fingerprint,
+            diskPaths: configuration.disks.paths, maxVersion: configuration.maxVersion)
+        if configuration.cluster != nil { failureDomain = configuration.failureDomain }
+        storesShards = try !NoShardsMarker(in: directory).exists
+    }
 }
 
 /// The disks of a daemon, locked for a rebuild.
@@ -60,10 +89,6 @@ struct RebuildDisks {
         if let foreign { try AdoptionFiles(in: directory).saveName(foreign) }
         try edit?.save()
         for (path, found) in labels { try take(found, at: path, for: owner) }
-    }
-
-    var paths: [PeerID: String] {
-        Dictionary(uniqueKeysWithValues: joins.map { ($0.disk, $0.attachment.path) })
     }
 
     /// The daemon that the disks of a standalone one were created for.
@@ -128,8 +153,6 @@ enum RebuildDiskError: Error, CustomStringConvertible {
     case noLabel(String)
     case ofCluster(String)
     case severalDaemons([String])
-    case collected(String)
-
     var description: String {
         switch self {
         case .unusable(let error):
@@ -145,9 +168,6 @@ enum RebuildDiskError: Error, CustomStringConvertible {
         case .severalDaemons(let ids):
             "the disks and the data directory have data of different daemons "
                 + "(\(ids.joined(separator: ", "))); rebuild each in its own, new data directory"
-        case .collected(let path):
-            "\(path) has shard files, which only a daemon without disks can take over; collect them "
-                + "in a new data directory"
         }
     }
 }

@@ -1,14 +1,11 @@
 import ArgumentParser
 import ClusterCore
 import EtcdSupervisor
-import Foundation
 import Logging
-import Multiformats
 import PeerRuntime
-import Pinset
+import PeerTransport
 import PosixIO
-import ReplicatedLog
-import ShardStorage
+import Recovery
 
 struct RecoverCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -71,9 +68,9 @@ struct RecoverCommand: AsyncParsableCommand {
     @Option(
         help: ArgumentHelp(
             """
-            A directory created by `ingestd backup`. With --from-disks, it adds the tokens. With \
-            --force-new-cluster, an empty etcd starts from its state, without later versions; use \
-            that only before cluster version 4.
+            A directory created by `ingestd backup`, or backup.directory for its newest backup. With \
+            --from-disks, it adds the tokens. With --force-new-cluster, an empty etcd starts from its \
+            state, without later versions; use that only before cluster version 4.
             """, valueName: "backup"))
     var fromBackup: String?
 
@@ -105,235 +102,107 @@ struct RecoverCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let log = Logger.daemon(.warning, isJSON: false)
-        let data = settings.data
-        let lock = try DirectoryLock(data.directory)
+        let directory = settings.data.directory
+        let lock = try DirectoryLock(directory)
         defer { withExtendedLifetime(lock) {} }
-        let configuration = try await settings.load()
-        if fromDisks || survey != nil { return try await recoverInPlace(configuration, log: log) }
-        if join != nil, case .given = configuration.cluster?.etcd {
-            try DiskJournal.replay(in: data.directory)
-            try discardState(disks: configuration.disks.paths)
-            return print("start this peer with: ingestd --data \(data.directory)")
-        }
-        guard let membership = configuration.cluster, case .managed(var file) = membership.etcd
-        else {
-            throw ValidationError(
-                "\(data.directory) does not belong to a cluster with managed etcd")
-        }
-        let identity = try PeerIdentity.load(from: data.directory)
-        // The operator may move shards and root records before the next start.
-        try DiskJournal.replay(in: data.directory)
+        let values = try await settings.values()
+        let configuration = try settings.configuration(values)
+        try checkForm(against: configuration)
+        let identity = try PeerIdentity.load(from: directory)
+        let backup = try fromBackup.map { try Backup.find(in: $0, of: nil) }
+        if let backup, fromDisks { try check(backup, belongsTo: configuration.cluster) }
+
+        let log = Logger.daemon(.warning, isJSON: false)
         let workers = try WorkerPool(name: "recover", threadCount: 1)
         defer { workers.shutDown() }
-        let cluster = try ClusterConnection(
-            configuration, membership, identity: identity, workers: workers, log: log)
-        guard let etcd = cluster.managed else { preconditionFailure("its etcd is managed") }
-        if let join {
+        let cluster = try configuration.cluster.map {
+            try ClusterConnection(configuration, $0, identity: identity, workers: workers, log: log)
+        }
+        func pipeline(_ server: RecoveringServer) -> RecoveryPipeline {
+            RecoveryPipeline(
+                server, backup: backup, log: cluster.map { ($0.managed, $0.makeLog()) }
+            ) { print($0) }
+        }
+        let start = "ingestd --data \(directory)"
+        if let survey {
+            try await disks.withServer(configuration, values, peer: identity.peer) {
+                try FileSystem.saveFile(
+                    survey, await $0.survey { print($0) }.encoded(), permissions: 0o600)
+            }
+            print(
+                "saved in \(survey); on the first server, pass it to: ingestd recover --from-disks --with"
+            )
+        } else if fromDisks {
+            try await disks.withServer(configuration, values, peer: identity.peer) {
+                try await pipeline($0).run(from: .disks(surveys: surveys, keepsTokens: true))
+            }
+            print(
+                "start: \(start)"
+                    + (cluster == nil
+                        ? "" : "; then, on each other server: ingestd recover --join HOST:PORT"))
+        } else if let join, let cluster {
+            let own = pipeline(try RecoveringServer(configuration, peer: identity.peer))
+            guard case .managed(var file) = cluster.settings.etcd, let etcd = cluster.managed else {
+                try own.discardState()
+                return print("start this peer with: \(start)")
+            }
             let info = try await cluster.peers.clusterInfo(at: join)
-            try info.check(cluster: membership.secret.fingerprint, now: .wallClock())
+            try info.check(cluster: cluster.settings.secret.fingerprint, now: .wallClock())
             try await EtcdCompatibility.checkJoin(
                 endpoints: info.endpoints, credentials: cluster.credentials, log: log)
-            try beginRecovery()
-            file.joins = join
-            file.endpoints = info.endpoints
-            file.hasMember = true
-            try file.save(to: data.directory)
-            try etcd.settings.forget()
-            try discardState(disks: configuration.disks.paths)
-            print("this peer will join \(join); start it with: ingestd --data \(data.directory)")
+            try inheritDefaults(from: info, configuration, values)
+            try own.discardState {
+                (file.joins, file.endpoints, file.hasMember) = (join, info.endpoints, true)
+                try file.save(to: directory)
+                try etcd.settings.forget()
+            }
+            print("this peer will join \(join); start it with: \(start)")
         } else {
-            try LocalClock.restoreReading(in: data.directory, from: configuration.disks.paths)
-            let applied =
-                if let fromBackup {
-                    try await recover(from: fromBackup, as: identity.peer, etcd, cluster)
-                } else {
-                    try await recoverOwnState(etcd, cluster)
-                }
-            print("recovered at log index \(applied); start with: ingestd --data \(data.directory)")
+            let applied = try await pipeline(RecoveringServer(configuration, peer: identity.peer))
+                .run(from: backup == nil ? .ownState(keepsLog: !fromState) : .backup)
+            print("recovered at log index \(applied); start with: \(start)")
         }
-        print(RecoveryReport.pendingNote)
     }
 
-    /// The state comes anew, from the log or from a peer; shards are found again by it.
-    private func discardState(disks: [String]) throws {
-        let directory = settings.data.directory
-        try beginRecovery()
-        try LocalClock.restoreReading(in: directory, from: disks)
-        let former = try RebuildCommand.setStateAside(in: directory)
-        try FileSystem.removeTree(directory + "/snapshots")
-        try AdoptionFiles(in: directory).noteRecovery()
-        if let former { print("the previous state was moved to \(former)") }
-    }
-
-    /// The recovered state may not list this peer, which is then not a removed one.
-    private func beginRecovery() throws {
-        try PendingRecovery.begin(in: settings.data.directory)
-        try MembershipMarker(in: settings.data.directory).remove()
-    }
-
-    private func recoverOwnState(
-        _ etcd: ManagedEtcd, _ cluster: ClusterConnection
-    ) async throws -> LogIndex {
-        let store = try StateStore(path: settings.data.stateFile)
-        // An etcd that still has the entire log can fill an empty state.
-        let keepsLog = try !fromState && FileSystem.loadStatus(etcd.settings.directory) != nil
-        guard try !store.loadState().members.isEmpty || keepsLog else {
-            try store.close()
-            throw RecoverError.emptyState(path: settings.data.stateFile)
-        }
-        var (missed, applied): (MissedWrites?, LogIndex) = (nil, .beforeFirst)
-        var (changed, facts): (PinsetState?, FactTable) = (nil, FactTable())
-        let history = try await etcd.recoverAlone(startsEmpty: fromState, log: cluster.makeLog()) {
-            do {
-                try await store.replay(cluster.makeLog())
-            } catch let error as LogError {
-                print("warning: cannot apply the rest of the log: \(error)")
+    private func checkForm(against configuration: DaemonConfiguration) throws {
+        let directory = configuration.dataDirectory
+        switch (configuration.cluster?.etcd, fromDisks || survey != nil) {
+        case (nil, true):
+            guard survey == nil, surveys.isEmpty else {
+                throw ValidationError(
+                    "\(directory) belongs to a standalone daemon, which needs only --from-disks")
             }
-        } after: {
-            let state = try store.loadState()
-            missed = findMissedWrites(of: state)
-            applied = (missed?.state ?? state).appliedIndex
-            var next = missed?.state ?? state
-            facts = try next.beginEpochIfNeeded(
-                in: settings.data.directory, complete: state.appliedIndex)
-            if missed != nil || next.appliedIndex != applied { changed = next }
-            return start(of: next, after: applied, isNew: fromState)
-        }
-        try store.close()
-        try await install(changed, facts: facts, in: history)
-        for line in missed.map(RecoveryReport.lines(for:)) ?? [] { print(line) }
-        return applied
-    }
-
-    /// Records that do not fit the state must not prevent its recovery.
-    private func findMissedWrites(of state: PinsetState) -> MissedWrites? {
-        let directory = settings.data.directory
-        do {
-            let collected = try FileSystem.loadNames(ifPresent: directory + "/collected").map {
-                "\(directory)/collected/\($0)"
-            }
-            for folder in collected { try DiskJournal.replay(in: folder) }
-            let records = try ([directory] + collected).flatMap {
-                try RootRecords.load(after: state.appliedIndex, in: $0)
-            }
-            return try MissedWrites(of: state, in: records)
-        } catch {
-            print(
-                "warning: cannot restore writes from the root records: \(error); `ingest-cli health` "
-                    + "will list what the state lacks")
-            return nil
+            try RebuildCommand.checkIsAlone(directory)
+        case (_, true) where configuration.maxVersion < 4:
+            throw ValidationError(
+                "a recovery in place needs cluster version 4; unset \(Setting.maxVersion.name)")
+        case (_, true), (.managed, _): break
+        case (.given, _) where join != nil: break
+        default:
+            throw ValidationError("\(directory) does not belong to a cluster with managed etcd")
         }
     }
 
-    /// Ties the state to the new log.
-    ///
-    /// - Parameter state: Replaces the saved one.
-    func install(_ state: PinsetState?, facts: FactTable, in history: LogHistory) async throws {
-        let data = settings.data
-        try beginRecovery()
-        if let state,
-            let former = try await RebuildCommand.save(
-                state, in: data.directory, facts: facts, backup: fromBackup)
-        {
-            print("moved the previous state to \(former)")
-        }
-        let store = try StateStore(path: data.stateFile)
-        try store.setHistory(history)
-        try store.close()
+    /// The tokens of another cluster must not become valid here.
+    private func check(_ backup: String, belongsTo cluster: ClusterConfiguration?) throws {
+        guard let cluster, case let path = ClusterConfiguration.secretFile(in: backup),
+            try FileSystem.loadStatus(path) != nil,
+            try ClusterSecret.load(from: path).fingerprint != cluster.secret.fingerprint
+        else { return }
+        throw RecoveryError.otherCluster(backup)
     }
 
-    private func recover(
-        from folder: String, as peer: PeerID, _ etcd: ManagedEtcd, _ cluster: ClusterConnection
-    ) async throws -> LogIndex {
-        let data = settings.data
-        guard var state = try Backup.loadSavedState(in: folder, through: data.directory) else {
-            throw RecoverError.emptyBackup(path: folder)
-        }
-        guard state.peer(peer) != nil else { throw RecoverError.notAMember(peer, backup: folder) }
-        let applied = state.appliedIndex
-        if let own = try Backup.loadUsableState(data.stateFile)?.appliedIndex, own > applied {
-            throw RecoverError.newerState(path: data.stateFile, index: own, backupIndex: applied)
-        }
-        if state.clusterVersion >= 4 {
-            print(
-                "warning: this starts from the backup although the disks may be newer, and a later "
-                    + "recovery can then lose versions. Unless the disks are lost, do not start the "
-                    + "daemon; run ingestd recover --from-disks --from-backup \(folder) instead")
-        }
-        let suspended = SuspendedDeletions(in: &state, at: .wallClock())
-        let interrupted = try state.forgetOpenUploads()
-        let facts = try state.beginEpochIfNeeded(in: data.directory)
-        // This fails while the cluster has quorum, before the state is replaced.
-        let history = try await etcd.recoverAlone(
-            startsEmpty: true, log: cluster.makeLog(), replay: nil
-        ) {
-            start(of: state, after: applied, isNew: true)
-        }
-        try await install(state, facts: facts, in: history)
-        for pin in ReportedPin.all(in: state)
-        where pin.removedUntil == nil && pin.wasRevived(by: suspended) {
-            print(
-                "revived pin \(pin.label): its expiry or restore period has elapsed and was discarded"
-            )
-        }
-        for line in RecoveryReport.retentionLines(suspended) { print(line) }
-        for upload in interrupted {
-            print(
-                "lost upload \(upload.id) \(upload.options.name.debugDescription): it was open during "
-                    + "the backup; if it completed later, see \"Recover in place\" in the manual"
-            )
-        }
-        for draft in state.allDrafts where !draft.isInternal {
-            print(
-                "restored draft\(RecoveryReport.label(draft, in: state)): as in the backup; if it "
-                    + "has changed since, see \"Recover in place\" in the manual")
-        }
-        print("roots pinned: \(state.rootCount)")
-        print("warning: pins and tokens are as in the backup; \(RecoveryReport.tokenCaveat)")
-        return applied
-    }
-
-    private func start(of state: PinsetState, after applied: LogIndex, isNew: Bool)
-        -> ManagedEtcd.LogStart
-    {
-        guard state.appliedIndex == applied else {
-            return .init(after: applied, epoch: state.appliedIndex)
-        }
-        if isNew {
-            print("advancing the new etcd past log index \(applied); this may take a while")
-        }
-        return .init(after: applied, epoch: nil)
-    }
-}
-
-/// Why a cluster cannot be recovered from a state.
-enum RecoverError: Error, CustomStringConvertible {
-    case emptyState(path: String)
-    case emptyBackup(path: String)
-    case notAMember(PeerID, backup: String)
-    case newerState(path: String, index: LogIndex, backupIndex: LogIndex)
-
-    var description: String {
-        switch self {
-        case .emptyState(let path):
-            """
-            the state in \(path) is missing or empty, so the recovered cluster would have no pins; \
-            recover on a peer that has a state, or use --from-disks, with --from-backup BACKUP if \
-            you have one
-            """
-        case .emptyBackup(let path):
-            "\(path) contains no state; use a directory created by `ingestd backup` on a member"
-        case .notAMember(let peer, let backup):
-            """
-            the state in \(backup) does not list this peer (\(peer)); recover on a peer that was a \
-            member of that cluster when the backup was taken
-            """
-        case .newerState(let path, let index, let backupIndex):
-            """
-            the state in \(path) is newer than the backup (log index \(index), not \(backupIndex)); \
-            use --from-state, or discard it with `ingestd state cleanup`
-            """
-        }
+    /// A new data directory gets the cluster's default redundancy, unless its disks have told its own.
+    private func inheritDefaults(
+        from info: ClusterInfo, _ configuration: DaemonConfiguration, _ values: SettingValues
+    ) throws {
+        let inherited = info.inheritedSettings
+        guard !inherited.isEmpty, configuration.server.inherited.isEmpty,
+            let file = values.file(deciding: .erasure),
+            try AdoptionFiles(in: configuration.dataDirectory).needsRecovery,
+            try ServerSettings.load(from: configuration.disks.paths) == nil
+        else { return }
+        try ConfigurationEdit(inherited, in: file).save()
+        for (name, value) in inherited.sorted(by: <) { print("inherited \(name): \(value)") }
     }
 }

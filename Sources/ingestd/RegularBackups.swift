@@ -4,17 +4,23 @@ import IngestServer
 import Logging
 import Multiformats
 import PeerRuntime
+import Pinset
 import PosixIO
 import Telemetry
 
-/// Saves a backup every so often, and removes the oldest.
+/// Saves a backup periodically and after a change of tokens, which no disk has, and removes the oldest.
 struct RegularBackups: BackgroundWorker {
     /// The most time between two looks: the clock may have been set meanwhile.
     private static let pause = Duration.seconds(60)
+    private static let fingerprintName = "tokens.digest"
 
     let settings: BackupSchedule
     let dataDirectory: String
     let peer: PeerID
+    let driver: any ReplicatedState
+    let tokenFile: String?
+    /// The time between looks at the tokens.
+    let tokenInterval: Duration
     let recovery: PendingRecovery
     let workers: WorkerPool
     let metrics: DaemonMetrics
@@ -25,8 +31,9 @@ struct RegularBackups: BackgroundWorker {
     func run() async throws {
         metrics.backedUp(at: 0)
         while true {
+            let tokens = try await fingerprint()
             do {
-                metrics.backedUp(at: try await workers.run { try save(at: .now) })
+                metrics.backedUp(at: try await workers.run { try save(tokens: tokens, at: .now) })
                 monitor.recordSuccess(count: 0)
             } catch let error as CancellationError {
                 throw error
@@ -35,12 +42,31 @@ struct RegularBackups: BackgroundWorker {
                 log.error(
                     "scheduled backup failed; retrying", metadata: ["error": "\(error)"])
             }
-            try await Task.sleep(for: min(Self.pause, settings.interval))
+            let deadline = ContinuousClock.now + min(Self.pause, settings.interval)
+            repeat {
+                // The name of a backup has whole seconds.
+                try await Task.sleep(for: max(.seconds(1), min(tokenInterval, settings.interval)))
+            } while try await fingerprint() == tokens && .now < deadline
+        }
+    }
+
+    /// Changes whenever a token is added, rotated or revoked.
+    private func fingerprint() async throws -> [UInt8] {
+        let listed = try await driver.read { state in
+            state.allTokens.map { "\($0.id) \($0.end?.millisecondsSinceEpoch ?? 0)" }.sorted()
+                .joined()
+        }
+        // Health reports a token file that cannot be read.
+        let file = try await workers.run {
+            tokenFile.flatMap { try? FileSystem.loadFile($0) } ?? []
+        }
+        return try (Array(listed.utf8) + file).withUnsafeBytes {
+            try BlockHasher(.sha2_256).digest($0)
         }
     }
 
     /// - Returns: When the newest one was made, in seconds since 1970.
-    private func save(at time: WallTime) throws -> Int64 {
+    private func save(tokens: [UInt8], at time: WallTime) throws -> Int64 {
         // Peers may share the directory.
         let prefix = String("\(peer)".suffix(8)) + "-"
         try FileSystem.makeDirectory(settings.directory, permissions: 0o700)
@@ -56,17 +82,27 @@ struct RegularBackups: BackgroundWorker {
         }
         // Others were made by a clock that was wrong; they are the first to go.
         let past = backups.filter { $0.seconds <= time.seconds }
-        if let newest = past.map(\.seconds).max(),
-            time.seconds - newest < settings.interval.components.seconds
-        {
-            return newest
+        let recent = past.filter {
+            time.seconds - $0.seconds < settings.interval.components.seconds
+        }
+        if let newest = recent.max(by: { $0.seconds < $1.seconds }) {
+            let path = "\(settings.directory)/\(newest.name)/\(Self.fingerprintName)"
+            if try FileSystem.loadStatus(path) != nil, try FileSystem.loadFile(path) == tokens {
+                return newest.seconds
+            }
         }
         let name = prefix + WallTime(seconds: time.seconds).description.filter { $0 != ":" }
+        try FileSystem.removeTree("\(settings.directory)/\(name)")
         try Backup.save(dataDirectory, to: "\(settings.directory)/\(name)")
+        try FileSystem.saveFile(
+            "\(settings.directory)/\(name)/\(Self.fingerprintName)", tokens, permissions: 0o600)
         // The earlier backups may be needed to repeat the recovery.
         if recovery.isPending { return time.seconds }
         let ahead = backups.filter { $0.seconds > time.seconds }
-        for old in (ahead.map(\.name) + past.map(\.name) + [name]).dropLast(settings.keptCount) {
+        // Frequent changes of tokens must not displace the backups of earlier days.
+        let surplus = recent.dropFirst().map(\.name).filter { $0 != name }
+        let others = (ahead + past).map(\.name).filter { !surplus.contains($0) && $0 != name }
+        for old in surplus + (others + [name]).dropLast(settings.keptCount) {
             try FileSystem.removeTree("\(settings.directory)/\(old)")
         }
         return time.seconds

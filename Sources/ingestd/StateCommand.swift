@@ -6,6 +6,7 @@ import Multiformats
 import PeerRuntime
 import Pinset
 import PosixIO
+import Recovery
 import ReplicatedLog
 import ShardStorage
 
@@ -131,28 +132,18 @@ struct StateCommand: AsyncParsableCommand {
             let directory = settings.data.directory
             let lock = try DirectoryLock(directory)
             defer { withExtendedLifetime(lock) {} }
-            guard try await settings.load().cluster == nil else {
+            let configuration = try await settings.load()
+            guard configuration.cluster == nil else {
                 throw ValidationError(
                     "\(directory) belongs to a cluster; only a standalone peer can import a state")
             }
-            var state = try StateSnapshot.load(from: file)
+            let state = try StateSnapshot.load(from: file)
             let own = try PeerIdentity.load(from: directory).peer
             guard state.peer(own) != nil else {
                 throw ValidationError("\(file) does not list this directory's peer \(own)")
             }
-            let workers = try WorkerPool(name: "import", threadCount: 1)
-            defer { workers.shutDown() }
-            let store = try RebuildCommand.openStore(in: directory, by: workers)
-            let roots = try RootRecords(dataDirectory: directory, workers: workers)
-            let missing = try roots.missing(
-                from: state, on: own, with: Set(store.copies.map(\.shard)))
-            guard missing.isEmpty else {
-                throw StateOutdated(path: file, records: missing.map(roots.path))
-            }
-            let facts = try state.beginEpochIfNeeded(in: directory)
-            let former = try await RebuildCommand.save(state, in: directory, facts: facts)
-            if let former { print("moved the previous state to \(former)") }
-            print(RecoveryReport.pendingNote)
+            try await RecoveryPipeline(RecoveringServer(configuration, peer: own)) { print($0) }
+                .run(from: .export(state, path: file))
             print("start: ingestd --data \(directory)")
         }
     }
@@ -182,7 +173,7 @@ struct StateCommand: AsyncParsableCommand {
                     "\(directory) belongs to a standalone peer; use `ingestd rebuild`"
                 )
             }
-            let former = try RebuildCommand.setStateAside(in: directory)
+            let former = try StateFiles(in: directory).setAside()
             try FileSystem.synchronizeDirectory(directory)
             print(
                 former.map { "moved the previous state to \($0)" } ?? "there is no state to reset")

@@ -5,6 +5,7 @@ import ShardPlanner
 import Testing
 
 @testable import ClusterCore
+@testable import Recovery
 @testable import ShardStorage
 
 struct CatalogRecoveryTests {

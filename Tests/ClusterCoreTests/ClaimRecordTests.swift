@@ -4,6 +4,7 @@ import ShardPlanner
 import Testing
 
 @testable import ClusterCore
+@testable import Recovery
 @testable import ShardStorage
 @testable import StorageTestSupport
 

@@ -6,6 +6,7 @@ import Testing
 
 @testable import ClusterCore
 @testable import Pinset
+@testable import Recovery
 @testable import ShardStorage
 @testable import StorageTestSupport
 
@@ -26,7 +27,7 @@ struct DiskFactsTests {
                 requestID: RequestID(proposerIndex: rolledBack.appliedIndex, high: 2, low: index),
                 logTime: .zero, logIndex: LogIndex(rawValue: index))
         }
-        rolledBack.beginEpoch(complete: rolledBack.appliedIndex, after: mark.index)
+        rolledBack.beginEpoch(1, covering: LogCoverage(), knownID: 0)
         #expect(!mark.isMissing(from: rolledBack))
     }
 
@@ -34,15 +35,12 @@ struct DiskFactsTests {
     func modesAndDrainsComeFromTheNewerOfFactsAndBackup(isBackupNewer: Bool) throws {
         var cluster = try ClusterOfDisks(diskCounts: [3])
         let (older, drained) = (cluster.state, cluster.disks[0][1])
-        let survey = Self.survey(of: cluster)
+        var survey = Self.survey(of: cluster)
         cluster.apply(.setMode(.readOnly, isOn: true))
         cluster.apply(.disk(.setDraining(drained, true)))
         let (recorded, backup) = isBackupNewer ? (older, cluster.state) : (cluster.state, older)
-        let state = try StateRebuild(
-            PeerJoin(peer: cluster.peers[0], name: "", storageID: .random(), capacityByteCount: 0),
-            records: [], facts: FactTable([ClusterFact(recorded).fact(at: recorded.appliedIndex)]),
-            backup: backup, inventory: DiskInventory([survey]), beginsEpoch: true, at: .wallClock()
-        ).state
+        survey.facts.merge([ClusterFact(recorded).fact(at: recorded.appliedIndex)])
+        let state = try StateRebuild([survey], backup: backup, at: .wallClock()).state
         #expect(state.modes == [.readOnly])
         #expect(state.holders.filter(\.isDraining).map(\.peer) == [drained])
         #expect(state.checkInvariants() == [])
@@ -65,12 +63,10 @@ struct DiskFactsTests {
             cluster.apply(.addToken(token(name, name, quota: 100)))
         }
         let fact = ClusterFact(cluster.state).fact(at: cluster.state.appliedIndex)
-        var state = try StateRebuild(
-            PeerJoin(peer: cluster.peers[0], name: "", storageID: .random(), capacityByteCount: 0),
-            records: [], facts: FactTable([fact]), backup: hasBackup ? backup : nil,
-            inventory: DiskInventory([Self.survey(of: cluster)]), beginsEpoch: true,
-            at: .wallClock()
-        ).state
+        var survey = Self.survey(of: cluster)
+        survey.facts.merge([fact])
+        var state = try StateRebuild([survey], backup: hasBackup ? backup : nil, at: .wallClock())
+            .state
         for name in ["lowered", "set", "new", "lifted"] {
             _ = try state.addToken(token("again " + name, name))
             let owner = try #require(state.owner(named: name))

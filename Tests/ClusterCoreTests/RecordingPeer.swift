@@ -6,6 +6,7 @@ import Spill
 import Testing
 
 @testable import ClusterCore
+@testable import Recovery
 @testable import ReplicatedLog
 @testable import ShardStorage
 @testable import StorageTestSupport
@@ -126,5 +127,27 @@ struct RecordingPeer {
         let loaded = try PinsetState(rows: rows)
         #expect(loaded.checkInvariants() == [])
         return loaded
+    }
+}
+
+extension StateRebuild {
+    /// Rebuilds the state of one server whose data directory has these files and records.
+    ///
+    /// - Parameter isClustered: Other holders then count as unseen.
+    init(
+        _ join: PeerJoin, copies: [ShardCopyID], records: [StoredRootRecord], facts: [Fact] = [],
+        backup: PinsetState? = nil, previous: PinsetState? = nil, isClustered: Bool = false,
+        at time: LogTime
+    ) throws {
+        let configure = Command.disk(.configure(join.peer, storesShards: true, failureDomain: nil))
+        var survey = ServerSurvey(
+            cluster: "", membership: [.joinPeer(join)] + (isClustered ? [configure] : []))
+        for record in records { survey.addOwn(record) }
+        survey.facts.merge(facts)
+        survey.files[join.peer] = Set(copies).map {
+            FoundFile($0.shard, generation: $0.generation, position: nil)
+        }
+        try self.init(
+            [survey], backup: backup, previous: previous, beginsEpoch: !facts.isEmpty, at: time)
     }
 }

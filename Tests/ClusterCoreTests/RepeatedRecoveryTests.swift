@@ -6,10 +6,12 @@ import Testing
 
 @testable import ClusterCore
 @testable import Pinset
+@testable import Recovery
 @testable import ShardStorage
 @testable import StorageTestSupport
 
-/// A recovery from an outdated disk, and another one after the current disk has turned up.
+/// A recovery from an outdated disk, and another one after the current disk has turned up, at cluster
+/// version 4. `RecoveryOracleTests` covers the newest version.
 struct RepeatedRecoveryTests {
     private static func days(_ count: Int) -> LogTime {
         let now = Int(LogTime.wallClock().millisecondsSinceEpoch)
@@ -101,9 +103,8 @@ struct RepeatedRecoveryTests {
             let (stale, end) = (try await Disk(of: peer), Self.days(30))
             let late = try await Disk(of: peer, after: [.lockClaims([claim.id], until: end)])
             let first = try peer.recover([stale])
-            let commands = late.records.flatMap {
-                first.commands(forLate: $0, at: Self.days(60), trusted: Self.days(0))
-            }
+            let commands = try first.lateChanges(late, at: Self.days(60), trusted: Self.days(0))
+                .commands(for: first)
             #expect(commands == [.catalog(.lockClaims([claim.id], until: end))])
 
             var current = try Disk(of: first, on: peer)
@@ -156,7 +157,7 @@ struct RepeatedRecoveryTests {
             }
             // Both epochs now have a second version, if the draft was committed.
             try first.add(other, like: root)
-            try first.run(first.commands(forLate: await Disk(of: peer).facts, at: .wallClock()))
+            try first.takeIn(await Disk(of: peer))
             #expect((first.draft(draft.id) != nil) == isCommitted)
         }
     }
@@ -196,8 +197,10 @@ struct RepeatedRecoveryTests {
             try await peer.write("w")
             var restored = try await peer.state()
             try await peer.stack("committed", committing: "d")
-            let (current, newest) = (try await Disk(of: peer), try await peer.state())
-            restored.beginEpoch(complete: restored.appliedIndex, after: newest.appliedIndex)
+            let current = try await Disk(of: peer)
+            restored = try ContinuedState(
+                restored, from: .backup, facts: FactTable(current.facts), at: .wallClock()
+            ).state
             let later = Self.days(1)
             try restored.run([.setMode(.balancing, isOn: true)], at: later)
             let records = try current.records + Disk(of: restored, on: peer).records
@@ -217,8 +220,7 @@ struct RepeatedRecoveryTests {
             let late = try await Disk(of: peer, after: [removal])
             if isAddedAgain { try first.add(root, like: root) }
             let second = try peer.recover([late, Disk(of: first, on: peer)])
-            _ = try first.takeIn(late)
-            try first.run(first.commands(forLate: late.facts, at: .wallClock()))
+            try first.takeIn(late)
             #expect(first.claim(claim.id)?.isLive == isAddedAgain)
             if isAddedAgain { #expect(second.claim(claim.id)?.isLive == true) }
         }
@@ -420,12 +422,11 @@ extension RecordingPeer {
 
     /// Recovers in place, without the other peers.
     fileprivate func recoverAlone(_ disks: [Disk]) throws -> PinsetState {
-        let survey = ServerSurvey(cluster: "", membership: [.joinPeer(join)])
-        return try recover(disks, inventory: DiskInventory([survey]))
+        try recover(disks, isClustered: true)
     }
 
     fileprivate func recover(
-        _ disks: [Disk], previous: PinsetState? = nil, inventory: DiskInventory? = nil,
+        _ disks: [Disk], previous: PinsetState? = nil, isClustered: Bool = false,
         at time: LogTime = .wallClock()
     ) throws -> PinsetState {
         let records = disks.flatMap(\.records).sorted { $0.sequence < $1.sequence }
@@ -435,8 +436,7 @@ extension RecordingPeer {
         let state = try StateRebuild(
             join, copies: copies,
             records: records.map { StoredRootRecord(file: $0, writtenAt: time) },
-            facts: FactTable(disks.flatMap(\.facts)), previous: previous, inventory: inventory,
-            beginsEpoch: true,
+            facts: disks.flatMap(\.facts), previous: previous, isClustered: isClustered,
             at: time
         ).state
         var rows: [StateRow] = []
@@ -486,8 +486,19 @@ extension PinsetState {
         return id.stackID
     }
 
+    fileprivate func lateChanges(
+        _ disk: Disk, at time: LogTime = .wallClock(), trusted: LogTime? = nil
+    ) throws -> LateChanges {
+        try LateChanges(
+            records: disk.records.filter(mayLack), facts: FactTable(disk.facts),
+            coverage: RecordCopy(value: coverage, position: appliedIndex), on: spread, at: time,
+            trusted: trusted)
+    }
+
+    @discardableResult
     fileprivate mutating func takeIn(_ disk: Disk) throws -> [LateFinding] {
-        for file in disk.records { try run(commands(forLate: file, at: .wallClock())) }
-        return try disk.records.flatMap { findings(in: $0) } + findings(in: disk.facts)
+        let late = try lateChanges(disk)
+        while case let commands = late.commands(for: self), !commands.isEmpty { try run(commands) }
+        return late.missingData(in: self) + late.missingChanges(in: self, hasOtherChanges: false)
     }
 }

@@ -112,9 +112,11 @@ struct RootRecorderTests {
             try await peer.perform(.removeRoot(removed, until: tomorrow))
             var state = try await peer.state()
             #expect(state.removedByteCount == 50)
-            let revived = state.discardDeadlines(elapsedAt: tomorrow)
-            #expect(revived == [expired, removed].sorted())
-            #expect(state.rootCount == 3 && !state.hasPins(expiringBy: tomorrow))
+            state.renewUndoWindows(elapsedAt: tomorrow)
+            let revived = state.discardExpiries(elapsedAt: tomorrow).roots
+            #expect(revived == [expired])
+            #expect(state.allRemovedRoots.map(\.end) == [tomorrow.renewedUndoEnd])
+            #expect(state.rootCount == 2 && !state.hasPins(expiringBy: tomorrow))
             #expect(state.root(expiring)?.options.expireAt == later)
             #expect(state.checkInvariants() == [])
         }

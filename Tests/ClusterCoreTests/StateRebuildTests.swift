@@ -6,6 +6,7 @@ import ShardStorage
 import Testing
 
 @testable import ClusterCore
+@testable import Recovery
 @testable import StorageTestSupport
 
 struct StateRebuildTests {

@@ -34,7 +34,7 @@ struct SnapshotPropertyTests {
     @Test(arguments: 1...ClusterVersion.newest)
     func aRecoveredStateLoadsAtEveryClusterVersion(version: Int) throws {
         var state = TestCluster(version: version).state
-        state.beginEpoch(complete: state.appliedIndex, after: .beforeFirst)
+        state.beginEpoch(1, covering: LogCoverage(), knownID: state.lastCatalogID)
         var rows: [StateRow] = []
         state.forEachRow { rows.append($0) }
         #expect(try StateSnapshot.read(Self.snapshot(of: rows)).digest() == state.digest())

@@ -1,11 +1,11 @@
 import Foundation
 import Multiformats
-import Pinset
 import PosixIO
 import ShardPlanner
 import Spill
 import Testing
 
+@testable import Pinset
 @testable import ShardStorage
 @testable import StorageTestSupport
 
@@ -74,12 +74,39 @@ struct RootMirrorsTests {
         get throws { try disks.indices.map { try numbers(in: path($0)) } }
     }
 
-    /// What a new data directory gets from these disks.
+    /// The records of those disks that the newest manifest among them lists as current.
     private func recovered(from remaining: Int...) throws -> Set<UInt64> {
-        let target = data.directory + "/" + UUID().uuidString
-        let paths = Dictionary(uniqueKeysWithValues: remaining.map { (disks[$0].id, path($0)) })
-        _ = try RootRecords.recover(into: target, from: paths)
-        return try numbers(in: target)
+        let manifests = try remaining.compactMap { try RecordFolder(in: path($0)).loadManifest() }
+        let current = manifests.max { $0.epoch < $1.epoch }?.current ?? []
+        return Set(
+            try remaining.filter { current.contains(disks[$0].id) }.flatMap {
+                try numbers(in: path($0))
+            })
+    }
+
+    @Test func aKeptRecordIsReplacedOnlyByALaterOneOfItsEpoch() async throws {
+        try await write(1)
+        var file = try roots.load(UploadID(high: 0, low: 1))
+        func keep(_ positions: LogIndex...) throws -> [UInt64] {
+            for position in positions {
+                var fields = FieldWriter()
+                fields.put("sequence", position)
+                fields.put("time", LogTime.zero)
+                fields.put("hasShards", true)
+                file.layer = try SequencedLayer(
+                    decoding: fields.wire.encoded, root: file.commit.root)
+                try RootRecords.keep(file, in: path(0))
+            }
+            var kept: [UInt64] = []
+            try RootRecords.forEach(in: path(0) + "/unknown") {
+                kept += [$1?.sequence.rawValue ?? 0]
+            }
+            return kept.sorted()
+        }
+        let later = LogIndex(firstOf: 1)
+        #expect(
+            try keep(LogIndex(rawValue: 5), later, LogIndex(rawValue: 4)) == [5, later.rawValue])
+        #expect(try keep(LogIndex(rawValue: 6)) == [6, later.rawValue])
     }
 
     @Test func aRecordIsOnEnoughDisksWhenItsWriteReturns() async throws {
@@ -97,10 +124,7 @@ struct RootMirrorsTests {
         #expect(try recovered(from: 1, 2) == [2])
 
         try await roots.mirrors.maintain()
-        let target = data.directory + "/rebuilt"
-        let isCurrent = try RootRecords.recover(into: target, from: [disks[2].id: path(2)])
-        #expect(!isCurrent)
-        #expect(try numbers(in: target) == [2])
+        #expect(try mirrored == [[2], [2], [2]])
     }
 
     @Test func aDiskThatMissedARemovalDoesNotUndoIt() async throws {

@@ -6,6 +6,7 @@ package enum CompactionError: Error, Equatable, CustomStringConvertible {
     case outdated
     case alreadyRunning
     case readOnly
+    case recoveryPending
     case noRoomToDecompress(shardCount: Int)
 
     package var description: String {
@@ -17,6 +18,7 @@ package enum CompactionError: Error, Equatable, CustomStringConvertible {
             "an upload, a removal or another compaction has changed the versions meanwhile, so "
                 + "their shards were left unchanged; retry"
         case .readOnly: "the cluster is read-only; run `ingest-cli read-only off` first"
+        case .recoveryPending: "a recovery is pending; run `ingest-cli recovery finish` first"
         case .noRoomToDecompress(let count):
             "shards stay compressed for lack of free space or of their owner's quota: \(count); "
                 + "free some space, raise the quota, or run `ingest-cli dataset set --compress`"

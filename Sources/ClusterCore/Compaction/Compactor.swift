@@ -47,10 +47,14 @@ package final class Compactor: BackgroundWorker {
 
     package var job: Job? { latestJob.withLock { $0 } }
 
+    /// The state may lack versions that use the same shards, and replaced files would stay on disk.
+    private var isRecovering: Bool { peer.transfers.reconciler.recovery.isPending }
+
     /// Starts a pass, unless an equal one is in progress.
     package func start(_ request: CompactionMachine.Request) async throws {
         try await peer.versions.require(version: 2, for: "compaction")
         let isReadOnly = try await peer.driver.read { $0.modes.contains(.readOnly) }
+        guard request.isDryRun || !isRecovering else { throw CompactionError.recoveryPending }
         guard request.isDryRun || !isReadOnly else { throw CompactionError.readOnly }
         try latestJob.withLock { job in
             if let running = job, running.isRunning {
@@ -80,6 +84,7 @@ package final class Compactor: BackgroundWorker {
         for await hints in await peer.driver.effects() {
             if hints.isIncomplete { hasMissedChanges = true }
             while true {
+                while isRecovering { try await Task.sleep(for: interval) }
                 let isResponsible = try await peer.driver.read { [id = peer.id] in
                     CompactionMachine.isResponsible(id, in: $0)
                 }
@@ -106,8 +111,7 @@ package final class Compactor: BackgroundWorker {
     private func joinShards(by schedule: MachineCell<JoinSchedule>) async throws {
         while true {
             try await Task.sleep(for: interval / JoinSchedule.ticksPerInterval)
-            // The joined shards would stay on disk.
-            guard !peer.transfers.reconciler.recovery.isPending else { continue }
+            if isRecovering { continue }
             let layers = try await schedule.step(on: peer.driver) { $0.tick(in: $1) }
             guard !layers.isEmpty else { continue }
             let machine = MachineCell(CompactionMachine(coordinator: peer.id))

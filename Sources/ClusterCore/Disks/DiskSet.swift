@@ -103,6 +103,7 @@ final class DiskSet: Sendable {
     /// Adds the problems of the disks to those of the data directory.
     var status: DiskStatus {
         var status = daemon.reconciler.diskStatus
+        status.defaultRedundancy = environment.settings.defaultRedundancy
         let reports = listed.map(\.report)
         guard !reports.isEmpty else { return status }
         status.unknownShardCount += online.reduce(0) {

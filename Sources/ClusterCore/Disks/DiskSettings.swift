@@ -13,6 +13,11 @@ package struct DiskSettings: Sendable {
     package var storesShards = true
     /// Makes `storesShards` false for later processes.
     package var disableShards: @Sendable () throws -> Void = {}
+    package var takeIn: HolderIntake = { _ in }
+    /// What the disks keep for a data directory that replaces this one.
+    package var server: ServerSettings?
+    /// For `DiskStatus`.
+    package var defaultRedundancy: String?
     /// Shared by all disks.
     package var segments = SegmentPool(spareCount: 0)
 

@@ -34,6 +34,8 @@ final class DiskSupervisor: Sendable {
         var disk: LocalDisk?
         /// As it was when the disk in `report` was opened.
         var mark: LogMark?
+        /// Of the records that only the disk has. It can be later than the mark.
+        var newestRecord: LogIndex?
         var openedAt: ContinuousClock.Instant?
         var hasBeenSwept = false
         var isListed = true
@@ -72,12 +74,15 @@ final class DiskSupervisor: Sendable {
 
     /// Whether the disk has recorded a command that the log no longer has.
     func isNewerThanState() async throws -> Bool {
-        guard let mark = state.withLock({ $0.mark }) else { return false }
-        if daemon.driver.position.applied < mark.index {
+        let (mark, record) = state.withLock { ($0.mark, $0.newestRecord) }
+        guard let newest = [mark?.index, record].compactMap(\.self).max() else { return false }
+        if daemon.driver.position.applied < newest {
             // The disk may come from a peer that was ahead of this one.
             try await daemon.driver.catchUp(logger: log)
         }
-        return try await daemon.driver.read { mark.isMissing(from: $0) }
+        return try await daemon.driver.read {
+            mark?.isMissing(from: $0) == true || $0.appliedIndex < newest
+        }
     }
 
     /// Ends a wait for the daemon's start or for the cluster version.
@@ -189,7 +194,10 @@ final class DiskSupervisor: Sendable {
         }
         try environment.claim(label.id, at: path)
         let mark = try await workers.run { [path] in try FactFolder(in: path).loadMark() }
-        state.withLock { ($0.report.disk, $0.mark) = (label.id, mark) }
+        let record = try await workers.run { [path, roots = daemon.storage.roots] in
+            mark == nil ? nil : try roots.newestSequence(onlyOn: path)
+        }
+        state.withLock { ($0.report.disk, $0.mark, $0.newestRecord) = (label.id, mark, record) }
         // Before the lock, which would keep the operator from adding a removed disk again.
         if case .joined = environment.stage.withLock({ $0 }) { try await checkState(for: label) }
         let (disk, device) = try await workers.run { [self] in

@@ -97,9 +97,9 @@ struct LocalDisk: Sendable {
 
     /// Compares the files with the state, and reports those that are missing.
     func sweep(isStateNew: Bool) async throws {
-        try await LateHolder(
-            transfers, revokedTokens: environment.revokedTokens, clock: environment.clock
-        ).takeIn()
+        try await environment.settings.takeIn(
+            OpenedHolder(
+                transfers, revokedTokens: environment.revokedTokens, clock: environment.clock))
         try await reconciler.abortOrphans()
         try await reconciler.sweep(isStateOfOthers: environment.isClustered, isStateNew: isStateNew)
     }

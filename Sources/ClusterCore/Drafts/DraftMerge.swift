@@ -53,7 +53,8 @@ package struct DraftMerge: Equatable, Sendable {
         let byteLimit = state.rewriteByteLimit
         let merges = candidates.flatMap { draft -> [DraftMerge] in
             let segments = draft.writes.split {
-                busy.contains($0.id) || !fixedLayers.isDisjoint(with: $0.layers)
+                busy.contains($0.id) || !state.mayMerge($0)
+                    || !fixedLayers.isDisjoint(with: $0.layers)
             }
             let isWhole = segments.first?.count == draft.writes.count && isIdle(draft, at: now)
             let groups = isWhole ? [draft.writes.prefix(tiers.itemLimit)] : segments.flatMap(groups)
@@ -130,5 +131,13 @@ package struct DraftMerge: Equatable, Sendable {
                 || options.purpose == .compaction
                     && state.peer(options.coordinator)?.status == .up
         }.flatMap(\.sources)
+    }
+}
+
+extension PinsetState {
+    /// A late disk may show that a write from before a pending recovery has ended, and a merged write
+    /// cannot be divided again.
+    func mayMerge(_ write: DraftWrite) -> Bool {
+        !isRecoveryPending || write.firstSequence > LogIndex(firstOf: appliedIndex.epoch).rawValue
     }
 }

@@ -66,6 +66,8 @@ package final class LocalPeer: Sendable {
         let localClock = LocalClock(
             directory: directory, driver: driver, workers: storage.workers, log: log)
         reconciler.facts.add(ClockFacts(clock: localClock, driver: driver))
+        if let server = settings.disks.server { reconciler.facts.add(server.facts(at: driver)) }
+        if let client { reconciler.recorder.delegate(to: client) }
         let disks = DiskSet(
             DiskEnvironment(
                 daemon: transfers, revokedTokens: revokedTokens, clock: localClock,
@@ -227,7 +229,8 @@ package final class LocalPeer: Sendable {
         try await capacity.restore(from: storage)
         try await join(at: place)
         try await versions.activateVersionAtStart()
-        try await LateHolder(transfers, revokedTokens: revokedTokens, clock: clock.local).takeIn()
+        try await settings.disks.takeIn(
+            OpenedHolder(transfers, revokedTokens: revokedTokens, clock: clock.local))
         let resumable = try await check.openJournals()
         for upload in resumable { claims.uploadBegins(upload) }
         // Other uploads cannot go on in another process.

@@ -74,10 +74,10 @@ package final class PendingRecovery: Sendable {
 
     /// Notes what a late disk has that the state lacks. A finished recovery is then pending
     /// again, on all peers.
-    func add(_ findings: [LateFinding], on holder: PeerID, log: Logger) async throws {
+    package func add(_ findings: [LateFinding], on holder: PeerID, log: Logger) async throws {
         if findings.isEmpty { return }
         try await save(findings)
-        guard try await driver.read({ $0.clusterVersion >= 4 && !$0.isRecoveryRenewed }) else {
+        guard try await driver.read({ $0.clusterVersion >= 4 && !$0.isRecoveryPending }) else {
             return
         }
         try await driver.appendPersistently(.disk(.renewRecovery(holder)), logger: log)
@@ -86,7 +86,7 @@ package final class PendingRecovery: Sendable {
     /// Follows a recovery that another peer has renewed. The state stands in for the file.
     func followState() async throws {
         try await driver.read { state in
-            guard state.isRecoveryRenewed else { return }
+            guard state.isRecoveryPending else { return }
             self.content.withLock { $0 = $0 ?? Content(isSurveyed: true) }
         }
     }

@@ -41,6 +41,8 @@ extension ReconcileWorkflow {
         /// A file has no claim left. `others` are the shard's other unclaimed files. The claim
         /// numbers must be read before the state. A `check` must follow if `backlog` is positive.
         case released(ShardCopyID, lastClaim: UInt64, others: [ShardCopyID: UInt64])
+        /// Some files that `setAside` names are dataset indexes, and have not been moved.
+        case foundIndexes([ShardCopyID])
         /// Repair has given a kept file another generation.
         case renamed(ShardCopyID, to: ShardCopyID)
         /// The files of a drop are deleted and closed.
@@ -83,6 +85,20 @@ extension ReconcileWorkflow {
         /// Makes the deletion durable and proposes `confirmDropped`. Answered by `confirmed`, even
         /// after a refusal.
         case confirm(DroppedShard)
+    }
+}
+
+extension ReconcileWorkflow.Action {
+    /// Set if the action deletes shard files, which needs a durable state.
+    var permit: DeletionPermit? {
+        switch self {
+        case .remove(let copy, let lastClaim): DeletionPermit(.unlisted(copy, lastClaim: lastClaim))
+        case .removeUnknown(let copy): DeletionPermit(.unknown(copy))
+        case .drop(let drop, let roots):
+            DeletionPermit(
+                .dropped(drop.shard, generation: drop.generation, ignoringReadsOf: roots))
+        default: nil
+        }
     }
 }
 

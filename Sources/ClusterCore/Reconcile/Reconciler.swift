@@ -325,7 +325,7 @@ package final class Reconciler: BackgroundWorker {
     }
 
     private func performAll(_ actions: [Action]) async throws {
-        if actions.contains(where: \.deletesShardFile) { try await driver.persist() }
+        if actions.contains(where: { $0.permit != nil }) { try await driver.persist() }
         try await actions.forEachDespiteFailures { action in
             do {
                 try await perform(action)
@@ -347,10 +347,12 @@ package final class Reconciler: BackgroundWorker {
             try await workers.run {
                 _ = store.release(try store.renew(copy, generation: generation))
             }
-        case .removeUnknown(let copy): try await workers.run { try store.removeUnknown(copy) }
-        case .setAside(let copies): try await unknownFiles.setAside(copies)
-        case .remove(let copy, let lastClaim):
-            try await workers.run { try store.removeUnheld(copy, lastClaim: lastClaim) }
+        case .remove, .removeUnknown:
+            if let permit = action.permit { try await workers.run { _ = try store.remove(permit) } }
+        case .setAside(let copies):
+            let indexes = try await unknownFiles.indexes(among: copies)
+            try await handle(.foundIndexes(indexes))
+            try await unknownFiles.setAside(Set(copies).subtracting(indexes).inFileOrder)
         case .reassess(let copy):
             let lastClaim = store.lastClaim(on: copy)
             if store.isClaimed(copy) { return }
@@ -363,8 +365,8 @@ package final class Reconciler: BackgroundWorker {
         case .publishAll: try await makeReadable()
         case .removeRecords(let uploads): try await recorder.remove(uploads)
         case .removeUnusedRecords: try await recorder.removeUnused()
-        case .drop(let drop, let roots):
-            if try await !begin(drop, ignoringReadsOf: roots) {
+        case .drop(let drop, _):
+            if let permit = action.permit, try await !begin(drop, with: permit) {
                 try await handle(.postponed(action))
             }
         case .confirm(let drop): try await confirm(drop)
@@ -380,12 +382,10 @@ package final class Reconciler: BackgroundWorker {
     }
 
     /// - Returns: `false` if the drop has to wait.
-    private func begin(_ drop: DroppedShard, ignoringReadsOf roots: Set<CID>) async throws -> Bool {
+    private func begin(_ drop: DroppedShard, with permit: DeletionPermit) async throws -> Bool {
         if try await recorder.holds(drop) { return false }
         return try await storage.workers.run {
-            try self.storage.store.removeCopies(
-                of: drop.shard, droppedAs: drop.generation, besidesReadsOf: roots
-            ) {
+            try self.storage.store.remove(permit) {
                 self.unconfirmedDrops.withLock { _ = $0.insert(drop) }
                 self.completedDrops.continuation.yield(drop)
             }
@@ -412,15 +412,6 @@ package final class Reconciler: BackgroundWorker {
         try await Task.sleep(for: Self.confirmationDelay)
         return unconfirmedDrops.withLock {
             Array($0.lazy.filter { $0 != drop }.prefix(PinsetState.sliceLimit))
-        }
-    }
-}
-
-extension ReconcileWorkflow.Action {
-    fileprivate var deletesShardFile: Bool {
-        switch self {
-        case .drop, .remove, .removeUnknown: true
-        default: false
         }
     }
 }

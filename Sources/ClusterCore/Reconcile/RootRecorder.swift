@@ -29,13 +29,16 @@ package final class RootRecorder: BackgroundWorker {
     private static let sliceCount = 1024
 
     package let monitor = WorkerMonitor(name: "root-records")
+    private let peer: PeerID
     private let driver: any ReplicatedState
     private let roots: RootRecords
     private let log: Logger
     private let backlog = Mutex(Backlog())
     private let writer: RecordWriter
+    private let network = Mutex<(any PeerNetwork)?>(nil)
 
     init(peer: PeerID, driver: any ReplicatedState, roots: RootRecords, log: Logger) {
+        self.peer = peer
         self.driver = driver
         self.roots = roots
         self.log = log
@@ -61,7 +64,10 @@ package final class RootRecorder: BackgroundWorker {
     }
 
     /// Makes the current pin of a root durable, in one record per shard layout and layer.
-    package func record(_ root: CID) async throws { try await writer.saveLayouts(of: root) }
+    package func record(_ root: CID) async throws {
+        try await writer.saveLayouts(of: root)
+        try await saveElsewhereIfNeeded { $0.contentUploads(of: root) }
+    }
 
     /// Makes the write durable that an upload has added to a draft. That takes one file, and one
     /// more for each absorbed upload.
@@ -74,13 +80,52 @@ package final class RootRecorder: BackgroundWorker {
             return (draft, Int(index.rawValue))
         }
         // Otherwise the dataset has been deleted since.
-        if let (draft, sequence) = found { try await writer.saveChanges(at: sequence, in: draft) }
+        guard let (draft, sequence) = found else { return }
+        try await writer.saveChanges(at: sequence, in: draft)
+        try await saveElsewhereIfNeeded { state in
+            let write = state.draft(draft)?.writes.first { $0.sequences.contains(sequence) }
+            let newest = state.version(.latest, of: draft.dataset, in: .pinnedOrRemoved)
+            return write.map { [$0.recordID] } ?? newest.map { state.contentUploads(of: $0.root) }
+                ?? []
+        }
     }
 
     /// Makes a change to a dataset durable in the records of its drafts.
     package func recordDrafts(of dataset: DatasetID) async throws {
         let ids = try await driver.read { $0.drafts(of: dataset).flatMap(\.writes).map(\.recordID) }
         try await writer.save(ids)
+    }
+
+    /// Makes a record durable for a peer that has no online disk.
+    package func save(_ id: UploadID) async throws { try await writer.save(id) }
+
+    /// Call it before the peer starts.
+    func delegate(to peers: any PeerNetwork) { network.withLock { $0 = peers } }
+
+    /// Without an online disk, an acknowledged write would have its record only in the data directory
+    /// until the other peers write theirs, so one of them is asked to do that now.
+    private func saveElsewhereIfNeeded(_ select: @escaping @Sendable (PinsetState) -> [UploadID])
+        async throws
+    {
+        guard let network = network.withLock({ $0 }), !roots.mirrors.hasOnlineDisk else { return }
+        let (ids, helpers, index) = try await driver.read {
+            [peer] state -> ([UploadID], [PeerRecord], LogIndex) in
+            guard state.member(peer)?.storesShards == false else { return ([], [], .beforeFirst) }
+            let owners = state.owners(
+                of: state.holders.filter { $0.status == .up && $0.owner != peer }.map(\.peer))
+            return (select(state), owners.compactMap(state.member), state.appliedIndex)
+        }
+        for helper in helpers {
+            do {
+                for id in ids { try await network.saveRecord(id, asOf: index, on: helper) }
+                return
+            } catch {
+                try Task.checkCancellation()
+                log.warning(
+                    "another peer cannot save a root record",
+                    metadata: ["peer": "\(helper.name)", "error": "\(error)"])
+            }
+        }
     }
 
     /// Writes missing and outdated records: those from version 1, those of pins that were added or

@@ -19,33 +19,29 @@ struct UnknownFiles {
             .count
     }
 
-    /// Moves shard files and root records to the folder. Indexes are derived, so they are deleted.
-    func setAside(_ copies: [ShardCopyID] = [], records: [UploadID] = []) async throws {
-        let (store, roots) = (storage.store, storage.roots)
-        let movedCount = try await storage.workers.run { () -> Int in
-            let indexes = IndexFiles.find(among: copies.compactMap(store.path))
-            var moved: [ShardCopyID] = []
-            for copy in copies {
-                if store.path(of: copy).map(indexes.contains) == true {
-                    try store.removeUnknown(copy)
-                } else {
-                    moved.append(copy)
-                }
-            }
-            if moved.isEmpty, records.isEmpty { return 0 }
-            try makeFolders()
-            try roots.setAside(records, in: folder + "/roots")
-            try store.setAside(moved, in: folder + "/shards")
-            return moved.count
+    /// The files of dataset indexes, which are derived and need not be kept.
+    func indexes(among copies: [ShardCopyID]) async throws -> [ShardCopyID] {
+        try await storage.workers.run { [store = storage.store] in
+            let paths = IndexFiles.find(among: copies.compactMap(store.path))
+            return copies.filter { store.path(of: $0).map(paths.contains) == true }
         }
-        if movedCount == 0, records.isEmpty { return }
+    }
+
+    /// Moves shard files and root records to the folder.
+    func setAside(_ copies: [ShardCopyID] = [], records: [UploadID] = []) async throws {
+        if copies.isEmpty, records.isEmpty { return }
+        try await storage.workers.run {
+            try makeFolders()
+            try storage.roots.setAside(records)
+            try storage.store.setAside(copies, in: folder + "/shards")
+        }
         log.warning(
             """
             moved aside files that the state does not list. They may be left from an interrupted \
             upload, or belong to a dataset that is missing; see "Recover in place" in the manual
             """,
             metadata: [
-                "folder": "\(folder)", "shards": "\(movedCount)", "roots": "\(records.count)",
+                "folder": "\(folder)", "shards": "\(copies.count)", "roots": "\(records.count)",
             ])
     }
 
@@ -53,7 +49,7 @@ struct UnknownFiles {
     func preserveRecords() async throws {
         try await storage.workers.run {
             try makeFolders()
-            try storage.roots.preserve(in: folder + "/roots")
+            try storage.roots.preserve()
         }
     }
 

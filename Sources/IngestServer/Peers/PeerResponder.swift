@@ -76,6 +76,10 @@ package struct PeerResponder: HTTPResponder {
         case .finishRecovery:
             try await peer.finishRecovery()
             return Self.ok(ByteBuffer())
+        case .saveRecord(let id, let index):
+            try await intake.catchUp(to: index)
+            try await peer.reconciler.recorder.save(id)
+            return Self.ok(ByteBuffer())
         case .state: return try await state().paced(on: context.channel)
         case .audit(let position):
             let page = try await peer.driver.auditEntries(AuditQuery(after: position))

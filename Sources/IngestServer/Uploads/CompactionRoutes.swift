@@ -45,7 +45,7 @@ extension CompactionError: CodedError {
     package var errorCode: ErrorCode {
         switch self {
         case .inconsistentIndex: .internalError
-        case .alreadyRunning, .outdated, .noRoomToDecompress: .conflict
+        case .alreadyRunning, .outdated, .recoveryPending, .noRoomToDecompress: .conflict
         case .readOnly: .readOnly
         }
     }

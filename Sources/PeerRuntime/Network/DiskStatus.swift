@@ -16,6 +16,8 @@ package struct DiskStatus: Codable, Equatable, Sendable {
     package var rejectedPaths: [String: String]?
     /// Groups of disks that are on the same file system.
     package var sharedFileSystems: [[String]]?
+    /// What the peer gives uploads that specify no redundancy.
+    package var defaultRedundancy: String?
 
     package init(
         missingRecordCount: Int = 0, recordError: String? = nil, unknownShardCount: Int = 0,
@@ -36,5 +38,6 @@ package struct DiskStatus: Codable, Equatable, Sendable {
         case waitingPaths = "waiting_paths"
         case rejectedPaths = "rejected_paths"
         case sharedFileSystems = "shared_file_systems"
+        case defaultRedundancy = "default_redundancy"
     }
 }

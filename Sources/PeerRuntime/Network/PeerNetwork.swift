@@ -1,6 +1,7 @@
 import Multiformats
 import NIOCore
 import Pinset
+import ShardPlanner
 
 /// Sends `PeerRequest`s to other peers. `PeerClient` implements it. Failures are `PeerError`s.
 ///
@@ -26,6 +27,7 @@ package protocol PeerNetwork: Sendable {
     func clusterInfo(of peer: PeerRecord, timeout: Duration) async throws -> ClusterInfo
     func clusterInfo(at address: String) async throws -> ClusterInfo
     func finishRecovery(on peer: PeerRecord) async throws
+    func saveRecord(_ id: UploadID, asOf index: LogIndex, on peer: PeerRecord) async throws
     func auditEntries(after position: AuditPosition, of peer: PeerID, at address: String)
         async throws -> [AuditEntry]
     func saveState(of peer: PeerID, at address: String, to path: String) async throws

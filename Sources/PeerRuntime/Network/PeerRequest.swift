@@ -23,6 +23,8 @@ package enum PeerRequest: Equatable, Sendable {
     case store(ShardTransfer)
     /// Ends the peer's pending recovery, if it has one.
     case finishRecovery
+    /// Makes a root record durable once the peer has applied `minimumIndex`. Since release 0.5.0.
+    case saveRecord(UploadID, minimumIndex: LogIndex)
     /// A client's request for an upload that the peer coordinates.
     case forwarded(method: String, target: String)
 
@@ -31,7 +33,7 @@ package enum PeerRequest: Equatable, Sendable {
     package var method: String {
         switch self {
         case .clusterInfo, .state, .audit, .appliedIndex, .block: "GET"
-        case .signReceipt, .read, .finishRecovery: "POST"
+        case .signReceipt, .read, .finishRecovery, .saveRecord: "POST"
         case .store: "PUT"
         case .forwarded(let method, _): method
         }
@@ -48,6 +50,7 @@ package enum PeerRequest: Equatable, Sendable {
         case .block(let cid, let index): "/peer/blocks/\(cid)?index=\(index)"
         case .read: "/peer/reads"
         case .finishRecovery: "/peer/finish-recovery"
+        case .saveRecord(let id, let index): "/peer/records/\(id)?index=\(index)"
         case .store(let transfer): Self.target(of: transfer)
         case .forwarded(_, let target): Self.forwardingPrefix + target
         }
@@ -77,7 +80,9 @@ package enum PeerRequest: Equatable, Sendable {
     package var isServedWithoutQuorum: Bool {
         switch self {
         case .clusterInfo, .block, .read: true
-        case .state, .audit, .appliedIndex, .signReceipt, .store, .finishRecovery, .forwarded: false
+        case .state, .audit, .appliedIndex, .signReceipt, .store, .finishRecovery, .saveRecord,
+            .forwarded:
+            false
         }
     }
 
@@ -102,6 +107,9 @@ package enum PeerRequest: Equatable, Sendable {
         case ("POST", "receipts", 2): self = .signReceipt
         case ("POST", "reads", 2): self = .read
         case ("POST", "finish-recovery", 2): self = .finishRecovery
+        case ("POST", "records", 3):
+            guard let id = UploadID(words[2]) else { throw .invalid("record") }
+            self = .saveRecord(id, minimumIndex: LogIndex(rawValue: try query.number("index")))
         case ("GET", "blocks", 3):
             let index = LogIndex(rawValue: try query.number("index", default: 0))
             self = .block(try Self.cid(words[2], name: "block"), minimumIndex: index)

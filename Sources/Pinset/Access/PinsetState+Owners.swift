@@ -12,6 +12,8 @@ package struct OwnerRecord: Equatable, Sendable {
     package var tokens: [String]
     /// Set by cluster-wide tokens; `nil` for no limit.
     package var quotaByteCount: Int?
+    /// The last command that set the quota, from cluster version 5 on.
+    package var quotaPosition: LogIndex?
     /// A recovery has kept the quota but not all tokens, so the next token replaces a lost one.
     var hasLostTokens = false
 }
@@ -74,7 +76,10 @@ extension PinsetState {
         let isInUse =
             record.hasLostTokens
             || record.tokens.contains { tokens[$0]?.isValid(at: logTime) == true }
-        if token.quotaByteCount != nil || !isInUse { record.quotaByteCount = token.quotaByteCount }
+        if token.quotaByteCount != nil || !isInUse && record.quotaByteCount != nil {
+            record.quotaByteCount = token.quotaByteCount
+            if clusterVersion >= 5 { record.quotaPosition = appliedIndex }
+        }
         record.hasLostTokens = false
         add(token: token.id, to: record)
     }

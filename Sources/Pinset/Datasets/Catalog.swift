@@ -21,6 +21,8 @@ struct Catalog: Sendable {
     // Derived from the tables, never saved.
     /// The command that is being applied.
     var logIndex = LogIndex.beforeFirst
+    /// What `ChangeHistory` notes for that command; `nil` while records are only copied.
+    var changePosition: LogIndex?
     /// Changes up to here are not dated in `crowdedRoots`.
     var loadedIndex = LogIndex.beforeFirst
     /// Ascending.
@@ -47,7 +49,7 @@ struct Catalog: Sendable {
     private(set) var userDrafts = SortedSet<DraftID>()
 
     mutating func save(_ given: Claim) {
-        let claim = given.succeeding(claims[given.id], in: logIndex.epoch)
+        let claim = given.succeeding(claims[given.id], at: changePosition)
         delete(claim.id)
         let key = ClaimKey(claim)
         claims[claim.id] = claim
@@ -93,7 +95,7 @@ struct Catalog: Sendable {
     }
 
     mutating func save(_ given: Dataset) {
-        let dataset = given.succeeding(datasets[given.id], in: logIndex.epoch)
+        let dataset = given.succeeding(datasets[given.id], at: changePosition)
         delete(dataset.id)
         let key = DatasetCursor(dataset)
         datasets[dataset.id] = dataset

@@ -54,6 +54,7 @@ package enum CatalogCommand: Equatable, Sendable {
     case amendAttributes(ClaimID, AttributeChange)
     /// Needs cluster version 4.
     case importing(ImportCommand)
+    case takeIn(LateChange)
 
     var requiredVersion: Int {
         switch self {
@@ -62,6 +63,7 @@ package enum CatalogCommand: Equatable, Sendable {
         case .changeDataset(_, let change) where change.compresses != nil: 4
         case .sealLastShard, .claimVersion, .setAttributes, .amendAttributes: 4
         case .importing: 4
+        case .takeIn: 5
         case .lockClaims: 4
         case .changeDataset(_, let change) where change.lockDuration != nil: 4
         default: 3
@@ -86,9 +88,10 @@ extension PinsetState {
             }
             return .unpinned(try remove(try existingClaims(ids), until: end))
         case .importing(let command): try perform(command)
-        case .restoreClaims(let ids): restore(try existingClaims(ids))
+        case .takeIn(let change): try perform(change)
+        case .restoreClaims(let ids): restore(try restorable(try existingClaims(ids)))
         case .lockClaims(let ids, let end, let duration):
-            try lock(try existingClaims(ids), until: end, duration: duration)
+            try lock(try restorable(try existingClaims(ids)), until: end, duration: duration)
         case .addTag(let id, let tag): try addTag(tag, to: id)
         case .removeTag(let id, let tag): try removeTag(tag, from: id)
         case .changeDataset(let id, let change): try changeDataset(id, change)

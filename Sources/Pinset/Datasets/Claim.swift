@@ -73,8 +73,7 @@ package struct Claim: Equatable, Sendable {
     package var wasShared = false
     /// `nil` takes the root's figures.
     var content: Content?
-    /// See `MergeableRecord`.
-    var changeEpochs: [Int] = []
+    package var changes = ChangeHistory()
 
     package var owner: String? { options.owner }
     package var isLive: Bool { removal == nil }

@@ -168,7 +168,7 @@ extension PinsetState {
         change.name = nil
         if request.inheritsAllocations { change.allocations = nil }
         var merged = claim
-        merged.noteRepetition(in: appliedIndex.epoch)
+        merged.noteRepetition(at: catalog.changePosition)
         merged.options = try change.applied(to: claim.options, in: self)
         try checkLock(of: claim, allows: merged.options)
         if merged.options.policy != claim.options.policy {

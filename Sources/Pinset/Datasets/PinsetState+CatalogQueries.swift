@@ -41,7 +41,9 @@ extension PinsetState {
     }
 
     /// All claims that can be restored, newest first.
-    package var removedClaims: [Claim] { catalog.removed.compactMap { claim($0.id) } }
+    package var removedClaims: [Claim] {
+        catalog.removed.compactMap { claim($0.id) }.filter { !$0.isErased }
+    }
 
     /// An owner's live claims, newest first.
     ///

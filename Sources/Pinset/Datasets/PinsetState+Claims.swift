@@ -42,6 +42,13 @@ extension PinsetState {
         return settle(claims)
     }
 
+    /// Omits the claims whose deletion only waits for the end of a recovery.
+    func restorable(_ claims: [Claim]) throws(Refusal) -> [Claim] {
+        let others = claims.filter { !$0.isErased }
+        if others.isEmpty, let erased = claims.first { throw .notPinned(erased.root) }
+        return others
+    }
+
     mutating func restore(_ claims: [Claim]) {
         for var claim in claims where !claim.isLive {
             claim.removal = nil
@@ -78,7 +85,7 @@ extension PinsetState {
     mutating func restoreClaims(on root: CID) throws(Refusal) {
         let all = claims(on: root)
         guard !all.isEmpty else { throw .notPinned(root) }
-        restore(Claim.lastRemoved(among: all))
+        restore(Claim.lastRemoved(among: try restorable(all)))
     }
 
     /// An admin changes every claim, and an owner its own. A caller without a claim can only add
@@ -149,7 +156,7 @@ extension PinsetState {
                 redundancy),
             !spread.isAtLeastAsStrong(own.redundancy, as: required)
         else { return own }
-        let stricter = required.stricter(than: own.redundancy)
+        let stricter = spread.stricter(required, than: own.redundancy)
         return own.with(
             spread.narrowing(stricter, toReach: own.redundancy), on: own.userAllocations)
     }

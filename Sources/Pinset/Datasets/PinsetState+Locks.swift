@@ -63,9 +63,7 @@ extension PinsetState {
         let leaving = ids.intersection(working.map(\.peer))
         // The holders that are down may or may not return.
         let changes = [spread.sites, working].map { sites in
-            [sites, sites.filter { !leaving.contains($0.peer) }].map {
-                Spread(sites: $0, failureDomain: failureDomain)
-            }
+            [sites, sites.filter { !leaving.contains($0.peer) }].map(spread.with)
         }
         var seen: Set<AllocationPolicy> = []
         for lock in catalog.locks {
@@ -90,7 +88,7 @@ extension PinsetState {
         try claim.checkLock(allows: new, on: spread)
         guard holders.count > spread.sites.count else { return }
         try claim.checkLock(
-            allows: new, on: Spread(sites: holders.map(\.site), failureDomain: failureDomain))
+            allows: new, on: spread.with(holders.map(\.site)))
     }
 
     /// Applies the policy `--lock-for` to a version that is being added.

@@ -28,7 +28,8 @@ extension PinsetState {
         result.request?.deferred = deferred
         if let current = dataset(writtenWith: options).flatMap(redundancy) {
             result.policy = options.policy.with(
-                deferred.redundancy(ofWriteOver: current), on: options.policy.userAllocations)
+                deferred.redundancy(ofWriteOver: current, on: spread),
+                on: options.policy.userAllocations)
         }
         return result
     }
@@ -81,7 +82,8 @@ extension PinsetState {
         for (index, write) in draft.writes.enumerated() {
             let (current, deferred) = (dataset.policy, write.deferred ?? DatasetPolicy())
             let own = write.policy.with(
-                deferred.redundancy(ofWriteOver: current.redundancy ?? write.policy.redundancy),
+                deferred.redundancy(
+                    ofWriteOver: current.redundancy ?? write.policy.redundancy, on: spread),
                 on: deferred.setsAllocations ? deferred.allocations : current.allocations)
             draft.writes[index].policy = .combining([own] + versions.filter { $0 != own })
         }
@@ -153,9 +155,9 @@ extension DatasetPolicy {
     }
 
     /// A write has at least its dataset's redundancy, and in the requested form if that suffices.
-    fileprivate func redundancy(ofWriteOver current: Redundancy) -> Redundancy {
+    fileprivate func redundancy(ofWriteOver current: Redundancy, on spread: Spread) -> Redundancy {
         guard let redundancy else { return current }
-        let stricter = redundancy.stricter(than: current)
+        let stricter = spread.stricter(redundancy, than: current)
         return stricter.asReplicas == redundancy.asReplicas ? redundancy : stricter
     }
 }

@@ -108,7 +108,7 @@ extension Dataset: WireValue {
         fields.put("removed", flag: isRemoved)
         fields.put("provisional", flag: isProvisional)
         fields.put("raised", flag: isRaised)
-        fields.put("epochs", nonEmpty: changeEpochs)
+        changes.put(into: &fields)
         return fields.wire
     }
 
@@ -128,7 +128,7 @@ extension Dataset: WireValue {
         isRemoved = try fields.takeOptional("removed") ?? false
         isProvisional = try fields.takeOptional("provisional") ?? false
         isRaised = try fields.takeOptional("raised") ?? false
-        changeEpochs = try fields.takeOptional("epochs") ?? []
+        changes = try ChangeHistory(from: &fields)
         try fields.finish()
     }
 }
@@ -205,6 +205,7 @@ extension OwnerRecord: WireValue {
         fields.put("name", name)
         fields.put("tokens", tokens)
         fields.put("quota", optional: quotaByteCount)
+        fields.put("quotaAt", optional: quotaPosition)
         fields.put("hasLostTokens", flag: hasLostTokens)
         return fields.wire
     }
@@ -215,6 +216,7 @@ extension OwnerRecord: WireValue {
         name = try fields.take("name")
         tokens = try fields.take("tokens")
         quotaByteCount = try fields.takeOptional("quota")
+        quotaPosition = try fields.takeOptional("quotaAt")
         hasLostTokens = try fields.takeOptional("hasLostTokens") ?? false
         try fields.finish()
     }

@@ -39,6 +39,7 @@ extension CatalogCommand: WireValue {
             case .setAttributes(let id, let change): [22.wire, id.wire, change.wire]
             case .amendAttributes(let id, let change): [23.wire, id.wire, change.wire]
             case .importing(let command): [38.wire, command.wire]
+            case .takeIn(let change): [39.wire, change.wire]
             }
         return .array(items)
     }
@@ -76,6 +77,7 @@ extension CatalogCommand: WireValue {
         case 22: self = try .setAttributes(values.take(), values.take())
         case 23: self = try .amendAttributes(values.take(), values.take())
         case 38: self = try .importing(values.take())
+        case 39: self = try .takeIn(values.take())
         case 30:
             self = try .lockClaims(
                 values.take(), until: values.take(),

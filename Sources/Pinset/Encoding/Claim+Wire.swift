@@ -20,7 +20,7 @@ extension Claim: WireValue {
         fields.put("lockFixedEnd", optional: lockTerms?.fixedEnd)
         fields.put("content", optional: content?.byteCount)
         fields.put("files", optional: content?.fileCount)
-        fields.put("epochs", nonEmpty: changeEpochs)
+        changes.put(into: &fields)
         return fields.wire
     }
 
@@ -46,7 +46,7 @@ extension Claim: WireValue {
         if let byteCount: Int = try fields.takeOptional("content") {
             content = Content(byteCount: byteCount, fileCount: try fields.takeOptional("files"))
         }
-        changeEpochs = try fields.takeOptional("epochs") ?? []
+        changes = try ChangeHistory(from: &fields)
         try fields.finish()
     }
 }

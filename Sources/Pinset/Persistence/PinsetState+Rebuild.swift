@@ -71,7 +71,9 @@ extension PinsetState {
             tokens[token.id] = token
             guard let saved = previous.owner(token.owner) else { continue }
             var record = owner(saved.id) ?? owner(named: saved.name) ?? saved
-            record.quotaByteCount = saved.quotaByteCount
+            (record.quotaByteCount, record.quotaPosition) = (
+                saved.quotaByteCount, saved.quotaPosition
+            )
             add(token: token.id, to: record)
         }
     }

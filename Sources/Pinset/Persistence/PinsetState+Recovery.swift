@@ -61,36 +61,65 @@ extension PinsetState {
         return affected
     }
 
-    /// Pins the roots whose expiry or restore period has elapsed permanently, outside the log.
+    /// Makes the pins whose expiry has elapsed permanent, outside the log.
     ///
-    /// A state from a backup does not know whether a deadline was extended later, and would delete
+    /// A state from a backup does not know whether an expiry was extended later, and would delete
     /// the data as soon as it is used.
     ///
-    /// - Returns: The affected roots, ascending.
-    package mutating func discardDeadlines(elapsedAt time: LogTime) -> [CID] {
-        let due = catalog.deadlines.prefix { $0.time <= time }.compactMap { claim($0.key) }
-        restore(due)
-        for var claim in due.compactMap({ claim($0.id) }) {
-            if claim.options.expireAt.map({ $0 <= time }) == true { claim.options.expireAt = nil }
+    /// - Returns: The affected claims, and the affected roots of a state without claims.
+    package mutating func discardExpiries(elapsedAt time: LogTime) -> (
+        claims: Set<ClaimID>, roots: Set<CID>
+    ) {
+        let due = claims(dueAt: time).filter(\.isLive)
+        for var claim in due {
+            claim.options.expireAt = nil
             catalog.save(claim)
         }
         settle(due)
-        var revived = Set(due.map(\.root))
-        // Of several removals of one root, the last is restored.
-        for removal in Array(rootIndex.removalEnds.prefix { $0.time <= time }).reversed() {
-            guard let root = removedRoots[removal.key]?.record.root, roots[root] == nil,
-                let pin = takeRemoved(removal.key)?.record
-            else { continue }
-            setPin(pin)
-            revived.insert(root)
-        }
-        for expiry in Array(rootIndex.expiries.prefix { $0.time <= time }) {
-            guard var pin = roots[expiry.key] else { continue }
+        let pins = rootIndex.expiries.prefix { $0.time <= time }.compactMap { roots[$0.key] }
+        for var pin in pins {
             pin.options.expireAt = nil
             setPin(pin)
-            revived.insert(pin.root)
         }
         _ = effects.drain()
-        return revived.sorted()
+        return (Set(due.map(\.id)), Set(pins.map(\.root)))
+    }
+
+    /// Gives the removed pins whose undo window has ended a new one, outside the log. The lost state
+    /// may have restored them, and their owners could not do so during the outage.
+    ///
+    /// - Returns: Whether there was one.
+    @discardableResult
+    package mutating func renewUndoWindows(elapsedAt time: LogTime) -> Bool {
+        let due = claims(dueAt: time).filter { !$0.isLive && !$0.isErased }
+        for var claim in due {
+            claim.renewUndoWindow(elapsedAt: time)
+            catalog.save(claim)
+        }
+        settle(due)
+        let unclaimed = hasClaims ? [] : Array(rootIndex.removalEnds.prefix { $0.time <= time })
+        for var removed in unclaimed.compactMap({ takeRemoved($0.key) }) {
+            removed.end = time.renewedUndoEnd
+            insertRemoved(removed)
+        }
+        _ = effects.drain()
+        return !due.isEmpty || !unclaimed.isEmpty
+    }
+
+    private func claims(dueAt time: LogTime) -> [Claim] {
+        catalog.deadlines.prefix { $0.time <= time }.compactMap { claim($0.key) }
+    }
+}
+
+extension Claim {
+    package mutating func renewUndoWindow(elapsedAt time: LogTime) {
+        if let end = removal?.until, end <= time, !isErased { removal?.until = time.renewedUndoEnd }
+    }
+}
+
+extension LogTime {
+    /// The end of an undo window that a recovery opens at this time: 24 hours later.
+    package var renewedUndoEnd: LogTime {
+        LogTime(millisecondsSinceEpoch: millisecondsSinceEpoch + 86_400_000)
     }
 }

@@ -76,7 +76,12 @@ package struct DraftBounds: Equatable, Sendable {
     }
 
     func includes(_ write: DraftWrite, of draft: DraftID) -> Bool {
-        starts.contains { $0.name == draft.name && $0.sequence <= write.sequence }
+        start(of: draft.name).map { $0 <= write.sequence } ?? false
+    }
+
+    /// The first sequence in a draft; `nil` if it did not exist.
+    package func start(of draft: String) -> Int? {
+        starts.first { $0.name == draft }?.sequence
     }
 }
 

@@ -31,6 +31,11 @@ package struct SequencedClaims: Equatable, Sendable {
         }.map { DraftBounds(of: $0.id, in: state) }
     }
 
+    /// Claims that a recovery has merged.
+    package init(_ catalog: SavedCatalog, at sequence: LogIndex, time: LogTime) {
+        (self.catalog, self.sequence, self.time, draftBounds) = (catalog, sequence, time, [])
+    }
+
     /// The claims that a root's record holds; `nil` before cluster version 3.
     package init?(_ pin: SequencedPin) {
         guard let saved = pin.pin.catalog else { return nil }

@@ -15,7 +15,9 @@ package struct Fact: Equatable, Sendable {
         case audit
         /// Key: 0. The time that a peer trusts.
         case clock
-        /// The last fact of an epoch about a dataset or the cluster, once a later epoch has one too.
+        /// Key: 0. The settings of the server that has the disk. See `ServerSettings`.
+        case settings
+        /// The last fact of an epoch about a dataset, a deletion or the cluster, once a later epoch has one too.
         /// The recovery in between may not have seen it. It stays in the page of its successor.
         case formerDataset, formerCluster
     }
@@ -31,7 +33,7 @@ package struct Fact: Equatable, Sendable {
             switch kind {
             case .catalog: self.init(kind, number: key >> 9)
             case .audit: self.init(kind, number: key >> 12)
-            case .token, .cluster, .clock, .formerDataset, .formerCluster:
+            case .token, .cluster, .clock, .settings, .formerDataset, .formerCluster:
                 self.init(kind, number: 0)
             }
         }
@@ -53,13 +55,22 @@ package struct Fact: Equatable, Sendable {
 
     package var page: Page { Page(kind, containing: key) }
 
+    /// The ID that a fact about the catalog describes, even if it is a former one.
+    package var catalogID: Int? {
+        switch kind {
+        case .catalog: Int(clamping: key)
+        case .formerDataset: Int(clamping: key ^ UInt64(sequence.epoch).byteSwapped)
+        default: nil
+        }
+    }
+
     /// Whether it describes a dataset or the cluster, and can therefore return to an earlier value.
     /// The facts about claims and deletions have at most one byte.
     fileprivate var isDescription: Bool { kind == .cluster || kind == .catalog && value.count > 1 }
 
     /// What remains of this fact when one from a later epoch holds.
     fileprivate var former: Fact? {
-        guard isDescription else { return nil }
+        guard kind == .cluster || kind == .catalog && !value.isEmpty else { return nil }
         return Fact(
             kind == .cluster ? .formerCluster : .formerDataset,
             key: key ^ UInt64(sequence.epoch).byteSwapped, sequence: sequence, value: value)

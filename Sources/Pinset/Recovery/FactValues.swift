@@ -35,12 +35,6 @@ package struct SavedDataset: Equatable, Sendable {
     /// The last command that committed or discarded a write.
     package var draftEnd: LogIndex
     package var bounds: DraftBounds
-
-    /// Whether a write had been committed or discarded.
-    package func hasEnded(_ write: DraftWrite, of draft: DraftID, in other: Dataset) -> Bool {
-        other.createdAt == dataset.createdAt && write.sequence <= draftEnd.rawValue
-            && !bounds.includes(write, of: draft)
-    }
 }
 
 /// The time at which a token ends: zero for a revoked one. The earliest holds.
@@ -72,28 +66,27 @@ package struct ClusterFact: Equatable, Sendable {
     }
 
     package let holders: [Holder]
-    /// See `RecoveryHistory`.
-    package let horizons: [LogIndex]
-    package let tail: RecoveryTail
+    package let coverage: LogCoverage
     let modes: [ClusterMode]
     let draining: [PeerID]
-    /// The owners that have a quota.
-    let limited: [OwnerRecord]
+    /// The owners that have or had a quota.
+    package let limited: [OwnerRecord]
 
     package init(_ state: PinsetState) {
         holders = state.holders.map { Holder(id: $0.peer, owner: $0.owner, name: $0.name) }
-        (horizons, tail) = (state.recoveries.horizons, state.recoveries.tail)
+        coverage = state.recoveries.coverage
         modes = ClusterMode.allCases.filter(state.modes.contains)
         draining = state.holders.filter(\.isDraining).map(\.peer)
-        limited = state.owners.records.values.filter { $0.quotaByteCount != nil }
-            .sorted { $0.id < $1.id }
+        limited = state.owners.records.values.filter {
+            $0.quotaByteCount != nil || $0.quotaPosition != nil
+        }
+        .sorted { $0.id < $1.id }
     }
 
     package func fact(at sequence: LogIndex) -> Fact {
         var fields = FieldWriter()
         fields.put("holders", holders)
-        fields.put("horizons", horizons)
-        fields.put("tail", optional: tail == RecoveryTail() ? nil : tail)
+        coverage.put(into: &fields)
         fields.put("modes", nonEmpty: modes)
         fields.put("draining", nonEmpty: draining)
         fields.put("limited", nonEmpty: limited)
@@ -103,8 +96,7 @@ package struct ClusterFact: Equatable, Sendable {
     package init(_ fact: Fact) throws(WireError) {
         var fields = try FieldReader(try Wire.decode(fact.value), "cluster fact")
         holders = try fields.take("holders")
-        horizons = try fields.take("horizons")
-        tail = try fields.takeOptional("tail") ?? RecoveryTail()
+        coverage = try LogCoverage(from: &fields)
         modes = try fields.takeOptional("modes") ?? []
         draining = try fields.takeOptional("draining") ?? []
         limited = try fields.takeOptional("limited") ?? []

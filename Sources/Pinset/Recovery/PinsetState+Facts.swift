@@ -56,27 +56,35 @@ extension PinsetState {
     }
 
     /// Gives a rebuilt state the quotas of the lost one, outside the log.
-    package mutating func resumeQuotas(of cluster: ClusterFact) {
-        for var record in allOwners where record.quotaByteCount != nil {
-            record.quotaByteCount = nil
+    package mutating func resumeQuotas(of limited: [OwnerRecord]) {
+        for var record in allOwners {
+            (record.quotaByteCount, record.quotaPosition) = (nil, nil)
             owners.save(record)
         }
-        for saved in cluster.limited {
-            var record = owner(saved.id) ?? owner(named: saved.name) ?? saved
-            record.tokens = record.tokens.filter { [nil, record.id].contains(owners.byToken[$0]) }
-            record.quotaByteCount = saved.quotaByteCount
-            record.hasLostTokens = saved.tokens.contains { tokens[$0] == nil }
-            owners.save(record)
-            for token in record.tokens { tokens[token]?.owner = record.id }
+        for saved in limited { resumeQuota(of: saved) }
+    }
+
+    /// Keeps the quota that was set last.
+    mutating func resumeQuota(of saved: OwnerRecord) {
+        var record = owner(saved.id) ?? owner(named: saved.name) ?? saved
+        guard saved.quotaPosition ?? .beforeFirst >= record.quotaPosition ?? .beforeFirst else {
+            return
         }
+        record.tokens = record.tokens.filter { [nil, record.id].contains(owners.byToken[$0]) }
+        (record.quotaByteCount, record.quotaPosition) = (saved.quotaByteCount, saved.quotaPosition)
+        record.hasLostTokens = saved.tokens.contains { tokens[$0] == nil }
+        owners.save(record)
+        for token in record.tokens { tokens[token]?.owner = record.id }
     }
 
     /// Call it before a draft is replaced.
     mutating func noteEndedWrites(replacedBy draft: Draft) {
-        guard clusterVersion >= 4, let first = self.draft(draft.id)?.writes.first,
-            draft.writes.first.map({ $0.firstSequence > first.sequence }) ?? true
-        else { return }
-        draftEnds[draft.id.dataset] = appliedIndex
+        guard clusterVersion >= 4, let previous = self.draft(draft.id) else { return }
+        let start = draft.writes.first?.firstSequence ?? .max
+        guard let last = previous.writes.prefix(while: { $0.sequence < start }).last else { return }
+        let isCopy = clusterVersion >= 5 && catalog.changePosition == nil
+        let end = isCopy ? LogIndex(rawValue: UInt64(last.sequence)) : appliedIndex
+        draftEnds[draft.id.dataset] = max(end, draftEnds[draft.id.dataset] ?? end)
         dirty.draftEnds.append(draft.id.dataset)
     }
 

@@ -8,6 +8,8 @@ extension PinsetState {
     mutating func replace(_ former: PeerID, with successor: PeerID) throws(Refusal) {
         _ = try existingMember(successor)
         if peers[former] != nil { try passDisks(of: former, to: successor) }
+        // The allocations still name the same server.
+        if clusterVersion >= 5 { catalog.changePosition = nil }
         reassignAllocations { $0 == former ? successor : $0 }
     }
 

@@ -9,17 +9,12 @@ extension LogIndex {
 
     package init(firstOf epoch: Int) { self.init(rawValue: UInt64(epoch) << Self.epochShift) }
 
-    /// Whether this position is beyond what the recoveries have seen of its epoch.
-    package func isBeyond(_ horizons: [LogIndex]) -> Bool {
-        !horizons.contains { $0.epoch == epoch && self <= $0 }
-    }
+    package var isFirstOfEpoch: Bool { self == LogIndex(firstOf: epoch) }
 }
 
 /// What the recoveries that led to a state have not seen.
 struct RecoveryHistory: Equatable, Sendable {
-    /// The last known position in each earlier epoch, ascending.
-    var horizons: [LogIndex] = []
-    var tail = RecoveryTail()
+    var coverage = LogCoverage()
     /// IDs that may be those of claims and datasets on a disk that was not seen. Ascending.
     var undecided: [ClosedRange<Int>] = []
     var isRenewed = false
@@ -35,8 +30,7 @@ struct RecoveryHistory: Equatable, Sendable {
 extension RecoveryHistory: WireValue {
     var wire: CBOR {
         var fields = FieldWriter()
-        fields.put("horizons", horizons)
-        fields.put("tail", optional: tail == RecoveryTail() ? nil : tail)
+        coverage.put(into: &fields)
         fields.put("undecided", undecided.flatMap { [$0.lowerBound, $0.upperBound] })
         fields.put("renewed", flag: isRenewed)
         return fields.wire
@@ -44,8 +38,7 @@ extension RecoveryHistory: WireValue {
 
     init(wire: CBOR) throws(WireError) {
         var fields = try FieldReader(wire, "recovery history")
-        horizons = try fields.take("horizons")
-        tail = try fields.takeOptional("tail") ?? RecoveryTail()
+        coverage = try LogCoverage(from: &fields)
         let bounds: [Int] = try fields.take("undecided")
         isRenewed = try fields.takeOptional("renewed") ?? false
         try fields.finish()
@@ -57,9 +50,9 @@ extension RecoveryHistory: WireValue {
 }
 
 extension PinsetState {
-    /// Whether a late holder has data that the state lacks, and no operator has finished the
-    /// recovery since. Any peer may have files of that data.
-    package var isRecoveryRenewed: Bool { recoveries.isRenewed }
+    /// Whether a recovery has begun or a late holder has renewed it, and no operator has finished it
+    /// since. Any peer may have files of data that the state lacks.
+    package var isRecoveryPending: Bool { recoveries.isRenewed }
 
     mutating func setRecoveryRenewed(_ isRenewed: Bool) -> Outcome {
         guard recoveries.isRenewed != isRenewed else { return .done }
@@ -68,12 +61,14 @@ extension PinsetState {
         return .done
     }
 
-    /// Whether a position is in an earlier epoch, beyond what the recoveries have seen of it.
+    /// What the state has of the earlier epochs.
+    package var coverage: LogCoverage { recoveries.coverage }
+
+    /// Whether a position is in an earlier epoch, and no recovery has seen it.
     ///
     /// - Parameter spans: What was recorded there.
-    package func hasMissed(_ sequence: LogIndex, _ spans: [RecoveryTail.Span]) -> Bool {
-        sequence.epoch < appliedIndex.epoch && sequence.isBeyond(recoveries.horizons)
-            || spans.contains(where: recoveries.tail.lacks)
+    package func hasMissed(_ sequence: LogIndex, _ spans: [LogCoverage.Span]) -> Bool {
+        sequence.epoch < appliedIndex.epoch && !coverage.includes(sequence, spans)
     }
 
     /// Whether the state knows neither a claim or dataset with this ID, nor its deletion.
@@ -81,46 +76,28 @@ extension PinsetState {
         id > catalog.lastID || recoveries.firstDecided(from: id) != id
     }
 
-    /// Continues an older state of the same log in a new epoch, outside the log.
-    ///
-    /// - Parameters:
-    ///   - horizon: The state has every command up to here.
-    ///   - newest: The highest position on the disks.
-    package mutating func beginEpoch(complete horizon: LogIndex, after newest: LogIndex) {
-        let start = LogIndex(firstOf: max(appliedIndex, newest).epoch + 1)
-        setHorizons(recoveries.horizons + [horizon])
-        if catalog.lastID < start.rawValue {
-            recoveries.undecided.append(catalog.lastID + 1...Int(start.rawValue))
-            catalog.lastID = Int(start.rawValue)
-        }
-        (appliedIndex, dirty.header, dirty.recoveries) = (start, true, true)
-    }
+    /// The highest ID of a claim or a dataset that has been issued.
+    package var lastCatalogID: Int { catalog.lastID }
 
-    /// Continues a state that was rebuilt from records in a new epoch, outside the log.
+    /// Continues a recovered state in a new epoch, outside the log.
     ///
     /// - Parameters:
-    ///   - seen: The positions of the records and facts.
-    ///   - deleted: The IDs that the facts list as deleted.
+    ///   - knownID: The last ID of the state that this one continues. A higher ID that does not exist
+    ///     is undecided unless it is among `deleted`, because absence is not a deletion.
+    ///   - ends: The last command that committed or discarded a write to each dataset.
     package mutating func beginEpoch(
-        seen: [LogIndex], tail: RecoveryTail, deleted: Set<Int>, datasets: [SavedDataset]
+        _ epoch: Int, covering coverage: LogCoverage, knownID: Int, deleted: Set<Int> = [],
+        ends: [DatasetID: LogIndex] = [:]
     ) {
-        recoveries.tail = tail
+        let start = LogIndex(firstOf: epoch)
         let existing = catalog.claims.keys.map(\.rawValue) + catalog.datasets.keys.map(\.rawValue)
-        let decided = deleted.union(existing).sorted()
-        catalog.lastID = max(catalog.lastID, decided.last ?? 0)
-        recoveries.undecided = zip([0] + decided, decided + [catalog.lastID + 1])
+        let decided = deleted.union(existing).filter { $0 > knownID }.sorted()
+        catalog.lastID = max(catalog.lastID, decided.last ?? 0, Int(start.rawValue))
+        recoveries.undecided.removeAll { $0.upperBound > knownID }
+        recoveries.undecided += zip([knownID] + decided, decided + [catalog.lastID + 1])
             .filter { $0 + 1 < $1 }.map { $0 + 1...$1 - 1 }
-        for saved in datasets where dataset(saved.dataset.id)?.createdAt == saved.dataset.createdAt
-        {
-            draftEnds[saved.dataset.id] = saved.draftEnd
-        }
-        setHorizons(recoveries.horizons + seen)
-        let newest = recoveries.horizons.last ?? .beforeFirst
-        beginEpoch(complete: newest, after: newest)
-    }
-
-    private mutating func setHorizons(_ seen: [LogIndex]) {
-        let highest = Dictionary(seen.map { ($0.epoch, $0) }, uniquingKeysWith: max)
-        recoveries.horizons = highest.values.sorted()
+        for (id, end) in ends where dataset(id) != nil { draftEnds[id] = end }
+        (recoveries.coverage, recoveries.isRenewed) = (coverage, clusterVersion >= 4)
+        (appliedIndex, dirty.header, dirty.recoveries) = (start, true, true)
     }
 }

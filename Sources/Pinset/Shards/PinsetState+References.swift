@@ -26,13 +26,22 @@ extension PinsetState {
         let combined = policies.reduce(Redundancy.replicas(min: 1, max: 1)) {
             $1.redundancy.stricter(than: $0)
         }
-        let strictest = narrowing(combined, for: policies)
+        let strictest = narrowing(withCode(combined, of: policies), for: policies)
         if clusterVersion >= 3, let count = strictest.scheme?.fragmentCount,
             !allocations(of: policies, holdFragments: count)
         {
             return strictest.asReplicas
         }
         return strictest.forShard(fileByteCount: shard.description.fileByteCount)
+    }
+
+    /// `PlacementDemand` keeps enough replicas beside one on every peer, but a code needs its form.
+    private func withCode(_ combined: Redundancy, of policies: [AllocationPolicy]) -> Redundancy {
+        guard combined.isEverywhere else { return combined }
+        let others = policies.filter { !$0.isEverywhere }
+        return others.isEmpty
+            ? combined
+            : spread.stricter(combined, than: AllocationPolicy.combining(others).redundancy)
     }
 
     /// Whether every policy allows enough hosts for `count` fragments.

@@ -27,8 +27,12 @@ extension PinsetState {
     /// Must follow every change to the holders, their labels or their drains.
     mutating func updateSpread() {
         let sites = holders.filter { !$0.isDraining }.map(\.site)
-        guard sites != spread.sites || failureDomain != spread.failureDomain else { return }
-        spread = Spread(sites: sites, failureDomain: failureDomain)
+        let countsPeers = clusterVersion >= 5
+        guard
+            sites != spread.sites || failureDomain != spread.failureDomain
+                || countsPeers != spread.countsPeers
+        else { return }
+        spread = Spread(sites: sites, failureDomain: failureDomain, countsPeers: countsPeers)
         updateSharedShards()
     }
 
@@ -41,6 +45,7 @@ extension PinsetState {
                 manifests[$0]?.policies ?? []
             }
             return Set(policies.map(\.erasure)).count > 1
+                || clusterVersion >= 5 && Set(policies.map(\.isEverywhere)).count > 1
         }
         for cid in shared.flatMap(cids(in:)).sorted() {
             updateRedundancy(of: cid)

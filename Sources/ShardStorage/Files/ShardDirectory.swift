@@ -4,8 +4,8 @@ import PosixIO
 
 /// The shard files of a data directory that no daemon is using. The operator may have collected
 /// them from several peers, whose serial numbers overlap.
-package struct ShardDirectory {
-    package struct File: Equatable {
+package struct ShardDirectory: Sendable {
+    package struct File: Equatable, Sendable {
         package let copy: ShardCopyID
         package let path: String
         let serial: UInt32

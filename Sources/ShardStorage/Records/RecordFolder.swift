@@ -40,9 +40,11 @@ struct RecordFolder: Sendable {
         Set(try FileSystem.loadNames(ifPresent: path).compactMap(Self.upload(named:)))
     }
 
-    func loadBytes(_ id: UploadID) throws -> [UInt8]? {
+    func loadBytes(_ id: UploadID) throws -> [UInt8]? { try Self.loadBytes(at: path(of: id)) }
+
+    private static func loadBytes(at path: String) throws -> [UInt8]? {
         do {
-            return try FileSystem.loadFile(path(of: id), byteLimit: RootRecordFile.byteLimit)
+            return try FileSystem.loadFile(path, byteLimit: RootRecordFile.byteLimit)
         } catch  where error.isNotFound {
             return nil
         }
@@ -50,7 +52,11 @@ struct RecordFolder: Sendable {
 
     /// `nil` for a missing or corrupt record.
     func loadIfValid(_ id: UploadID) throws -> RootRecordFile? {
-        try loadBytes(id).flatMap { try? RootRecordFile(decoding: $0) }
+        try Self.loadIfValid(at: path(of: id))
+    }
+
+    static func loadIfValid(at path: String) throws -> RootRecordFile? {
+        try loadBytes(at: path).flatMap { try? RootRecordFile(decoding: $0) }
     }
 
     func save(_ bytes: [UInt8], as id: UploadID) throws { try save([(id, bytes)]) }
@@ -79,11 +85,25 @@ struct RecordFolder: Sendable {
     func setAside(_ id: UploadID, ifNewerThan other: RootRecordFile?) throws {
         guard let file = try loadIfValid(id), other.map({ $0.sequence < file.sequence }) ?? true
         else { return }
-        let unknown = RecordFolder(in: top + "/unknown")
-        try FileSystem.makeDirectory(unknown.path)
+        guard let target = try keptPath(for: file) else { return }
         try release(id)
-        try FileSystem.rename(path(of: id), to: unknown.path(of: id))
-        try FileSystem.synchronizeDirectory(unknown.path)
+        try FileSystem.rename(path(of: id), to: target)
+        try FileSystem.synchronizeDirectory(keptFolder)
+    }
+
+    var keptFolder: String { top + "/unknown/roots" }
+
+    /// Where `unknown/roots` keeps a record; `nil` if it has this copy or a later one of its epoch.
+    /// A copy from another epoch does not replace it, because that epoch may not have seen it.
+    func keptPath(for file: RootRecordFile) throws -> String? {
+        for folder in [top + "/unknown", keptFolder] { try FileSystem.makeDirectory(folder) }
+        let stem = "\(keptFolder)/\(file.upload)"
+        for path in [stem + Self.suffix, "\(stem).\(file.sequence.epoch)" + Self.suffix] {
+            guard let kept = try Self.loadIfValid(at: path) else { return path }
+            guard kept.sequence.epoch == file.sequence.epoch else { continue }
+            return kept.sequence < file.sequence ? path : nil
+        }
+        return nil
     }
 
     // MARK: The manifest

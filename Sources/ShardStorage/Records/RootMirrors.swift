@@ -9,8 +9,8 @@ import Synchronization
 /// Keeps complete copies of the root records on as many disks as their strongest redundancy.
 ///
 /// A change reaches every mirror before it is acknowledged. A disk that misses one leaves the
-/// manifest's `current` list first, so a rebuild ignores its outdated records, and another disk takes
-/// its place. A write fails if too few disks are left for it, but a removal never does.
+/// manifest's `current` list first, and another disk takes its place.
+/// A write fails if too few disks are left for it, but a removal never does.
 ///
 /// The other disks follow in the background, so that any disk with shards also has their records.
 package final class RootMirrors: Sendable {
@@ -104,6 +104,8 @@ package final class RootMirrors: Sendable {
         self.delays = delays
         state = Mutex(State(manifest: try source.loadManifest() ?? MirrorManifest()))
     }
+
+    package var hasOnlineDisk: Bool { !disks().isEmpty }
 
     var isInUse: Bool { state.withLock { !$0.mirrors.isEmpty } }
 
@@ -320,7 +322,7 @@ package final class RootMirrors: Sendable {
                 others.first { !state.followers.contains($0.key) && !hasFailed($0.key, in: state) }
             )
         }
-        // The manifest tells a rebuild that these records may be outdated.
+        // The manifest tells the next start which disks are mirrors.
         let targets = others.filter { followers.contains($0.key) || $0.key == newcomer?.key }
         let informed = await saveManifest(on: targets)
         let ordered = Array(changes)

@@ -127,8 +127,8 @@ package final class RootRecords: Sendable {
     }
 
     /// - Throws: `RebuildError` for the first record that is corrupt or cannot be read.
-    package func loadAll() throws -> [StoredRootRecord] {
-        try uploads.sorted().map { upload in
+    package func loadAll(besides known: Set<UploadID> = []) throws -> [StoredRootRecord] {
+        try uploads.subtracting(known).sorted().map { upload in
             do {
                 let status = try FileSystem.loadStatus(path(of: upload))
                 let seconds = UInt64(clamping: status?.modifiedSeconds ?? 0)
@@ -194,32 +194,30 @@ package final class RootRecords: Sendable {
         await mirrors.update([upload])
     }
 
-    /// Links every record into another folder of the same disk, unless that has a newer one.
-    package func preserve(in folder: String) throws {
+    /// Links every intact record into `unknown/roots`.
+    package func preserve() throws {
         for upload in uploads {
-            let target = "\(folder)/\(upload)" + Self.suffix
-            if let kept = try Self.loadIfValid(target),
-                try Self.loadIfValid(path(of: upload)).map({ $0.sequence > kept.sequence }) != true
-            {
-                continue
-            }
+            guard let file = try Self.loadIfValid(path(of: upload)),
+                let target = try ownFolder.keptPath(for: file)
+            else { continue }
             try ownFolder.release(upload)
             try FileSystem.removeFile(target)
             try FileSystem.link(path(of: upload), as: target)
         }
-        try FileSystem.synchronizeDirectory(folder)
+        try FileSystem.synchronizeDirectory(ownFolder.keptFolder)
     }
 
-    /// Moves records to another folder of the same disk.
-    package func setAside(_ uploads: [UploadID], in folder: String) throws {
+    /// Moves records to `unknown/roots`, which must exist.
+    package func setAside(_ uploads: [UploadID]) throws {
         for upload in uploads {
             try ownFolder.release(upload)
-            try FileSystem.rename(path(of: upload), to: "\(folder)/\(upload)" + Self.suffix)
-            // A rename onto another link to the same file does nothing.
-            try FileSystem.removeFile(path(of: upload))
+            if try Self.loadIfValid(path(of: upload)) == nil {
+                try FileSystem.rename(
+                    path(of: upload), to: "\(ownFolder.keptFolder)/\(upload).corrupt")
+            }
+            try ownFolder.discard(upload, isOwn: false)
             known.uploads.withLock { _ = $0.remove(upload) }
         }
-        try FileSystem.synchronizeDirectory(folder)
         try FileSystem.synchronizeDirectory(directory)
     }
 

@@ -5,7 +5,7 @@ import Synchronization
 /// Deletes files or moves them out of the store.
 extension ShardStore {
     /// Removes a copy that the state does not list, unless somebody has claimed it again.
-    package func removeUnheld(_ copy: ShardCopyID, lastClaim: UInt64) throws {
+    func removeUnheld(_ copy: ShardCopyID, lastClaim: UInt64) throws {
         try removeFile(of: copy) { state in
             state.claims[copy] == nil && state.copies.lastClaim(on: copy) == lastClaim
         }
@@ -18,7 +18,7 @@ extension ShardStore {
     /// - Parameter others: What can be read without these copies; nobody waits for who reads that.
     /// - Returns: False, with nothing promised, while one of them is claimed or a read that began
     ///   before the first call goes on: ask again later.
-    package func removeCopies(
+    func removeCopies(
         of shard: CID, droppedAs generation: Int, besidesReadsOf others: Set<CID> = [],
         whenGone: @escaping @Sendable () -> Void
     ) throws -> Bool {
@@ -78,7 +78,7 @@ extension ShardStore {
     }
 
     /// Deletes a copy that neither the state nor an upload knows.
-    package func removeUnknown(_ copy: ShardCopyID) throws {
+    func removeUnknown(_ copy: ShardCopyID) throws {
         try removeFile(of: copy) { state in state.claims[copy] == nil }
     }
 

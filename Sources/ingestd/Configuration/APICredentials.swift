@@ -14,6 +14,7 @@ struct APICredentials {
     }
 
     static let fileNames: [String] = File.allCases.map(\.rawValue)
+    static let tokenFileName = File.tokens.rawValue
 
     private let directory: String
     /// Without the brackets of an IPv6 address.

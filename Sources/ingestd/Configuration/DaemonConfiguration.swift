@@ -1,3 +1,4 @@
+import ClusterCore
 import ImportService
 import IngestAPI
 import IngestServer
@@ -6,6 +7,7 @@ import Multiformats
 import PeerRuntime
 import Pinset
 import PosixIO
+import Recovery
 import ShardPlanner
 
 /// Why the daemon cannot be configured as asked.
@@ -109,6 +111,8 @@ struct DaemonConfiguration: Sendable {
     var machineName: String
     var timers: Timers
     var maxVersion: Int
+    var server: ServerSettings
+    var tokenFile: String?
     var compatibilityAddress: (host: String, port: Int)?
     var gateway: GatewayConfiguration?
     var s3: S3Configuration
@@ -171,6 +175,7 @@ struct DaemonConfiguration: Sendable {
         self.backups = backupDirectory.isEmpty ? nil : backups
         self.machineName = machineName
         timers = try values.timers()
+        server = ServerSettings(values)
         maxVersion =
             values.text(.maxVersion).isEmpty
             ? ClusterVersion.newest
@@ -203,6 +208,7 @@ struct DaemonConfiguration: Sendable {
         }
         certificate = try values.serverCertificate(.tlsCertificate, .tlsKey)
         let tokenFile = values.text(.tokenFile)
+        self.tokenFile = tokenFile.isEmpty ? nil : tokenFile
         tokens = tokenFile.isEmpty ? nil : try AccessTokens(path: tokenFile)
         gateway = try GatewayConfiguration(values)
         corsOrigins = try values.corsOrigins()

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import Multiformats
+import Recovery
 import ShardStorage
 
 /// Where a daemon keeps everything.
@@ -13,7 +14,7 @@ struct DataOption: ParsableArguments {
 
     static func stateFile(in directory: String) -> String { directory + "/" + stateFileName }
 
-    static let stateFileName = "state.sqlite"
+    static let stateFileName = StateFiles.name
 
     /// Fences a daemon whose directory another one has taken over.
     func checkIsNoDisk() throws {

@@ -1,5 +1,7 @@
 import ClusterCore
+import IngestAPI
 import Multiformats
+import Recovery
 import ShardStorage
 
 extension DiskSettings {
@@ -12,5 +14,9 @@ extension DiskSettings {
         storesShards = configuration.storesShards
         disableShards = { try NoShardsMarker(in: configuration.dataDirectory).save() }
         self.segments = segments
+        takeIn = LateHolder.takeIn
+        server = configuration.server
+        defaultRedundancy =
+            configuration.erasure?.description ?? configuration.copyCount.counting("replica")
     }
 }

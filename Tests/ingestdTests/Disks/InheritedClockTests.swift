@@ -3,6 +3,8 @@ import Multiformats
 import NIOCore
 import PeerRuntime
 import Pinset
+import Recovery
+import ShardPlanner
 import ShardStorage
 import Testing
 
@@ -56,9 +58,12 @@ struct InheritedClockTests {
                 guard rebuildsState else {
                     return try LocalClock.restoreReading(in: directory, from: [disk])
                 }
-                _ = try await RebuildCommand.save(
-                    peer.driver.read { $0 }, in: directory,
-                    facts: FactTable(FactFolder(in: disk).loadAll()))
+                let join = PeerJoin(
+                    peer: peer.id, name: "", storageID: .random(), capacityByteCount: 0)
+                let server = RecoveringServer(
+                    join, directory: directory, cluster: nil, diskPaths: [disk], maxVersion: 5)
+                try await RecoveryPipeline(server) { _ in }.run(
+                    from: .export(peer.driver.read { $0 }, path: ""))
             }
             #expect(clock.lagMilliseconds >= Self.year)
         }
@@ -139,6 +144,9 @@ private struct Clocks: PeerNetwork {
         throw Unreachable()
     }
     func finishRecovery(on peer: PeerRecord) throws { throw Unreachable() }
+    func saveRecord(_ id: UploadID, asOf index: LogIndex, on peer: PeerRecord) throws {
+        throw Unreachable()
+    }
     func auditEntries(after position: AuditPosition, of peer: PeerID, at address: String) throws
         -> [AuditEntry]
     { throw Unreachable() }

@@ -1,9 +1,9 @@
 import CShims
-import ClusterCore
 import Glibc
 import Multiformats
 import Pinset
 import PosixIO
+import Recovery
 import ShardStorage
 
 /// Time and memory of rebuilding the state of `Scale` from the surveys of its servers, with one
@@ -17,18 +17,8 @@ enum Recovery {
         let before = ProcessFigures.residentByteCount
         var (loading, building) = (Samples(), Samples())
         let surveys = try loading.time { try paths.map(ServerSurvey.init(path:)) }
-        guard case .joinPeer(let join) = surveys[0].membership[0] else {
-            preconditionFailure("a survey begins with its server")
-        }
-        let (rebuild, inventory) = try building.time {
-            let inventory = DiskInventory(surveys)
-            let rebuild = try StateRebuild(
-                join, records: ServerSurvey.records(of: surveys, at: .zero),
-                facts: FactTable(surveys.flatMap(\.facts.all)), inventory: inventory,
-                beginsEpoch: true, at: .zero)
-            return (rebuild, inventory)
-        }
-        let memory = withExtendedLifetime((surveys, inventory)) {
+        let rebuild = try building.time { try StateRebuild(surveys, at: .zero) }
+        let memory = withExtendedLifetime(surveys) {
             ProcessFigures.residentByteCount - before
         }
         precondition(
