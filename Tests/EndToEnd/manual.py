@@ -25,10 +25,12 @@ def pages():
 
 
 def examples(page, section=None, languages=('sh',)):
-    """The code blocks of a page, or of one of its second-level sections."""
+    """The code blocks of a page, or of one of its sections with any subsections."""
     text = (REPOSITORY / page).read_text()
     if section:
-        text = text.partition(f'\n## {section}\n')[2].partition('\n## ')[0]
+        heading = re.search(rf'(?m)^(##+) {re.escape(section)}$', text)
+        expect(heading, '%s has no section %s', page, section)
+        text = re.split(rf'(?m)^#{{2,{len(heading[1])}}} ', text[heading.end():])[0]
     blocks = [textwrap.dedent(code) for language, code in CODE_BLOCK.findall(text) if language in languages]
     expect(blocks, '%s has no examples (section: %s)', page, section)
     return blocks

@@ -42,7 +42,7 @@ class Operator:
         token = f'export INGEST_TOKEN_FILE={self._bench.directory / "admin"}; ingest-cli status'
         flags = {
             'cluster.secret': self._cluster.secret_file,
-            '--tls one --host one --erasure 8+4': ' '.join(peer.init_flags),
+            '--tls one --host one': ' '.join(peer.init_flags),
             '--tls two --host two': ' '.join(peer.init_flags), '--disk=/mnt/d{1..12}': ' '.join(peer.disk_flags()),
             'one:9096': self._cluster.peers[0].address, 'ingest-cli status': token}
         return (runbook or self._runbook).follow(step, peer, flags | (replacing or {}))

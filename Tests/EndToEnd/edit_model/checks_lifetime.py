@@ -26,8 +26,6 @@ from standing import CORRUPTION, DISK_FAULTS, expects_errors
 
 # {name of a step or judge: the known fault that makes it fail}. LIFETIME_ENABLE=NAME,NAME runs them anyway.
 KNOWN_FAULTS = {
-    'recover_through_older_state': 'a recovery from an older state outranks the newer records on the disks',
-    'default_redundancy': 'a server that joins with `recover --join` does not inherit the code',
     'advice_for_lost_ssd': 'health advises a drain instead of an adoption',
     'tag_committed_object': 'tagging copies the object into the draft, whose commit undoes later writes',
 }

@@ -73,7 +73,7 @@ class Judges:
 
     def default_redundancy(self):
         """A new dataset gets the cluster's code through every server."""
-        for server in self._installation.peers if 'default_redundancy' not in self._switched_off else ():
+        for server in self._installation.peers :
             added = add(server.api, [Entry('file', self._random.randbytes(100))], name='probe')
             expect(added.root, 'an upload through %s failed: %s', server.name, added)
             found = server.api.get_json('/catalog/probe')['policy'].get('redundancy')

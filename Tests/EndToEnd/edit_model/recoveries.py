@@ -9,7 +9,7 @@ from datasets.checks_edits import put
 from edit_model.faults import start_all
 
 IN_PLACE, LATE = 'recovery: Recover in place', 'recovery: Take in a late disk or server'
-QUORUM, ADOPT = 'recovery: Recover from lost quorum', "recovery: Adopt a server's disks"
+QUORUM, ADOPT = 'recovery: Quorum', "recovery: Adopt a server's disks"
 
 
 @dataclasses.dataclass

@@ -19,8 +19,8 @@ class Runbooks:
         member = next((other for other in self._installation.running if other is not server), server)
         flags = ' '.join(server.init_flags)
         names = {
-            '--tls one --host one --erasure 8+4': flags, '--tls two --host two': flags,
-            '--tls three --host three --erasure 8+4': flags, '--disk=/mnt/d{1..12}': ' '.join(server.disk_flags()),
+            '--tls one --host one': flags, '--tls two --host two': flags,
+            '--tls three --host three': flags, '--disk=/mnt/d{1..12}': ' '.join(server.disk_flags()),
             '--secret-file cluster.secret': f'--secret-file {self._installation.secret_file}',
             'one:9096': member.address, '/var/lib/ingestd': server.directory, '48h': WAIT}
         return Runbook(self._shell, section, page).follow(number, server, names | (replacing or {}))
