@@ -32,7 +32,7 @@ package struct RecoveryPipeline {
 
     private let server: RecoveringServer
     private let backup: StateFiles?
-    private let log: (etcd: ManagedEtcd?, log: EtcdLog)?
+    private let log: (etcd: ManagedEtcd?, open: () -> EtcdLog)?
     private let report: @Sendable (String) -> Void
 
     private var files: StateFiles { StateFiles(in: server.directory) }
@@ -42,7 +42,7 @@ package struct RecoveryPipeline {
     ///   - report: Receives the progress and the report line by line, from any thread.
     package init(
         _ server: RecoveringServer, backup: String? = nil,
-        log: (etcd: ManagedEtcd?, log: EtcdLog)? = nil,
+        log: (etcd: ManagedEtcd?, open: () -> EtcdLog)? = nil,
         report: @escaping @Sendable (String) -> Void
     ) {
         (self.server, self.backup, self.log, self.report) = (
@@ -179,7 +179,8 @@ package struct RecoveryPipeline {
     private func beginLog(for source: Source, _ makePlan: (StateStore?) throws -> Plan) async throws
         -> (Plan, LogHistory?)
     {
-        guard let (etcd, log) = log else { return (try makePlan(nil), nil) }
+        guard let (etcd, openLog) = log else { return (try makePlan(nil), nil) }
+        let log = openLog()
         guard let etcd else {
             let plan = try makePlan(nil)
             // The key of a peer that was killed lasts for some seconds.
@@ -202,7 +203,7 @@ package struct RecoveryPipeline {
         let replay = store.map { store in
             { () async throws in
                 do {
-                    try await store.replay(log)
+                    try await store.replay(openLog())
                 } catch let error as LogError {
                     report("warning: cannot apply the rest of the log: \(error)")
                 }

@@ -120,7 +120,7 @@ struct RecoverCommand: AsyncParsableCommand {
         }
         func pipeline(_ server: RecoveringServer) -> RecoveryPipeline {
             RecoveryPipeline(
-                server, backup: backup, log: cluster.map { ($0.managed, $0.makeLog()) }
+                server, backup: backup, log: cluster.map { ($0.managed, $0.makeLog) }
             ) { print($0) }
         }
         let start = "ingestd --data \(directory)"

@@ -193,7 +193,7 @@ struct CatalogRecoveryTests {
     }
 
     @Test(arguments: [false, true])
-    func retentionIsSuspendedIfItWouldRemoveARevivedVersion(hasBackup: Bool) async throws {
+    func aPrunedVersionStaysRestorableAfterALongOutage(hasBackup: Bool) async throws {
         try await RecordingPeer.run(version: 3) { peer in
             for content in ["a", "b"] { try await peer.add(content, name: "set") }
             try await peer.keep(last: 1)
@@ -201,7 +201,8 @@ struct CatalogRecoveryTests {
             let backup = hasBackup ? try await peer.state() : nil
             #expect(try await peer.rebuilt(backup: backup).datasetsWithRetention.count == 1)
             let later = try await peer.rebuilt(backup: backup, at: tomorrow)
-            #expect(later.rootCount == 2 && later.datasetsWithRetention.isEmpty)
+            #expect(later.rootCount == 1 && later.datasetsWithRetention.count == 1)
+            #expect(later.allClaims.contains { $0.removal?.until ?? .zero > tomorrow })
         }
     }
 }

@@ -107,7 +107,9 @@ struct StateRebuildTests {
             try await peer.recorder.record(removed)
             let state = try await peer.state()
             let rebuilt = try await peer.rebuilt(backup: hasBackup ? state : nil, at: tomorrow)
-            #expect(rebuilt.rootCount == 2)
+            // Cluster version 1 records no removal.
+            #expect(rebuilt.allRemovedRoots.count == (version == 1 && !hasBackup ? 0 : 1))
+            #expect(rebuilt.rootCount + rebuilt.allRemovedRoots.count == 2)
             #expect(!rebuilt.hasPins(expiringBy: tomorrow))
         }
     }

@@ -61,7 +61,7 @@ def a_rebuild_recovers_layered_versions_and_uncommitted_writes(bench):
         expect(drafts(client) == [('data', 'new'), ('unborn', 'first')], 'the drafts are %s', drafts(client))
         client.run('commit', 'data')
         client.run('prune', 'data', '--keep-last', '1', '--now')
-        client.run('compact', '--all')
+        expect('recovery is pending' in client.run('compact', '--all', status=2)[1], 'compaction did not wait')
         tree.expect_content(client, 'copy')
         client.run('draft', 'discard', 'unborn')
         client.run('dataset', 'rm', '--now', 'data')

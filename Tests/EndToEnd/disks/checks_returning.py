@@ -1,4 +1,4 @@
-"""What a server keeps when its data directory is lost, rolled back or nearly full."""
+"""What a server keeps when its data directory is lost or rolled back."""
 import shutil
 
 from calls import bearer, call, with_token
@@ -9,7 +9,7 @@ from disks.checks_recovery import ADMIN, SETTINGS, Operator, catalog, servers, w
 from disks.servers import Server, Servers
 from durability.checks_restore import expect_report
 from standing import DISK_FAULTS, expects_errors
-from uploads.checks_space import small_disk
+
 
 
 @mark('ci')
@@ -18,8 +18,7 @@ def an_adopted_server_has_its_default_and_the_tokens_of_the_newest_backup(bench)
     backups = bench.directory / 'backups'
     daemon = Server(bench, 3, '--erasure', '2+1', arguments=['--token-file', str(tokens)],
                     environment=SETTINGS | {'INGESTD_TIMERS_HOUSEKEEPING': '1s'})
-    with (daemon.directory / 'ingestd.yaml').open('a') as file:
-        file.write(f'backup:\n  directory: {backups}\n')
+    daemon.environment['INGESTD_BACKUP_DIRECTORY'] = str(backups)
     daemon.headers = bearer(ADMIN)
     daemon.start().expect_disks()
 
@@ -30,6 +29,7 @@ def an_adopted_server_has_its_default_and_the_tokens_of_the_newest_backup(bench)
     eventually(lambda: digests() - first, 'no backup follows the new token')
     daemon.kill()
     shutil.rmtree(daemon.directory)
+    del daemon.environment['INGESTD_BACKUP_DIRECTORY']
 
     expect_report(daemon.ingestd('init', '--adopt', *daemon.disk_flags()), 'set again', 'backup.directory')
     expect_report(daemon.ingestd('recover', '--from-disks', '--from-backup', backups), 'using the backup')
@@ -86,20 +86,8 @@ def health_notes_that_default_redundancies_differ(bench):
                    'there is no note')
 
 
-@mark('ci')
-def a_rebuild_does_not_begin_on_a_nearly_full_file_system(bench):
-    with small_disk(bench, 64 << 20) as path:
-        daemon = Server(bench, 0, name=f'{path.name}/data', environment=SETTINGS).start()
-        write(daemon.api, 'set', {'file': b'content'})
-        daemon.stop()
-        (filler := path / 'filler').write_bytes(bytes(shutil.disk_usage(path).free - (1 << 20)))
-        expect_report(daemon.ingestd('rebuild', status=None), 'Nothing was changed')
-        filler.unlink()
-        expect_report(daemon.ingestd('rebuild'), '1 root pinned')
-
-
 CHECKS = [
     an_adopted_server_has_its_default_and_the_tokens_of_the_newest_backup,
     a_write_through_a_server_without_online_disks_is_recorded_elsewhere, a_voter_whose_etcd_was_rolled_back_rejoins,
-    health_notes_that_default_redundancies_differ, a_rebuild_does_not_begin_on_a_nearly_full_file_system,
+    health_notes_that_default_redundancies_differ, 
 ]

@@ -75,7 +75,7 @@ def a_recovery_names_newer_s3_attributes_and_multipart_uploads(bench):
         client = Client(bench, peer.api)
         eventually(lambda: 'unrecovered_data' in str(peer.api.get_json('/health/report')), 'nothing is reported')
         refusal = client.run('recovery', 'finish', status=REFUSED)[1]
-        expect_report(refusal, '.attributes of bucket', f'.s3-{upload} of bucket')
+        expect_report(refusal, 'settings of bucket@1', f'.s3-{upload} of bucket')
         client.run('recovery', 'finish', '--force')
 
 

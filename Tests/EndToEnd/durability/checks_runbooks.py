@@ -118,7 +118,7 @@ def one_backup_restores_a_cluster_that_lost_all_state(bench):
         # The backup's own state lacks the later root, which a recovery in place then adds.
         status, output = first.command('recover', '--force-new-cluster', '--from-backup', backup)
         expect(status == 0 and 'roots pinned: 1' in output, 'status %d: %s', status, output)
-        expect_report(output, 'warning: this starts from the backup', '--from-disks')
+        expect_report(output, 'changes that this state lacks', '--from-disks')
         advice = run(second, 'restore', backup)
         expect('--from-disks' in advice and '--force-new-cluster' not in advice, 'restore advises: %s', advice)
         runbook = Runbook(shell, 'Recover in place')

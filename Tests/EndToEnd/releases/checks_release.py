@@ -31,7 +31,7 @@ RELEASES = {'0.1.0': 1, '0.2.0': 2, '0.3.0': 3, '0.4.0': 4}
 RELEASES_WITHOUT_DISKS = [release for release, version in RELEASES.items() if version < 4]
 # The formats of the root records at each cluster version. Format 5 describes a layer or a write to a draft, and
 # format 6 a root with many claims or one of those.
-RECORD_FORMATS = {1: {2}, 2: {3}, 3: {4, 5}, 4: {4, 5, 6}}
+RECORD_FORMATS = {1: {2}, 2: {3}, 3: {4, 5}, 4: {4, 5, 6}, 5: {4, 5, 6}}
 
 
 def record_formats(daemons):
@@ -228,6 +228,17 @@ def a_released_cluster_that_has_imported_gives_its_state_to_a_peer(bench):
         for peer in cluster.peers:
             expect_disks_up(peer, 9)
         expect_usable(bench, cluster.peers, manifest)
+
+
+def a_released_server_is_recovered_from_its_disks(bench):
+    daemon = bench.make_daemon(directory=bench.directory / 'standalone/data')
+    configure_for_fixture(bench, [daemon])
+    release_servers.configure(bench, [daemon])
+    manifest = unpack('0.4.0-standalone', daemon.directory.parent)
+    # The previous state supplies only the tokens.
+    run(daemon, 'recover', '--from-disks')
+    expect_disks_up(daemon.start(), 3)
+    release_servers.expect_complete(bench, daemon, manifest['servers'])
 
 
 def verify_export(daemon, folder):
@@ -429,6 +440,7 @@ def a_mirror_follows_a_rollback_from_and_to_the_release(bench):
 
 
 CHECKS = [
+    a_released_server_is_recovered_from_its_disks,
     a_released_standalone_directory_opens_verifies_and_resumes, a_released_standalone_directory_is_restored_and_rebuilt,
     released_cluster_directories_open_verify_and_resume, released_cluster_directories_keep_their_fragments_and_versions,
     released_cluster_directories_keep_their_drafts_attributes_and_owners,
