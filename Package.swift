@@ -47,7 +47,10 @@ let package = Package(
         .target(name: "Chunker"),
         .target(name: "Zstandard"),
         .target(name: "Importer", dependencies: ["Chunker", "Multiformats", "Spill"]),
-        .target(name: "Unpacking", dependencies: ["CZlib", "Importer", "Spill", "Zstandard"]),
+        .target(name: "SystemCodecs"),
+        .target(
+            name: "Unpacking",
+            dependencies: ["CZlib", "Importer", "Spill", "SystemCodecs", "Zstandard"]),
         .target(name: "ShardPlanner", dependencies: ["Multiformats"]),
         .target(name: "Pinset", dependencies: ["Multiformats", "ShardPlanner"]),
         .target(
@@ -181,6 +184,7 @@ let package = Package(
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
             ]),
         .target(
             name: "ImportService",
@@ -483,7 +487,7 @@ let package = Package(
         .testTarget(
             name: "ingestdTests",
             dependencies: [
-                "ImportService",
+                "CZlib", "ImportService", "SeededRandom", "Unpacking",
                 "ClusterCore", "EditService", "EtcdClient", "EtcdSupervisor", "Importer",
                 "IngestAPI", "IngestServer", "Multiformats", "PeerRuntime", "Pinset", "Recovery",
                 "ShardPlanner", "S3Protocol", "S3Server", "ShardReading", "Spill", "UploadService",
@@ -493,6 +497,7 @@ let package = Package(
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "Yams", package: "Yams"),
             ]),

@@ -8,12 +8,21 @@ package struct ArchiveOptions: Sendable {
     package enum Format: String, Sendable { case tar, zip }
 
     let format: Format
-    let limit: ExpansionLimit
+    private(set) var limit: ExpansionLimit
+    /// See `ZipNames`.
+    package var nameEncoding: String?
+    package var warn: @Sendable (String) -> Void = { _ in }
+
+    /// - Throws: If this system does not know the encoding.
+    package static func check(nameEncoding: String) throws {
+        _ = try ZipNames(encoding: nameEncoding)
+    }
 
     /// - Parameter maxExpansion: See `ExpansionLimit.ratio`.
     package init(_ format: Format, maxExpansion: Int? = nil) {
         self.format = format
         limit = ExpansionLimit(ratio: maxExpansion)
+        limit.limitsTree = false
     }
 }
 
@@ -58,51 +67,24 @@ package final class ArchiveInput: ArchiveReader {
         let source = StableFile(file: file, status: entry.status)
         let byteCount = UInt64(entry.status.byteCount)
         if options.format == .zip {
-            reader = try ZipReader(source, byteCount: byteCount, limit: options.limit)
+            let names = try ZipNames(encoding: options.nameEncoding) {
+                options.warn(ZipNames.guessWarning)
+            }
+            reader = try ZipReader(source, byteCount: byteCount, limit: options.limit, names: names)
             isListable = true
             return
         }
-        var start = [UInt8](repeating: 0, count: 4)
+        var start = [UInt8](repeating: 0, count: ForeignFormat.magicByteCount)
         _ = try start.withUnsafeMutableBytes { try file.fill($0, at: 0) }
         reader = TarSource(source, byteCount: byteCount, limit: options.limit)
         isListable = ForeignFormat(start: start) == nil
     }
 
     package func next() throws -> ArchiveEvent? {
-        while let event = try reader.next() {
-            guard !rules.isEmpty, case .member(let member) = event else { return event }
-            guard let depth = ignoredDepth(member.path, isDirectory: member.kind == .directory)
-            else {
-                try checkTarget(of: member)
-                return event
-            }
-            if case .file = member.kind { try reader.skipFile() }
-            // The directories above exist in the unpacked tree even if no member names them.
-            guard depth > 0 else { continue }
-            let parent = try ImportPath(components: Array(member.path.components[..<depth]))
-            return .member(ArchiveMember(path: parent, kind: .directory))
-        }
-        return nil
+        try rules.nextEvent(from: reader.next, skipFile: reader.skipFile)
     }
 
     package func skipFile() throws { try reader.skipFile() }
-
-    /// The index of the first name that the rules exclude.
-    private func ignoredDepth(_ path: ImportPath, isDirectory: Bool) -> Int? {
-        let names = path.components
-        return names.indices.first {
-            rules.ignores(Array(names[...$0]), isDirectory: isDirectory || $0 < names.count - 1)
-        }
-    }
-
-    private func checkTarget(of member: ArchiveMember) throws {
-        guard case .hardLink(let target) = member.kind,
-            ignoredDepth(target, isDirectory: false) != nil
-        else { return }
-        throw SourceError(
-            "\(readable(member.path.joined)) is a hard link to \(readable(target.joined)), whose "
-                + "content the ignore rules exclude; ignore both paths or neither")
-    }
 }
 
 extension WalkOmissions {

@@ -46,9 +46,13 @@ package protocol BlockSink: AnyObject {
 
     /// A file, symlink or directory is complete.
     func entryDone(_ entry: ImportedEntry) async throws
+
+    /// Throws if work that has already taken long should stop.
+    func checkInterruption() throws
 }
 
 extension BlockSink {
+    package func checkInterruption() throws {}
     package func putAgain(_ cid: CID, bytes: [UInt8]) async throws {
         try await putAgain(cid, blockByteCount: bytes.count)
     }

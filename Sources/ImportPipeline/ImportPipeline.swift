@@ -210,10 +210,22 @@ package final class ImportPipeline {
     package func finish() async throws -> ImportedEntry {
         submitCurrent()
         while !inFlight.isEmpty { try await settleOldest() }
+        let start = ContinuousClock.now
+        while try importer.buildSome() {
+            try await drainImporter()
+            try await pause(inWorkSince: start)
+        }
         let root = try importer.finish()
         if let unpackedTotals { contentByteCount = unpackedTotals.contentByteCount }
         try await drainImporter()
         return root
+    }
+
+    /// Call it between the steps of work that the size of the input does not bound.
+    package func pause(inWorkSince start: ContinuousClock.Instant) async throws {
+        try Task.checkCancellation()
+        if start.duration(to: .now) > .seconds(1) { try sink.checkInterruption() }
+        await Task.yield()
     }
 
     /// Waits until no worker uses this import's memory any more; for a failed import.

@@ -22,6 +22,12 @@ final class ImportWorker: BackgroundWorker {
         let owner: String?
     }
 
+    struct Load {
+        let origin: Origin
+        /// It mostly waits for its source or its rate.
+        var isWaiting = false
+    }
+
     private static let tick = Duration.milliseconds(250)
     private static let ticksPerReport = 20
     private static let pollInterval = Duration.seconds(2)
@@ -40,7 +46,7 @@ final class ImportWorker: BackgroundWorker {
     private let describe: Describe
     private let wake = WakeSignal()
     /// The job of each lease that is being worked on. A lock, because tasks remove their own.
-    private let running = Mutex<[UploadID: Origin]>([:])
+    private let running = Mutex<[UploadID: (origin: Origin, meter: TransferMeter)]>([:])
 
     init(_ environment: ImportEnvironment, describe: @escaping Describe) {
         self.environment = environment
@@ -79,7 +85,9 @@ final class ImportWorker: BackgroundWorker {
                     if !previous.isSubset(of: known) { await environment.maker.peer.facts.record() }
                     try await releaseForgottenLeases(of: jobs)
                     while let task = try await claim(among: &jobs) {
-                        group.addTask { await self.work(on: task.job, under: task.lease) }
+                        group.addTask {
+                            await self.work(on: task.job, under: task.lease, meter: task.meter)
+                        }
                     }
                 }
                 let isIdle = hasSucceeded && monitor.status.backlog == 0
@@ -93,6 +101,7 @@ final class ImportWorker: BackgroundWorker {
     private struct Claimed {
         let job: AuthorizedImport
         let lease: ImportJob.Lease
+        let meter = TransferMeter()
     }
 
     /// Those of this peer's previous process, and of claims whose outcome was unknown.
@@ -107,14 +116,21 @@ final class ImportWorker: BackgroundWorker {
 
     /// Prefers the owner, and then the job, with the fewest tasks on this peer.
     ///
-    /// A throttled task can last for days. An owner without a task therefore gets one even if all
-    /// workers are busy, up to twice their number.
-    static func next(among jobs: [Origin], busy: [Origin], workerCount: Int) -> Origin? {
+    /// A task can last for days, so one that waits leaves its worker to other jobs. An owner without a
+    /// task gets one even if all workers are busy, up to twice their number.
+    static func next(among jobs: [Origin], busy: [Load], workerCount: Int) -> Origin? {
         func load(_ origin: Origin) -> (owner: Int, job: Int) {
-            (busy.count { $0.owner == origin.owner }, busy.count { $0 == origin })
+            (busy.count { $0.origin.owner == origin.owner }, busy.count { $0.origin == origin })
         }
-        guard let next = jobs.min(by: { load($0) < load($1) }) else { return nil }
-        return busy.count < workerCount * (load(next).owner == 0 ? 2 : 1) ? next : nil
+        let activeCount = busy.count { !$0.isWaiting }
+        return jobs.filter { job in
+            let own = load(job)
+            if own.owner == 0 { return activeCount < 2 * workerCount }
+            // Waiting tasks still take memory.
+            let waits = busy.contains { $0.isWaiting && $0.origin == job }
+            return activeCount < workerCount && own.owner < 2 * workerCount
+                && own.job < workerCount && (!waits || busy.count < workerCount)
+        }.min { load($0) < load($1) }
     }
 
     /// Removes the jobs that have no task for this peer.
@@ -122,7 +138,9 @@ final class ImportWorker: BackgroundWorker {
         while true {
             let next = Self.next(
                 among: jobs.map { Origin(job: $0.id, owner: $0.owner) },
-                busy: running.withLock { Array($0.values) },
+                busy: running.withLock { Array($0.values) }.map {
+                    Load(origin: $0.origin, isWaiting: $0.meter.isWaiting)
+                },
                 workerCount: environment.settings.workerCount)
             guard let id = next?.job else { return nil }
             if let claimed = try await claimTask(of: id) { return claimed }
@@ -141,8 +159,9 @@ final class ImportWorker: BackgroundWorker {
             let granted = job.leases.first(where: { $0.id == lease })
         else { return nil }
         let authorized = try await AuthorizedImport(job, in: environment)
-        running.withLock { $0[lease] = Origin(job: id, owner: job.owner) }
-        return Claimed(job: authorized, lease: granted)
+        let claimed = Claimed(job: authorized, lease: granted)
+        running.withLock { $0[lease] = (Origin(job: id, owner: job.owner), claimed.meter) }
+        return claimed
     }
 
     /// Peers can differ in their settings, token files and mounts. The one that has accepted a job
@@ -166,12 +185,13 @@ final class ImportWorker: BackgroundWorker {
 
     // MARK: Working
 
-    private func work(on job: AuthorizedImport, under lease: ImportJob.Lease) async {
+    private func work(on job: AuthorizedImport, under lease: ImportJob.Lease, meter: TransferMeter)
+        async
+    {
         defer {
             running.withLock { $0[lease.id] = nil }
             wake.signal()
         }
-        let meter = TransferMeter()
         limit(meter, to: job.parameters, of: job.job)
         do {
             try await withThrowingTaskGroup(of: Void.self) { group in

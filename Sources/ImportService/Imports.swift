@@ -1,5 +1,6 @@
 import DatasetEditing
 import EditService
+import FileImport
 import ImportPipeline
 import IngestAPI
 import Multiformats
@@ -13,6 +14,7 @@ import UploadService
 /// Starts imports, and has the worker that performs them (RFC 0038).
 package struct Imports: Sendable {
     private static let listLimit = 10_000_000
+    private static let sampleLimit = 1024
 
     private let environment: ImportEnvironment
     package let worker: any BackgroundWorker
@@ -40,6 +42,11 @@ package struct Imports: Sendable {
         var parameters = try ImportParameters(parsing: query, now: .now)
         try await maker.peer.versions.require(version: 4, for: "importing")
         try await maker.checkRoom()
+        do {
+            try parameters.nameEncoding.map(ArchiveOptions.check)
+        } catch {
+            throw ImportFailure(.badParameter, "\(error)")
+        }
         let permission = try SourcePermission(environment.settings, token: token)
         var entries = SourceLines(isList: parameters.isList, permission: permission, body: body)
         guard let first = try await entries.next() else {
@@ -52,12 +59,16 @@ package struct Imports: Sendable {
         let draft = DraftID.importPrefix + name
         // An add ignores this option of Kubo, which holds a token.
         let kept = query.filter { $0.name != "api-auth" }
-        let request = ImportRequest(
-            id: Hexadecimal.text(UploadID.random().bytes.prefix(8)),
-            options: try await environment.destination(parameters.add, draft: draft, by: token)
-                .options,
-            source: "\(first.url)", parameters: QueryString.encode(kept), draft: draft,
-            keepsGoing: parameters.keepsGoing)
+        let id = Hexadecimal.text(UploadID.random().bytes.prefix(8))
+        func makeRequest(draft: String) async throws -> ImportRequest {
+            ImportRequest(
+                id: id,
+                options: try await environment.destination(parameters.add, draft: draft, by: token)
+                    .options,
+                source: "\(first.url)", parameters: QueryString.encode(kept), draft: draft,
+                keepsGoing: parameters.keepsGoing)
+        }
+        var request = try await makeRequest(draft: draft)
         if let running = try await runningJob(like: request) {
             // The state has neither a list nor a query, so it cannot show that they are equal.
             guard running.request.parameters == request.parameters, !parameters.isList,
@@ -79,7 +90,13 @@ package struct Imports: Sendable {
             parameters.add, draft: ImportJob.tableName(of: request.id), by: token)
         table.options.expectedByteCount = 1
         try await environment.withLayer(.random(), to: table) { layer in
-            let run = try await write(first, and: &entries, to: layer)
+            let (run, sample) = try await write(first, and: &entries, to: layer)
+            if parameters.isList,
+                let kept = try await keptDraft(
+                    like: request, below: parameters.path, having: sample)
+            {
+                request = try await makeRequest(draft: kept)
+            }
             let list = try await layer.sealWrite(of: run)
             try await layer.finish(with: .catalog(.importing(.start(request, list: list))))
         }
@@ -111,12 +128,60 @@ package struct Imports: Sendable {
         }
     }
 
+    /// The draft that another list has kept for this path, if it has files of this one. Their first
+    /// lines, which name their drafts, may differ.
+    private func keptDraft(
+        like request: ImportRequest, below path: DatasetPath, having names: [[UInt8]]
+    )
+        async throws -> String?
+    {
+        let jobs = try await environment.driver.read { state in
+            let dataset = state.dataset(writtenWith: request.options)?.id
+            return state.importJobs.filter {
+                $0.dataset == dataset && $0.owner == request.options.owner
+                    && state.keptDraft(of: $0) != nil
+            }
+        }
+        guard !jobs.contains(where: { $0.draft.name == request.draft }) else { return nil }
+        // The listing reports a name that is no valid path.
+        let paths = names.compactMap {
+            try? EditPath(parsing: (path.bytes + [0x2F] + $0).drop { $0 == 0x2F }.map(\.self))
+        }.sorted()
+        for job in jobs.reversed() {
+            let earlier = try ImportParameters(job)
+            guard earlier.isList, earlier.path.components == path.components else { continue }
+            let address = DraftAddress(request.options, draft: job.draft.name)
+            let snapshot = try await environment.drafts.read(address, linearizable: false) { $0 }
+            var rows = ChangeCursor(snapshot.view.changes())
+            do {
+                for path in paths {
+                    _ = try await rows.change(at: path)
+                    if let row = try await rows.peek(), row.isFile, path.contains(row.path) {
+                        return job.draft.name
+                    }
+                }
+            } catch  where error.isDamage {
+                continue
+            }
+        }
+        return nil
+    }
+
     /// URLs can hold secrets, so they are stored in shards and never in the log.
+    ///
+    /// - Returns: Also a sample of the names.
     private func write(_ first: ListEntry, and rest: inout SourceLines, to layer: LayerBuilder)
-        async throws -> RunSummary
+        async throws -> (RunSummary, [[UInt8]])
     {
         var (run, next, count) = (RunWriter(linksFiles: false), Optional(first), 0)
+        var (sample, step) = ([[UInt8]](), 1)
         while let entry = next {
+            if sample.count == Self.sampleLimit {
+                (sample, step) = (
+                    stride(from: 0, to: sample.count, by: 2).map { sample[$0] }, 2 * step
+                )
+            }
+            if count.isMultiple(of: step) { sample.append(entry.object.name) }
             guard count < Self.listLimit else {
                 throw ImportFailure(.bodyTooLarge, "a list has at most \(Self.listLimit) URLs")
             }
@@ -127,6 +192,7 @@ package struct Imports: Sendable {
             count += 1
             next = try await rest.next()
         }
-        return try await run.finish { try await layer.append($0, $1) }
+        let summary = try await run.finish { try await layer.append($0, $1) }
+        return (summary, sample)
     }
 }

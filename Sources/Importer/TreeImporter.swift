@@ -215,13 +215,20 @@ package struct TreeImporter {
         try members.add(.special, at: path)
     }
 
+    /// Does a bounded part of what `finish` does for an archive.
+    ///
+    /// - Returns: Whether there is more.
+    package mutating func buildSome() throws(ImportError) -> Bool {
+        try members?.drainSome(into: &tree, emitter: &emitter) ?? false
+    }
+
     /// Closes everything.
     ///
     /// - Returns: The root: the only entry at the top, or the directory that holds all of them.
     ///   It was also the last entry reported.
     package mutating func finish() throws(ImportError) -> ImportedEntry {
         precondition(openFile == nil, "the last file is not ended")
-        try members?.drain(into: &tree, emitter: &emitter)
+        while try buildSome() {}
         return try tree.finish(emitter: &emitter)
     }
 

@@ -16,6 +16,8 @@ final class ReadWindow {
     private let sourceByteCount: UInt64
     private let buffer = OwnedBuffer()
     private var range: Range<UInt64> = 0..<0
+    /// The last range that was read, even if a later read has failed.
+    private var previous: Range<UInt64> = 0..<0
 
     init(_ source: any PositionedReader, byteCount: UInt64) {
         self.source = source
@@ -24,16 +26,23 @@ final class ReadWindow {
 
     /// At least `count` bytes from `offset` on, valid until the next call.
     ///
-    /// - Parameter count: At most `ArchiveEvent.maximumDataByteCount`.
-    func bytes(at offset: UInt64, atLeast count: Int) throws -> UnsafeRawBufferPointer {
+    /// - Parameters:
+    ///   - count: At most `ArchiveEvent.maximumDataByteCount`.
+    ///   - wanted: How much the caller expects to need. More is read only while reads are sequential.
+    func bytes(at offset: UInt64, atLeast count: Int, wanted: UInt64 = .max) throws
+        -> UnsafeRawBufferPointer
+    {
         guard offset <= sourceByteCount, UInt64(count) <= sourceByteCount - offset else {
             throw UnpackError.truncated(offset: sourceByteCount)
         }
         if offset < range.lowerBound || offset + UInt64(count) > range.upperBound {
-            let length = min(UInt64(buffer.bytes.count), sourceByteCount - offset)
+            let isSequential = (previous.lowerBound...previous.upperBound + 64).contains(offset)
+            let ahead = max(wanted, UInt64(max(count, isSequential ? 2 * previous.count : 0)))
+            let length = min(ahead, UInt64(buffer.bytes.count), sourceByteCount - offset)
             range = 0..<0
             try source.read(at: offset, into: .init(rebasing: buffer.bytes[..<Int(length)]))
             range = offset..<offset + length
+            previous = range
         }
         return .init(rebasing: buffer.bytes[Int(offset - range.lowerBound)..<range.count])
     }

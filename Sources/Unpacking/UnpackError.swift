@@ -16,6 +16,7 @@ package enum UnpackError: Error, Equatable, Sendable, CustomStringConvertible {
     case invalidMember(name: [UInt8], reason: String)
     case unsupported(String)
     case expansion(ExpansionLimit, archiveByteCount: UInt64)
+    case largeTree(archiveByteCount: UInt64)
 
     package var description: String {
         switch self {
@@ -33,6 +34,9 @@ package enum UnpackError: Error, Equatable, Sendable, CustomStringConvertible {
         case .dataAfterEnd(let offset):
             "data follows the end of the archive at byte \(offset); the archive is corrupt, or "
                 + "several were concatenated and must be uploaded separately"
+        case .dataBeforeZip(let count) where count.isMultiple(of: 1 << 32):
+            "the zip exceeds 4 GiB without ZIP64, as those of older macOS versions do; unpack it "
+                + "with `ditto -x -k` and add the directory"
         case .dataBeforeZip(let count):
             "\(count) bytes precede the zip archive; if it is self-extracting, adjust a copy with "
                 + "`zip -A`, otherwise it is a member of another archive, which may be truncated"
@@ -51,6 +55,10 @@ package enum UnpackError: Error, Equatable, Sendable, CustomStringConvertible {
             "\(count) bytes of the archive expand to more than \(limit.ratio) times their size "
                 + "plus \(limit.allowanceByteCount) bytes; if you trust the archive, raise "
                 + "max-expansion, or set it to 0 for no limit"
+        case .largeTree(let count):
+            "the paths in \(count) bytes of the archive, with their directories, take more than "
+                + "\(ExpansionLimit.defaultRatio) times that size plus "
+                + "\(ExpansionLimit.treeAllowanceByteCount >> 20) MiB; unpack it and add the directory"
         }
     }
 }
@@ -59,14 +67,17 @@ package enum UnpackError: Error, Equatable, Sendable, CustomStringConvertible {
 package enum ForeignFormat: String, CaseIterable, Sendable {
     case gzip, zstd, xz, bzip2, zip
 
-    static let magicByteCount = 4
+    package static let magicByteCount = 10
 
     package init?(start: some Collection<UInt8>) {
         let bytes = Array(start.prefix(Self.magicByteCount))
         // pzstd starts with a skippable frame.
-        let isSkippable = bytes.dropFirst() == [0x2A, 0x4D, 0x18] && bytes[0] >> 4 == 5
+        let isSkippable = bytes.dropFirst().starts(with: [0x2A, 0x4D, 0x18]) && bytes[0] >> 4 == 5
         let found = isSkippable ? .zstd : Self.allCases.first { bytes.starts(with: $0.magic) }
-        guard let found else { return nil }
+        // A name in a plain tar can begin with BZh, so the magic of the first block decides.
+        guard let found, found != .bzip2 || bytes.dropFirst(4).starts(with: "1AY&SY".utf8) else {
+            return nil
+        }
         self = found
     }
 
@@ -83,8 +94,7 @@ package enum ForeignFormat: String, CaseIterable, Sendable {
     fileprivate var advice: String {
         switch self {
         case .zip: "use ingest-cli with --format zip"
-        case .xz, .bzip2: "decompress it first with \(rawValue) -dc"
-        case .gzip, .zstd:
+        case .gzip, .zstd, .xz, .bzip2:
             "decompress it first with \(rawValue) -dc (resumable HTTP uploads take only a plain tar)"
         }
     }

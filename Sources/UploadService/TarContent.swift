@@ -37,8 +37,9 @@ final class TarContent: ResumableContent {
     /// One piece can expand to any size, so it may take many runs of the pipeline.
     func take(_ piece: ByteBuffer) async throws {
         var rest = form == nil ? piece : try fileBytes(in: piece)
+        let start = ContinuousClock.now
         while try unpack(&rest) {
-            try Task.checkCancellation()
+            try await pipeline.pause(inWorkSince: start)
             try await pipeline.prepare()
         }
     }
@@ -71,7 +72,7 @@ final class TarContent: ResumableContent {
         var hasMore = false
         try piece.readWithUnsafeReadableBytes { bytes in
             var input = bytes
-            hasMore = try pipeline.unpack { try tar.next(&input) }
+            hasMore = try pipeline.unpack { try tar.next(&input) } || tar.isPaused
             return bytes.count - input.count
         }
         return hasMore

@@ -140,6 +140,9 @@ final class UploadEngine: @unchecked Sendable {
         return result
     }
 
+    /// While it is set, input that takes long to unpack ends the append. Any task may call this.
+    func setAwaited(_ isAwaited: Bool) { session.isAwaited.store(isAwaited, ordering: .relaxed) }
+
     /// Leaves the upload to another engine.
     func suspend() async {
         await content.abandon()

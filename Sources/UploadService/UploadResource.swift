@@ -87,6 +87,7 @@ package actor UploadResource {
                 return (told, nil)
             }
             let engine = try await loaded()
+            engine.setAwaited(false)
             let task = Task {
                 endsAtLength && engine.length == engine.offset ? try await engine.finish() : nil
             }
@@ -128,9 +129,14 @@ package actor UploadResource {
             }
             if let length { try engine.announce(length: length) }
             sender.accept()
-            interrupt = sender.interrupt
+            engine.setAwaited(false)
+            let end = { @Sendable in
+                engine.setAwaited(true)
+                sender.interrupt()
+            }
+            interrupt = end
             // Those who came before there was anything to end.
-            if userCount > 1 { sender.interrupt() }
+            if userCount > 1 { end() }
             nonisolated(unsafe) let body = body
             let task = Task {
                 defer { bodyEnded() }
@@ -143,7 +149,7 @@ package actor UploadResource {
                 let isEnd = isLast || endsAtLength && engine.length == engine.offset
                 return isEnd ? try await engine.finish(expecting: wantedRoot) : nil
             }
-            let root = try await root(of: task, ifCancelled: sender.interrupt)
+            let root = try await root(of: task, ifCancelled: end)
             return (progress(of: engine), root)
         }
     }

@@ -9,9 +9,11 @@ import Logging
 import Multiformats
 import NIOCore
 import Pinset
+import ServiceLifecycle
 import ShardPlanner
 import ShardReading
 import ShardStorage
+import Synchronization
 
 /// Routes each distinct block of an import to the base or to its layer, and commits the result.
 ///
@@ -38,6 +40,8 @@ final class UploadSession: BlockSink {
     var attributes: AttributeStore?
     /// A version with the same root, whose attributes the new one takes.
     var attributeSource: ClaimID?
+    /// Any task sets it when another request waits for the upload.
+    let isAwaited = Atomic(false)
     /// Receives each finished entry, with the peers of the newest shard.
     var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
 
@@ -83,6 +87,13 @@ final class UploadSession: BlockSink {
 
     func checkQuota(adding pending: Charge) async throws {
         try await writer.checkQuota(adding: pending)
+    }
+
+    func checkInterruption() throws {
+        if let abortError { throw abortError }
+        if isAwaited.load(ordering: .relaxed) || Task.isShuttingDownGracefully {
+            throw CancellationError()
+        }
     }
 
     // MARK: Blocks

@@ -32,6 +32,7 @@ struct CheckConfigCommand: AsyncParsableCommand {
             let shown = mayHaveSecret ? EtcdAccess.redacted(text) : text
             print("\(setting.name): \(shown)")
         }
+        printErrors(configuration.warnings.map { "warning: \($0)" })
         try checkDisks(configuration)
     }
 
@@ -54,8 +55,11 @@ struct CheckConfigCommand: AsyncParsableCommand {
                 "Error: the default redundancy needs \(needed) disks, but this daemon has \(count); "
                     + "add disks, or change cluster.erasure or cluster.copies")
         }
-        let lines = owner.sharedFileSystems(among: paths) + errors
-        FileHandle.standardError.write(Data(lines.map { $0 + "\n" }.joined().utf8))
+        printErrors(owner.sharedFileSystems(among: paths) + errors)
         if !errors.isEmpty { throw ExitCode.failure }
+    }
+
+    private func printErrors(_ lines: [String]) {
+        FileHandle.standardError.write(Data(lines.map { $0 + "\n" }.joined().utf8))
     }
 }

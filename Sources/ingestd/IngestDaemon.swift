@@ -81,6 +81,7 @@ struct RunCommand: AsyncParsableCommand {
         MemoryBudget.current = configuration.memory
         ProcessTuning.tuneAllocator(for: configuration.memory)
         let log = Logger.daemon(configuration.logLevel, isJSON: configuration.logsJSON)
+        for warning in configuration.warnings { log.warning("\(warning)") }
         let removal = RemovalMarker(in: configuration.dataDirectory)
         guard try !removal.exists else {
             log.error("\(removal.explanation)")

@@ -46,6 +46,7 @@ struct DiskSeamTests {
         ],
         "not a file operation": [
             "ErasureCoding/ISALibrary.swift: guard let address = dlsym(handle, name) else { throw loaderError() }",
+            "SystemCodecs/StreamDecoder.swift: guard let handle, let address = dlsym(handle, name) else {",
             "Zstandard/ZstdLibrary.swift: guard let address = dlsym(handle, name) else { throw loaderError() }",
             "IngestServer/Content/KuboContentRoutes.swift: try await listing.write(to: $0, opening: open)",
             "ingestd/Configuration/DiskList.swift: let start = path.hasPrefix(\"/\") ? \"\" : FileManager.default.currentDirectoryPath + \"/\"",

@@ -9,7 +9,7 @@ struct ImportTests {
         "Spill": [],
         "Chunker": [],
         "Importer": ["Chunker", "Multiformats", "Spill"],
-        "Unpacking": ["CZlib", "Importer", "Spill", "Zstandard"],
+        "Unpacking": ["CZlib", "Importer", "Spill", "SystemCodecs", "Zstandard"],
         "DatasetIndex": ["Multiformats", "Spill"],
         "S3Protocol": ["CLibcrypto", "CSHA256", "CZlib", "IngestAPI", "Multiformats"],
         "ShardPlanner": ["Multiformats"],

@@ -44,7 +44,9 @@ enum ArchiveFuzzing {
 
     static func zip(_ bytes: [UInt8]) {
         let open = {
-            try ZipReader(Bytes(bytes: bytes), byteCount: UInt64(bytes.count), limit: limit)
+            try ZipReader(
+                Bytes(bytes: bytes), byteCount: UInt64(bytes.count), limit: limit,
+                names: ZipNames(encoding: bytes.count.isMultiple(of: 4) ? "cp932" : nil))
         }
         check(members(open), open)
     }

@@ -1,4 +1,5 @@
 import CZlib
+import Foundation
 import Importer
 import SeededRandom
 import Spill
@@ -101,6 +102,10 @@ func deflated(_ bytes: [UInt8], windowBits: Int32) -> [UInt8] {
         return Int(stream.pointee.total_out)
     }
     return Array(output[..<count])
+}
+
+func decoded(_ base64: String) -> [UInt8] {
+    Array(Data(base64Encoded: base64, options: .ignoreUnknownCharacters)!)
 }
 
 func gzip(_ bytes: [UInt8]) -> [UInt8] { deflated(bytes, windowBits: 31) }

@@ -27,7 +27,9 @@ struct TarTests {
             rest = rest.dropFirst(piece.count)
             try piece.withUnsafeBytes {
                 var input = $0
-                while let event = try stream.next(&input) { found.add(event) }
+                repeat {
+                    while let event = try stream.next(&input) { found.add(event) }
+                } while stream.isPaused
             }
         }
         try stream.finish()
@@ -150,7 +152,67 @@ struct TarTests {
         var compressed = gzip(one + TarWriter.end)
         compressed[compressed.count - 5] ^= 1
         #expect(throws: UnpackError.self) { try read(compressed) }
-        #expect(throws: UnpackError.notTar(.xz)) { try read([0xFD, 0x37, 0x7A, 0x58, 0x5A]) }
+    }
+
+    /// The file `a` in two xz and in two bzip2 streams, each followed by eight zeros.
+    @Test(arguments: [
+        """
+        /Td6WFoAAATm1rRGAgAhAQwAAACPmEGc4AJXADBdADCAM1AYaImC7aeAafrabklABt2UQ4j1k7bCS+KjexyR
+        0HZ2AqahP0QBihB9jaQsAAAg6ZYbowy4ZwABTNgEAAAABb0ojbHEZ/sCAAAAAARZWv03elhaAAAE5ta0RgIA
+        IQEMAAAAj5hBnOAlpwArXQAAb/3//6O3/0c+SBVyOWFRuJIo5qOGB/nu5B6C0y/FOjwBS7F+yRyEIQYAAABr
+        vsGRKyBHRAABR6hLAAAAYuVK3bHEZ/sCAAAAAARZWgAAAAAAAAAA
+        """,
+        """
+        QlpoMTFBWSZTWcklBJIAACDbgMmAQABtACAA+AAeAAgAIABUUGQaaNDaglBQ9RtGoMndQOBz5ME2iAUFlhGU
+        QpkOnMYsz7hWst6QAv8XckU4UJDJJQSSQlpoMTFBWSZTWUEJ0BgAABLABMAAACAACCAAIKU0GY0jYUeLuSKc
+        KEgghOgMAAAAAAAAAAAA
+        """,
+    ])
+    func xzAndBzip2AreDecompressedAndChecked(base64: String) throws {
+        var random = SeededGenerator(seed: 1)
+        let bytes = decoded(base64)
+        #expect(try read(bytes).map(\.content) == [Array("abc".utf8)])
+        #expect(try readInPieces(bytes, resumes: false, &random) == read(bytes))
+        var damaged = bytes
+        damaged[50] ^= 1
+        #expect(throws: UnpackError.self) { try read(damaged) }
+        #expect(throws: UnpackError.self) { try read(bytes.dropLast(10)) }
+    }
+
+    @Test func aNameMayLookLikeBzip2() throws {
+        let samples = [try Sample("BZh91", content: [1])]
+        #expect(try read(samples.tar).map(\.content) == [[1]])
+    }
+
+    @Test func onlyTheLastRecordMayHaveLeftovers() throws {
+        let tar = try raw([], [:]) + TarWriter.end
+        func leftovers(_ count: Int) -> [UInt8] { Array(repeating: 7, count: count) }
+        #expect(try read(tar + leftovers(10_240 - tar.count)).count == 1)
+        #expect(throws: UnpackError.dataAfterEnd(offset: 10_240)) {
+            try read(tar + leftovers(10_240))
+        }
+        #expect(throws: UnpackError.dataAfterEnd(offset: 1024)) {
+            try read(tar[..<1024] + leftovers(512))
+        }
+    }
+
+    @Test func impliedDirectoriesAreLimitedWhateverTheRequestSays() throws {
+        let chain = String(repeating: "/" + String(repeating: "d", count: 30), count: 1000)
+        func tar(_ count: Int) throws -> [UInt8] {
+            gzip(try (0..<count).map { try Sample("\($0)\(chain)", content: []) }.tar)
+        }
+        #expect(try read(tar(2)).count == 2)
+        let error = #expect(throws: UnpackError.self) { try read(tar(3), limit: .init(ratio: 0)) }
+        #expect(error?.description.contains("directories") == true)
+    }
+
+    @Test func longWorkWithoutEventsPauses() throws {
+        let stream = TarStream(limit: .init())
+        try gzip(TarWriter.end + Array(repeating: 0, count: 8 << 20)).withUnsafeBytes {
+            var input = $0
+            let hasEvent = try stream.next(&input) != nil
+            #expect(!hasEvent && stream.isPaused && !input.isEmpty)
+        }
     }
 
     @Test func compressionAndHolesCountAsExpansion() throws {

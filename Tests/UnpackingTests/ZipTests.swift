@@ -3,7 +3,8 @@ import Importer
 import SeededRandom
 import Spill
 import Testing
-import Unpacking
+
+@testable import Unpacking
 
 struct ZipTests {
     private struct Entry {
@@ -58,10 +59,13 @@ struct ZipTests {
             + bytes((0x0706_4B50, 8), (start + size, 8), (1, 4), (0x0605_4B50, 8), (-1, 12), (0, 2))
     }
 
-    private func read(_ bytes: [UInt8], limit: ExpansionLimit = .init()) throws -> [Sample] {
+    private func read(_ bytes: [UInt8], limit: ExpansionLimit = .init(), names: ZipNames = .init())
+        throws -> [Sample]
+    {
         try [Sample](
             reading: ZipReader(
-                MemorySource(bytes: bytes), byteCount: UInt64(bytes.count), limit: limit))
+                MemorySource(bytes: bytes), byteCount: UInt64(bytes.count), limit: limit,
+                names: names))
     }
 
     private let metadata = EntryMetadata(mode: 0o644, mtime: UnixFSTime(seconds: 1_709_209_810))
@@ -163,9 +167,74 @@ struct ZipTests {
         }
         (entry.host, entry.flags) = (3, 1)
         #expect(throws: UnpackError.encrypted(name: name)) { try read(zip([entry])) }
-        (entry.flags, entry.method) = (0, 9)
+        (entry.flags, entry.method) = (0, 14)
         let error = #expect(throws: UnpackError.self) { try read(zip([entry])) }
-        #expect(error?.description.contains("Deflate64") == true)
+        #expect(error?.description.contains("LZMA") == true)
+    }
+
+    @Test func aDoubleByteNameIsNotCut() throws {
+        var entry = Entry(name: [0x95, 0x5C, 0x2E, 0x63])
+        (entry.host, entry.attributes) = (0, 0x20)
+        var guessCount = 0
+        func name(_ encoding: String?) throws -> ImportPath {
+            try read(zip([entry]), names: ZipNames(encoding: encoding) { guessCount += 1 })[0]
+                .member.path
+        }
+        #expect(try name("cp932") == path("表.c") && guessCount == 0)
+        #expect(try name(nil).components.count == 1 && guessCount == 1)
+        #expect(throws: UnpackError.self) { try name("utf-8") }
+        #expect(throws: (any Error).self) { try name("unknown") }
+    }
+
+    @Test func bytesMayFollowTheEndUnlessTheyAreMembers() throws {
+        let archive = zip([Entry(name: [0x61], content: [1])])
+        #expect(try read(archive + "\r\n<html>".utf8) == read(archive))
+        #expect(throws: UnpackError.notZip) { try read(archive + archive.prefix(35)) }
+    }
+
+    /// 7-Zip wrote it. The second unit is a match at a distance beyond 32 KiB.
+    @Test func deflate64IsRead() throws {
+        let archive = decoded(
+            """
+            UEsDBBUDAAAJAOdknl2VehayeAEAACjrAAABAAAAYeXfTSsDAAAAUEJShOIgyoHIQZGbHCQXLjgQkRMpSSLl
+            8+QqKSnF0cWFA44cZKvV1rbLaqut1k47rLZ22m3/Yju8909eQ2NzW1ff8OTsys75/dt/tmVk4fDxN9+/ePme
+            G1x/iPWsPqXHjn86tz9atz67D0Ljd6XNv4nnjqvCbmotuhRejm9k9ss3va/Tkb2ml5nk9VDwaCBwOpq4na98
+            n0wVvy7m2s94PB6Px+PxeDwej8fj8Xg8Ho/H4/F4PB6Px+PxeDwej8fj8Xg8Ho/H4/F4PB6Px+PxeDwej8fj
+            8Xg8Ho/H4/F4PB6Px+PxeDwej8fj8Xg8Ho/H4/F4PB6Px+PxeDwej8fj8Xg8Ho/H4/F4PB6Px+PxeDwej8fj
+            8Xg8Ho/H4/F4PB6Px+PxeDwej8fj8Xg8Ho/H4/F4PB6Px+PxeDwej8fj8Xg8Ho/H4/F4PB6Px+PxeDwej8fj
+            8Xg8Ho/H4/F4PB6Px+PxeDwej8fj8Xj1UYvDahVQSwECPwMVAwAACQDnZJ5dlXoWsngBAAAo6wAAAQAkAAAA
+            AAAAACCApIEAAAAAYQoAIAAAAAAAAQAYAAAFwcZamN0BAAXBxlqY3QEABcHGWpjdAVBLBQYAAAAAAQABAFMA
+            AACXAQAAAAA=
+            """)
+        let unit = (0..<100).map { UInt8($0 * $0 % 251) }
+        #expect(
+            try read(archive).map(\.content) == [unit + repeatElement(0x78, count: 60_000) + unit])
+    }
+
+    /// Without matches of 258 bytes, Deflate data is also Deflate64 data.
+    @Test(arguments: 1...20 as ClosedRange<UInt64>)
+    func deflate64AgreesWithZlibInAnyPieces(seed: UInt64) throws {
+        var random = SeededGenerator(seed: seed)
+        let (count, highest) = ([0, 10, 5000, 70_000][Int(seed % 4)], [3, 40, 255][Int(seed % 3)])
+        let content = (0..<count).map { _ in UInt8.random(in: 0...UInt8(highest), using: &random) }
+        var (inflater, rest, found) = (
+            Deflate64Inflater(), deflated(content, windowBits: -15)[...], [UInt8]()
+        )
+        var output = [UInt8](repeating: 0, count: 100)
+        while true {
+            let (consumed, written) = try rest.prefix(.random(in: 1...50, using: &random))
+                .withUnsafeBytes { piece in
+                    var input = piece
+                    let written = try output.withUnsafeMutableBytes {
+                        try inflater.inflate(&input, into: $0)
+                    }
+                    return (piece.count - input.count, written)
+                }
+            guard consumed + written > 0 else { break }
+            rest = rest.dropFirst(consumed)
+            found += output[..<written]
+        }
+        #expect(found == content)
     }
 
     @Test func aZipInsideATruncatedOneIsNotTheArchive() throws {

@@ -29,12 +29,11 @@ struct ChangeCursor: Sendable {
 
 /// Compares a listing with the newest version and the kept draft, and emits what must change.
 ///
-/// All three are read once, in the order of their paths. The draft is only a cache: a file in it
+/// All three are read at most once, in the order of their paths. The draft is only a cache: a file in it
 /// counts if the source still has that version of it.
 struct Comparison {
     let objects: SortedObjects
-    /// The files and directories at and below the scope.
-    var version: ChangeCursor
+    var version: VersionCursor
     let losses: VersionLosses
     var draft: ChangeCursor
     let options: ImportOptions
@@ -51,7 +50,9 @@ struct Comparison {
                 objects.fail(item, Self.conflict)
             }
         }
-        while deletes, let existing = try await version.peek() { try await remove(existing) }
+        while deletes, let existing = try await version.entries.peek() {
+            try await remove(existing)
+        }
     }
 
     private static let conflict =
@@ -60,30 +61,23 @@ struct Comparison {
 
     /// - Returns: The path at which the kinds conflict.
     private mutating func compare(_ item: PlanItem) async throws -> EditPath? {
-        while let existing = try await version.peek(), existing.path < item.path {
-            if !existing.path.contains(item.path) {
-                try await remove(existing)
-                continue
-            }
-            version.advance()
-            guard case .put = existing.action else { continue }
-            guard deletes else { return existing.path }
-            try await plan.add(PlanItem(action: .replaceWithDirectory, path: existing.path))
-        }
-        let existing = try await version.change(at: item.path)
-        if existing != nil { version.advance() }
-        let wasFile = if case .put = existing?.action { true } else { false }
-        let changesKind = existing != nil && wasFile == (item.object.kind == .directory)
-        if changesKind, !deletes { return item.path }
-        if item.object.kind == .directory {
+        let existing = try await deletes ? removeAll(before: item.path) : version.find(item.path)
+        let isDirectory = item.object.kind == .directory
+        let changesKind = existing.map { $0.path != item.path || $0.isFile == isDirectory } ?? false
+        if changesKind, !deletes { return existing?.path }
+        if isDirectory {
             try await addDirectory(item, over: existing, replaces: changesKind)
             return nil
         }
-        while changesKind, let below = try await version.peek(), item.path.contains(below.path) {
-            version.advance()
+        while changesKind, let below = try await version.entries.peek(),
+            item.path.contains(below.path)
+        {
+            if below.isFile { objects.report.removedCount += 1 }
+            version.entries.advance()
         }
-        if item.stamp != nil, existing?.attributes[ImportAttribute.stamp] == item.stamp,
-            case .put(let file) = existing?.action, try await !losses.affect(file.cid)
+        if let stamp = existing?.attributes[ImportAttribute.stamp],
+            [item.stamp, item.formerStamp].contains(stamp), case .put(let file) = existing?.action,
+            try await !losses.affect(file.cid)
         {
             objects.report.unchangedCount += 1
         } else {
@@ -92,11 +86,27 @@ struct Comparison {
         return nil
     }
 
+    /// - Returns: The entry at the path.
+    private mutating func removeAll(before path: EditPath) async throws -> PathChange? {
+        while let existing = try await version.entries.peek(), existing.path <= path {
+            guard existing.path.contains(path) else {
+                try await remove(existing)
+                continue
+            }
+            version.entries.advance()
+            if existing.path == path { return existing }
+            if existing.isFile {
+                try await plan.add(PlanItem(action: .replaceWithDirectory, path: existing.path))
+            }
+        }
+        return nil
+    }
+
     private mutating func remove(_ existing: PathChange) async throws {
-        version.advance()
-        guard deletes, !objects.hasOmitted(existing.path) else { return }
+        version.entries.advance()
+        let isFile = existing.isFile
+        guard !objects.hasOmitted(existing.path, isDirectory: !isFile) else { return }
         // Removing each file spares those that others add before the commit.
-        let isFile = if case .put = existing.action { true } else { false }
         if isFile { objects.report.removedCount += 1 }
         try await plan.add(PlanItem(action: isFile ? .remove : .removeIfEmpty, path: existing.path))
     }
@@ -117,6 +127,10 @@ struct Comparison {
 
     private mutating func addFile(_ listed: PlanItem) async throws {
         var item = listed
+        if let former = item.formerStamp.take(), try await hasRow(stamped: former, below: item.path)
+        {
+            item.stamp = former
+        }
         if try await isInDraft(item) {
             objects.report.unchangedCount += 1
             item.action = .take
@@ -134,6 +148,13 @@ struct Comparison {
             try await plan.add(part)
         }
         plan.addJoin(item)
+    }
+
+    /// Whether release 0.4.0 has kept the object or its first part.
+    private mutating func hasRow(stamped stamp: String, below path: EditPath) async throws -> Bool {
+        _ = try await draft.change(at: path)
+        guard let row = try await draft.peek() else { return false }
+        return path.contains(row.path) && row.attributes[ImportAttribute.stamp] == stamp
     }
 
     private mutating func isInDraft(_ item: PlanItem) async throws -> Bool {

@@ -29,6 +29,8 @@ struct PlanItem: Hashable, Sendable {
     /// Identifies the object's content and attributes, and the options that it is stored with.
     /// `nil` if the source cannot show whether the object has changed.
     var stamp: String?
+    /// The stamp that release 0.4.0 gave the object, if that is another one.
+    var formerStamp: String?
     /// For a join, the first part.
     var range = 0..<0
 
@@ -80,7 +82,7 @@ extension PlanItem {
         fields["v"] = object.version.map { Self.text($0.utf8) }
         fields["m"] = object.metadata.mode?.description
         fields["t"] = object.metadata.mtime.map { "\($0.seconds) \($0.nanoseconds)" }
-        fields["s"] = stamp
+        (fields["s"], fields["o"]) = (stamp, formerStamp)
         return fields
     }
 
@@ -96,7 +98,7 @@ extension PlanItem {
             let name = bytes("n")
         else { throw ImportFailure(.internalError, "the plan of the import is corrupt") }
         self.init(action: action, path: try EditPath(parsing: path), stamp: fields["s"])
-        object.name = name
+        (object.name, formerStamp) = (name, fields["o"])
         object.kind = fields["k"].flatMap { UInt8($0) }.flatMap(EntryKind.init) ?? .file
         (object.url, object.sha256) = (fields["u"], fields["h"])
         object.byteCount = fields["b"].flatMap { Int($0) }

@@ -1,4 +1,5 @@
 import DatasetEditing
+import FileImport
 import Importer
 import IngestAPI
 import Pinset
@@ -10,6 +11,7 @@ final class SortedObjects {
     /// Keeps a row of the plan below the limit for attributes.
     private static let pathByteLimit = 3072
     private static let validatorByteLimit = 512
+    private static let slash = UInt8(ascii: "/")
 
     /// What the import covers in the dataset: the target, or the path of a single object.
     private(set) var scope: EditPath
@@ -27,22 +29,32 @@ final class SortedObjects {
     private let sorter: ExternalSorter
     private var records: SortedRecords?
     private var following: PlanItem?
-    private var previous: EditPath?
+    private var previous: PlanItem?
+    private let rules: IgnoreRules
+    private var omitted: [EditPath] = []
     /// Hashes, because these paths are long. A collision only keeps a file.
     private var overlongPaths: Set<Int> = []
 
     init(
-        of source: SourceURL, to target: DatasetPath, cidOptions: String, scratch: any ScratchSpace
+        of source: SourceURL, to target: DatasetPath, cidOptions: String,
+        ignoring rules: IgnoreRules, scratch: any ScratchSpace
     )
         throws
     {
         (self.source, self.target, self.cidOptions) = (source, target, cidOptions)
+        self.rules = rules
         scope = try EditPath(components: target.components)
         sorter = ExternalSorter(scratch: scratch)
     }
 
     func add(_ item: ListedItem) throws {
         switch item {
+        case .object(let object) where ignores(object.name, isDirectory: object.kind == .directory):
+            break
+        case .failure(let name, _, _) where ignores(name, isDirectory: name.last == Self.slash):
+            break
+        case .omitted(let name):
+            omitted.append(try EditPath(components: target.components + Self.names(in: name)))
         case .object(let object): try add(object)
         case .skipped(let name, let reason):
             report.skipped.add(path: shown(name), reason: reason)
@@ -62,22 +74,39 @@ final class SortedObjects {
         while let item = following {
             following = try read()
             let isFile = item.object.kind != .directory
-            if item.path == previous {
-                if isFile { fail(item, "another object has the same path") }
+            if let previous, item.path == previous.path {
+                let (one, other) = (item.object, previous.object)
+                let isRepeated =
+                    (one.name, one.url, one.sha256) == (other.name, other.url, other.sha256)
+                if isFile, !isRepeated { fail(item, "another object has the same path") }
             } else if isFile, let next = following, item.path.contains(next.path),
                 next.path != item.path || next.object.kind == .directory
             {
+                // Some programs mark a directory in a bucket with an empty object.
+                if source.scheme == .s3, item.object.byteCount == 0 { continue }
                 fail(item, "the source also has a directory with this path")
             } else if isFile || includesEmptyDirectories || hasEntries(item.path) {
-                previous = item.path
+                previous = item
                 return item
             }
         }
         return nil
     }
 
-    /// Whether the source has this path although `next` omits it.
-    func hasOmitted(_ path: EditPath) -> Bool { overlongPaths.contains(path.hashValue) }
+    /// Whether the source may have this path although `next` omits it.
+    func hasOmitted(_ path: EditPath, isDirectory: Bool) -> Bool {
+        let names = Array(path.components.dropFirst(target.components.count))
+        return overlongPaths.contains(path.hashValue) || omitted.contains { $0.contains(path) }
+            || rules.ignoredDepth(names, isDirectory: isDirectory) != nil
+    }
+
+    private func ignores(_ name: [UInt8], isDirectory: Bool) -> Bool {
+        !rules.isEmpty && rules.ignoredDepth(Self.names(in: name), isDirectory: isDirectory) != nil
+    }
+
+    private static func names(in path: [UInt8]) -> [[UInt8]] {
+        path.split(separator: slash).map(Array.init)
+    }
 
     private func hasEntries(_ directory: EditPath) -> Bool {
         following.map { $0.path != directory && directory.contains($0.path) } ?? false
@@ -107,7 +136,13 @@ final class SortedObjects {
         } catch {
             return fail(shown(object.name), "\(error)")
         }
-        let item = PlanItem(action: .fetch, path: path, object: object, stamp: stamp(of: object))
+        var item = PlanItem(action: .fetch, path: path, object: object)
+        item.stamp = stamp(of: object, url: try object.url.map { try SourceURL($0).identity() })
+        if item.stamp != nil, let version = object.formerVersion {
+            object.version = version
+            let former = stamp(of: object, url: object.url)
+            item.formerStamp = former == item.stamp ? nil : former
+        }
         guard path.joined.count <= Self.pathByteLimit else {
             overlongPaths.insert(path.hashValue)
             return fail(item, "its path has more than \(Self.pathByteLimit) bytes")
@@ -131,14 +166,14 @@ final class SortedObjects {
         return try PlanItem(fields: Dictionary(pairs) { first, _ in first })
     }
 
-    private func stamp(of object: SourceObject) -> String? {
+    private func stamp(of object: SourceObject, url: String?) -> String? {
         if let sha256 = object.sha256 { return PlanItem.digest([cidOptions, sha256]) }
         guard let version = object.version else { return nil }
         // Validators are unique only within one URL.
         let names = source.components + (object.name.isEmpty ? [] : [object.name])
         let path = URIText.encode(names.joined(separator: "/".utf8), keepingSlashes: true)
         return PlanItem.digest([
-            cidOptions, object.url ?? "\(source.origin)/\(path)", version, object.revision ?? "",
+            cidOptions, url ?? "\(source.origin)/\(path)", version, object.revision ?? "",
             object.byteCount?.description ?? "",
         ])
     }

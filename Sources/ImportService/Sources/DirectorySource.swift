@@ -26,19 +26,23 @@ final class DirectorySource: SourceReader {
     private let name: [UInt8]
     private let parent: Directory
     private let privateFiles: [FileStatus]
+    private let rules: IgnoreRules
 
-    static func open(_ url: SourceURL, permission: SourcePermission, privatePaths: [String])
+    static func open(
+        _ url: SourceURL, permission: SourcePermission, privatePaths: [String],
+        ignoring rules: IgnoreRules
+    )
         async throws -> DirectorySource
     {
         let workers = try WorkerPool(name: "import", threadCount: 16)
         return try await run(on: workers) {
-            try DirectorySource(url, permission, privatePaths, workers)
+            try DirectorySource(url, permission, privatePaths, rules, workers)
         }
     }
 
     private init(
         _ url: SourceURL, _ permission: SourcePermission, _ privatePaths: [String],
-        _ workers: WorkerPool
+        _ rules: IgnoreRules, _ workers: WorkerPool
     ) throws {
         let resolved = try Self.resolve(url)
         // A prefix that does not resolve contains nothing.
@@ -52,7 +56,7 @@ final class DirectorySource: SourceReader {
         }
         name = resolved.last ?? Array(".".utf8)
         self.privateFiles = privateFiles
-        self.workers = workers
+        (self.rules, self.workers) = (rules, workers)
     }
 
     /// False for an empty directory, which is what a missing mount looks like.
@@ -93,21 +97,22 @@ final class DirectorySource: SourceReader {
         }
     }
 
-    func open(_ object: SourceObject, range: Range<Int>?, version: String?) async throws
+    func open(_ object: SourceObject, range: Range<Int>?, of _: ObjectContent?) async throws
         -> OpenedObject
     {
         let found = try await run { [self] in try open(object) }
         let status = found.status
-        var opened = OpenedObject(version: Self.version(of: status)) { nil }
+        var opened = OpenedObject(content: .init(version: Self.version(of: status), isStrong: true))
+        { nil }
         opened.metadata = Self.metadata(of: status)
         guard let file = found.file else {
             var target = Optional(ByteBuffer(bytes: found.target))
-            (opened.byteCount, opened.next) = (found.target.count, { target.take() })
+            (opened.content.byteCount, opened.next) = (found.target.count, { target.take() })
             return opened
         }
         var offset = range?.lowerBound ?? 0
         let end = min(range?.upperBound ?? .max, status.byteCount)
-        (opened.byteCount, opened.offset) = (status.byteCount, offset)
+        (opened.content.byteCount, opened.range) = (status.byteCount, min(offset, end)..<end)
         var digests: [(range: Range<Int>, digest: Int)] = []
         opened.next = { [self] in
             guard offset < end else { return nil }
@@ -189,12 +194,23 @@ final class DirectorySource: SourceReader {
         -> ListedItem?
     {
         guard let status = try directory.loadStatus(name) else { return nil }
+        if !rules.isEmpty, !path.isEmpty,
+            rules.ignores(
+                Array(names(of: path).dropFirst()), isDirectory: status.kind == .directory)
+        {
+            return nil
+        }
         var object = SourceObject(name: path)
         switch status.kind {
         case .other: return .skipped(name: path, reason: "it is a socket, FIFO or device")
         case .directory:
             do {
                 _ = try Self.enter(name, in: directory, avoiding: privateFiles)
+            } catch let error as PosixIO.IOError
+                where error.code == EACCES && name.elementsEqual("lost+found".utf8) && !path.isEmpty
+                && Self.isMountRoot(directory)
+            {
+                return .omitted(name: path)
             } catch {
                 return .failure(name: path, reason: "\(error)", hidesOthers: true)
             }
@@ -209,6 +225,14 @@ final class DirectorySource: SourceReader {
             if FileStamp(status) != nil { object.version = Self.version(of: status) }
         }
         return .object(object)
+    }
+
+    private static func isMountRoot(_ directory: Directory) -> Bool {
+        // If that cannot be told, the failure is reported.
+        guard let own = try? directory.file.loadStatus(),
+            let above = try? directory.loadStatus(Array("..".utf8))
+        else { return false }
+        return own.device != above.device || own.inode == above.inode
     }
 
     private func names(of path: [UInt8]) -> [[UInt8]] {

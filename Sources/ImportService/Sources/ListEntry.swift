@@ -18,29 +18,23 @@ struct ListEntry: Equatable {
         }
     }
 
-    /// Fields are separated by tabs or, in a line without any, by spaces.
-    init(line: String) throws {
-        var fields = line.split(separator: "\t", omittingEmptySubsequences: false)
-        if fields.count == 1 { fields = line.split(separator: " ") }
-        guard (1...3).contains(fields.count) else {
-            throw ImportFailure(
-                .badParameter, "expected URL [PATH [SHA-256]]; use tabs if a field has spaces")
-        }
-        url = try SourceURL(String(fields[0]))
+    init(_ fields: ListFormat.Fields) throws {
+        url = try SourceURL(fields.url)
         guard url.isWeb else { throw ImportFailure(.badParameter, "a list has only HTTP URLs") }
-        let path = fields.count > 1 ? fields[1] : ""
-        let name =
-            path.isEmpty
-            ? url.endsInSlash ? [] : url.components.last ?? [] : try DatasetPath(String(path)).bytes
-        guard (1...Self.pathByteLimit).contains(name.count) else {
+        var path = try DatasetPath(fields.path)
+        if path.isRoot || path.endsInSlash {
+            path.components = url.endsInSlash ? [] : path.components + url.components.suffix(1)
+        }
+        guard (1...Self.pathByteLimit).contains(path.bytes.count) else {
             throw ImportFailure(
                 .badParameter, "\(url) needs a path of 1 to \(Self.pathByteLimit) bytes after it")
         }
-        let digest = fields.count > 2 && !fields[2].isEmpty ? fields[2].lowercased() : nil
-        guard digest.map({ $0.utf8.count == 64 && $0.allSatisfy(\.isHexDigit) }) ?? true else {
+        guard fields.sha256.isEmpty || ListFormat.isDigest(fields.sha256, length: 64) else {
             throw ImportFailure(.badParameter, "a SHA-256 has 64 hexadecimal digits")
         }
-        object = SourceObject(name: name, url: String(fields[0]), sha256: digest)
+        object = SourceObject(
+            name: path.bytes, url: fields.url,
+            sha256: fields.sha256.isEmpty ? nil : fields.sha256.lowercased())
     }
 }
 
@@ -52,6 +46,7 @@ struct SourceLines {
     private let permission: SourcePermission
     private let body: () async throws -> ByteBuffer?
     private var pending = ByteBuffer()
+    private var format = ListFormat()
     private var (lineNumber, entryCount, hasEnded) = (0, 0, false)
 
     init(isList: Bool, permission: SourcePermission, body: @escaping () async throws -> ByteBuffer?)
@@ -71,7 +66,10 @@ struct SourceLines {
                 guard isList || entryCount == 1 else {
                     throw ImportFailure(.badParameter, "several URLs need urls=true")
                 }
-                let entry = isList ? try ListEntry(line: text) : try ListEntry(source: text)
+                guard
+                    let entry = try isList
+                        ? format.read(text).map(ListEntry.init) : ListEntry(source: text)
+                else { continue }
                 try permission.check(entry.url)
                 return entry
             } catch let error as any CodedError where isList {

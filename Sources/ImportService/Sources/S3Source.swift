@@ -1,8 +1,6 @@
-import AsyncHTTPClient
 import IngestAPI
 import NIOHTTP1
 import S3Protocol
-import UploadService
 
 /// Reads one object, or all objects below a prefix, from an S3 service.
 struct S3Source: SourceReader {
@@ -10,55 +8,83 @@ struct S3Source: SourceReader {
     private static let documentByteLimit = 16 << 20
 
     let url: SourceURL
-    let account: S3Account
-    let client: SourceClient
+    let bucket: S3Bucket
+
+    private var retries: SourceRetries { bucket.client.retries }
 
     func list(_ emit: (ListedItem) throws -> Void) async throws {
-        if !url.endsInSlash, let object = try await examineObject() {
-            return try emit(.object(object))
-        }
         let prefix = url.components.flatMap { $0 + [Self.slash] }
-        var query = "list-type=2&encoding-type=url&prefix=" + Self.escaped(prefix)
-        var token: String?
+        let start = "list-type=2&encoding-type=url&prefix=" + Self.escaped(prefix)
+        if !url.endsInSlash, let object = try await examineObject() {
+            let isMarker = object.byteCount == 0 ? try await hasKeys(start) : false
+            if !isMarker { return try emit(.object(object)) }
+        }
+        var (query, tokens) = (start, Set<Int>())
         while true {
-            let page = try await client.retries.run { try await loadPage(query) }
+            let page = try await retries.run { try await loadPage(query) }
             let isEncoded = page["EncodingType"] == "url"
             for entry in page.children(named: "Contents") {
                 try emit(Self.item(entry, below: prefix, isEncoded: isEncoded))
             }
             if page["IsTruncated"] == "false" { return }
-            guard let next = page["NextContinuationToken"], !next.isEmpty, next != token else {
+            guard let next = page["NextContinuationToken"], !next.isEmpty else {
                 throw SourceFault(
                     .permanent, "the listing ends early, without a continuation token")
             }
-            token = next
-            query =
-                "list-type=2&encoding-type=url&prefix=\(Self.escaped(prefix))"
-                + "&continuation-token=\(Self.escaped(next.utf8))"
+            guard tokens.insert(next.hashValue).inserted else {
+                throw SourceFault(.permanent, "the listing repeats a continuation token")
+            }
+            query = start + "&continuation-token=\(Self.escaped(next.utf8))"
         }
     }
 
-    func open(_ object: SourceObject, range: Range<Int>?, version: String?) async throws
+    func open(_ object: SourceObject, range: Range<Int>?, of known: ObjectContent?) async throws
         -> OpenedObject
     {
         let key = key(of: object)
-        let response = try await send(
-            .GET, key: key, headers: SourceClient.headers(range: range, version: version))
-        var opened = try response.opened()
-        do {
-            let head = try RequestHead(method: "PUT", target: "/", headers: Array(response.headers))
-            var attributes = try ObjectAttributes(of: head)
-            attributes.etag = opened.version?.filter { $0 != "\"" }
-            if head["x-amz-tagging-count"] ?? "0" != "0" {
-                let document = try await send(.GET, key: key, query: "tagging=")
-                    .collect(upTo: Self.documentByteLimit)
-                attributes.tags = try TagSet(document: document, limit: S3Limits.objectTagCount)
-            }
-            opened.attributes = attributes.stored
-        } catch let error as S3Error {
-            throw SourceFault(.permanent, "its attributes cannot be stored: \(error.message)")
+        let response = try await bucket.send(
+            .GET, key: key, headers: SourceClient.headers(range: range, version: known?.version))
+        var opened = try response.opened(isRange: range != nil)
+        opened.loadAttributes = { [headers = response.headers, version = opened.content.version] in
+            try await loadAttributes(of: key, headers, version: version)
         }
         return opened
+    }
+
+    /// The content is stored even if its metadata or tags cannot be.
+    private func loadAttributes(of key: [UInt8], _ headers: HTTPHeaders, version: String?)
+        async throws -> OpenedObject.Attributes
+    {
+        func read(_ fields: [(name: String, value: String)]) throws -> ObjectAttributes {
+            try ObjectAttributes(of: RequestHead(method: "PUT", target: "/", headers: fields))
+        }
+        var (attributes, losses) = (ObjectAttributes(), [String]())
+        do {
+            attributes = try read(Array(headers))
+        } catch let error as S3Error {
+            let standard = headers.filter {
+                ObjectAttributes.storedHeaders.contains($0.name.lowercased())
+            }
+            // These may be the cause too, and the warning covers them.
+            attributes = (try? read(standard)) ?? attributes
+            losses.append("its metadata (\(error.message))")
+        }
+        attributes.etag = version?.filter { $0 != "\"" }
+        do {
+            if headers.first(name: "x-amz-tagging-count") ?? "0" != "0" {
+                let document = try await retries.run {
+                    try await bucket.send(.GET, key: key, query: "tagging=")
+                        .collect(upTo: Self.documentByteLimit)
+                }
+                attributes.tags = try TagSet(document: document, limit: S3Limits.objectTagCount)
+            }
+        } catch let error as S3Error {
+            losses.append("its tags (\(error.message))")
+        } catch let fault as SourceFault where !fault.isOutage {
+            losses.append("its tags (\(fault))")
+        }
+        let warning = "it was stored without " + losses.joined(separator: " and ")
+        return (attributes.stored, losses.isEmpty ? nil : warning)
     }
 
     private func key(of object: SourceObject) -> [UInt8] {
@@ -69,22 +95,40 @@ struct S3Source: SourceReader {
 
     /// `nil` if the source is no object, and so may be a prefix.
     private func examineObject() async throws -> SourceObject? {
-        var object = SourceObject(name: [], acceptsRanges: true)
-        do {
-            let response = try await client.retries.run { [key = key(of: object)] in
-                try await send(.HEAD, key: key)
+        var object = SourceObject(name: [])
+        for range in [nil, 0..<1] {
+            do {
+                let response = try await retries.run { [key = key(of: object)] in
+                    try await bucket.send(
+                        range == nil ? .HEAD : .GET, key: key,
+                        headers: SourceClient.headers(range: range, version: nil))
+                }
+                let content = try response.opened(isRange: range != nil).content
+                (object.byteCount, object.version) = (content.byteCount, content.version)
+                (object.revision, object.acceptsRanges) = (
+                    response.headers.first(name: "Last-Modified"), content.isStrong
+                )
+                return object
+            } catch let fault as SourceFault where !fault.isOutage {
+                // The listing reports a missing bucket or permission with its reason.
+                if fault.status == 404 { break }
             }
-            (object.byteCount, object.version) = (response.contentByteCount, response.version)
-            object.revision = response.headers.first(name: "Last-Modified")
-            return object
-        } catch let fault as SourceFault where fault.kind == .permanent {
-            // The listing reports a missing bucket or permission with its reason.
-            return nil
+        }
+        return nil
+    }
+
+    /// Some programs mark a directory with an empty object. One that cannot be listed is a file.
+    private func hasKeys(_ query: String) async throws -> Bool {
+        do {
+            let page = try await retries.run { try await loadPage(query + "&max-keys=1") }
+            return !page.children(named: "Contents").isEmpty || page["IsTruncated"] == "true"
+        } catch let fault as SourceFault where fault.status == 403 {
+            return false
         }
     }
 
     private func loadPage(_ query: String) async throws -> XMLTree {
-        let bytes = try await send(.GET, key: [], query: query)
+        let bytes = try await bucket.send(.GET, key: [], query: query)
             .collect(upTo: Self.documentByteLimit)
         do throws(S3Error) {
             return try XMLTree(parsing: bytes, root: "ListBucketResult")
@@ -99,15 +143,15 @@ struct S3Source: SourceReader {
         let text = entry.children(named: "Key").first?.content ?? []
         guard let key = isEncoded ? PercentCoding.decode(text, plusIsSpace: true) : text,
             !key.isEmpty, key.starts(with: prefix),
-            let byteCount = entry["Size"].flatMap(HTTPClientResponse.count)
+            let byteCount = entry["Size"].flatMap(SourceResponse.count)
         else { throw SourceFault(.permanent, "the listing has an entry with a wrong key or size") }
         var name = Array(key.dropFirst(prefix.count))
         guard key.last == slash else {
-            let etag = entry["ETag"].map { $0.hasPrefix("\"") ? $0 : "\"\($0)\"" }
+            let etag = entry["ETag"].map { $0.hasSuffix("\"") ? $0 : "\"\($0)\"" }
             return .object(
                 SourceObject(
                     name: name, byteCount: byteCount, version: etag,
-                    revision: entry["LastModified"], acceptsRanges: true))
+                    revision: entry["LastModified"], acceptsRanges: etag?.hasPrefix("\"") == true))
         }
         guard byteCount == 0 else {
             return .failure(
@@ -116,38 +160,6 @@ struct S3Source: SourceReader {
         }
         if name.count > 1 { name.removeLast() }
         return .object(SourceObject(name: name, kind: .directory))
-    }
-
-    /// - Returns: A response with status 200 or 206.
-    private func send(
-        _ method: HTTPMethod, key: [UInt8], query: String = "", headers: HTTPHeaders = [:]
-    ) async throws -> HTTPClientResponse {
-        let (server, bucket) = try account.address(of: url.authority)
-        let target =
-            bucket + "/" + URIText.encode(key, keepingSlashes: true)
-            + (query.isEmpty ? "" : "?" + query)
-        var headers = headers
-        if let keys = account.keys {
-            headers.add(
-                contentsOf: try Signer.headers(
-                    method: method.rawValue, host: server.authority, target: target, keys: keys,
-                    sessionToken: account.sessionToken, region: account.region, time: .now))
-        }
-        let response = try await client.send(method, server.origin + target, headers: headers)
-        if [200, 206].contains(response.status.code) { return response }
-        // The status suffices without a document. Its other fields can repeat the signed request.
-        let document = try? XMLTree(parsing: await response.collect(upTo: 1 << 16), root: "Error")
-        var detail = document?["Code"].map { " (\($0.prefix(40).filter(\.isLetter)))" } ?? ""
-        if let region = response.headers.first(name: "x-amz-bucket-region"),
-            region != account.region
-        {
-            detail += "; set the daemon's AWS_REGION to \(region.prefix(32))"
-        } else if document?["Code"] == "RequestTimeTooSkewed" {
-            detail += "; synchronize the clocks of the daemon and the S3 service"
-        } else if response.status == .forbidden {
-            detail += "; check the daemon's AWS keys"
-        }
-        throw response.fault(detail: detail)
     }
 
     private static func escaped(_ bytes: some Sequence<UInt8>) -> String {

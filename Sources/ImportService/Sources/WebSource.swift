@@ -1,7 +1,7 @@
-import AsyncHTTPClient
 import Foundation
 import IngestAPI
 import Multiformats
+import NIOCore
 import NIOHTTP1
 import S3Protocol
 
@@ -13,85 +13,144 @@ struct WebSource: SourceReader {
     private static let targetByteLimit = 384
     /// No header value has it.
     private static let separator: Character = "\n"
-    /// The query items with which S3, CloudFront and Google Cloud Storage sign a URL.
-    private static let signaturePrefixes = [
-        "X-Amz-", "X-Goog-", "AWSAccessKeyId=", "Expires=", "Key-Pair-Id=", "Policy=", "Signature=",
-    ]
+    /// HEAD is optional, so it gets less time than a GET.
+    private static let headTimeout = TimeAmount.seconds(8)
 
     let client: SourceClient
     let permission: SourcePermission
     /// Passes each entry of the list to its argument.
     let entries: @Sendable ((SourceObject) async throws -> Void) async throws -> Void
 
+    private struct Examined: Sendable {
+        let number: Int
+        let object: SourceObject
+        var outage: SourceFault?
+    }
+
+    private struct Found {
+        let response: SourceResponse
+        /// `nil` without a redirect.
+        let target: SourceURL?
+
+        /// A validator is unique only for one resource, so the version includes the target.
+        func version(isFormer: Bool = false) -> String? {
+            guard let version = response.content.version, let target else {
+                return response.content.version
+            }
+            let text = target.identity(isFormer: isFormer)
+            return "\(version)\(separator)"
+                + (text.utf8.count <= targetByteLimit
+                    ? text : Hexadecimal.text(Digest.Function.sha256.hash(text.utf8)))
+        }
+
+        func opened(isRange: Bool) throws -> OpenedObject {
+            var opened = try response.opened(isRange: isRange)
+            (opened.content.version, opened.content.coding) = (version(), response.coding)
+            opened.content.location = target
+            return opened
+        }
+    }
+
     func list(_ emit: (ListedItem) throws -> Void) async throws {
-        try await withThrowingTaskGroup(of: SourceObject.self) { group in
+        var unreachable: Set<Int> = []
+        func take(_ examined: Examined) async throws {
+            try emit(.object(examined.object))
+            guard let outage = examined.outage else { return }
+            unreachable.insert(examined.number)
+            // Failures end late and together, so their order in the list decides.
+            let run = [-1, 1].reduce(1) { count, step in
+                count
+                    + (1...SourceFault.outageLimit).prefix {
+                        unreachable.contains(examined.number + $0 * step)
+                    }.count
+            }
+            guard run >= SourceFault.outageLimit else { return }
+            guard outage.kind == .temporary, !outage.isTimeout else { throw outage }
+            do {
+                _ = try await client.retries.run {
+                    try await open(examined.object, range: 0..<1, of: nil)
+                }
+            } catch let fault as SourceFault where !fault.isOutage {
+                // The server is back, and the download reports what it says.
+            }
+            unreachable = []
+        }
+        try await withThrowingTaskGroup(of: Examined.self) { group in
             var (pending, count) = (group, 0)
             try await entries { entry in
                 count += 1
-                if count > Self.concurrency, let object = try await pending.next() {
-                    try emit(.object(object))
+                if count > Self.concurrency, let examined = try await pending.next() {
+                    try await take(examined)
                 }
-                pending.addTask { try await examine(entry) }
+                pending.addTask { [count] in try await examine(entry, number: count) }
             }
-            for try await object in pending { try emit(.object(object)) }
+            for try await examined in pending { try await take(examined) }
         }
     }
 
-    func open(_ object: SourceObject, range: Range<Int>?, version: String?) async throws
+    func open(_ object: SourceObject, range: Range<Int>?, of known: ObjectContent?) async throws
         -> OpenedObject
     {
-        let fields = version?.split(separator: Self.separator).map(String.init) ?? []
+        let fields = known?.version?.split(separator: Self.separator).map(String.init) ?? []
         let headers = SourceClient.headers(range: range, version: fields.first)
-        var (response, found) = try await send(.GET, object, headers: headers)
-        if found != version, let target = fields.dropFirst().first, target.hasPrefix("http") {
-            // The redirect may rotate among mirrors, so the earlier target may still have the file.
-            do {
-                (response, found) = try await send(.GET, object, at: target, headers: headers)
-            } catch is SourceFault {
-                throw SourceFault.changed
+        // A redirect may rotate among mirrors or signatures, so its earlier target is asked too.
+        let listed = fields.dropFirst().first.flatMap { $0.hasPrefix("http") ? $0 : nil }
+        let earlier = try known?.location ?? listed.map(SourceURL(object.url ?? "").following)
+        do {
+            let found = try await send(.GET, object, headers: headers)
+            if earlier == nil || found.version() == known?.version {
+                return try found.opened(isRange: range != nil)
             }
+        } catch let fault as SourceFault {
+
+            guard fault.kind == .changed, earlier != nil else { throw fault }
         }
-        var opened = try response.opened()
-        opened.version = found
-        return opened
+        do {
+            return try await send(.GET, object, at: earlier, headers: headers).opened(isRange: true)
+        } catch let fault as SourceFault where !fault.isCrowded {
+            throw SourceFault.changed
+        }
     }
 
-    private func examine(_ entry: SourceObject) async throws -> SourceObject {
-        var (object, retries) = (entry, client.retries)
-        while true {
+    /// Signed URLs and some servers refuse HEAD, so one byte is requested instead. The download reports
+    /// the failure of a single object.
+    private func examine(_ entry: SourceObject, number: Int) async throws -> Examined {
+        var outage: SourceFault?
+        for method in [HTTPMethod.HEAD, .GET] {
             do {
-                let (response, version) = try await send(.HEAD, entry, headers: [:])
-                (object.byteCount, object.version) = (response.contentByteCount, version)
-                object.acceptsRanges = response.headers.first(name: "Accept-Ranges") == "bytes"
-                return object
+                let object = try await client.retries.whileThrottled {
+                    try await examine(entry, method)
+                }
+                return Examined(number: number, object: object)
             } catch let fault as SourceFault {
-                // Signed URLs and some servers refuse HEAD. The GET reports any real failure.
-                guard case .throttled = fault.kind, (try? await retries.wait(after: fault)) != nil
-                else { return object }
+                outage = fault.isOutage ? fault : nil
+                if case .throttled = fault.kind { break }
             }
         }
+        return Examined(number: number, object: entry, outage: outage)
     }
 
-    /// The URL without its signature, or a digest if that is long. An unknown kind of signature only
-    /// causes another fetch.
-    private static func identity(ofTarget url: SourceURL) -> String {
-        let query = url.withQuery.utf8.dropFirst(url.description.utf8.count + 1)
-        let items = String(decoding: query, as: UTF8.self).split(separator: "&").filter { item in
-            !signaturePrefixes.contains { item.hasPrefix($0) }
+    private func examine(_ entry: SourceObject, _ method: HTTPMethod) async throws -> SourceObject {
+        let range = method == .GET ? 0..<1 : nil
+        let found = try await send(
+            method, entry, headers: SourceClient.headers(range: range, version: nil))
+        var (object, opened) = (entry, try found.opened(isRange: range != nil))
+        if range == nil, found.response.headers.first(name: "Accept-Ranges") == "bytes" {
+            opened.range = 0..<1
         }
-        let text = items.isEmpty ? "\(url)" : "\(url)?" + items.joined(separator: "&")
-        return text.utf8.count <= targetByteLimit
-            ? text : Hexadecimal.text(Digest.Function.sha256.hash(text.utf8))
+        (object.byteCount, object.version) = (opened.content.byteCount, opened.content.version)
+        object.acceptsRanges = opened.hasRanges
+        object.formerVersion = found.version(isFormer: true)
+        // Release 0.4.0 has stored such a body without decoding it.
+        object.revision = opened.content.coding
+        return object
     }
 
-    /// - Returns: A validator is unique only for one resource, so the version includes the target
-    ///   of a redirect.
     private func send(
-        _ method: HTTPMethod, _ object: SourceObject, at earlierTarget: String? = nil,
+        _ method: HTTPMethod, _ object: SourceObject, at earlierTarget: SourceURL? = nil,
         headers: HTTPHeaders
-    ) async throws -> (HTTPClientResponse, version: String?) {
-        var url = try SourceURL(object.url ?? "")
-        if let earlierTarget { url = try url.following(earlierTarget) }
+    ) async throws -> Found {
+        var url = try earlierTarget ?? SourceURL(object.url ?? "")
         for count in (earlierTarget == nil ? 0 : 1)...Self.redirectLimit {
             do throws(ImportFailure) {
                 try permission.check(url)
@@ -104,12 +163,13 @@ struct WebSource: SourceReader {
                 headers.add(
                     name: "Authorization", value: "Basic " + Data(pair).base64EncodedString())
             }
-            let response = try await client.send(method, url.withQuery, headers: headers)
-            if [200, 206].contains(response.status.code) {
-                let target = count == 0 ? "" : "\(Self.separator)\(Self.identity(ofTarget: url))"
-                return (response, response.version.map { $0 + target })
+            let response = try await client.send(
+                method, url.withQuery, origin: url.origin, headers: headers,
+                timeout: method == .HEAD ? Self.headTimeout : nil)
+            if response.hasContent {
+                return Found(response: response, target: count == 0 ? nil : url)
             }
-            guard [301, 302, 303, 307, 308].contains(response.status.code),
+            guard [301, 302, 303, 307, 308].contains(response.status),
                 let location = response.headers.first(name: "Location")
             else { throw response.fault() }
             do throws(SourceURL.Invalid) {

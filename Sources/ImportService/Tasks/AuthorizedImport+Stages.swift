@@ -14,7 +14,7 @@ extension AuthorizedImport {
     func perform(_ lease: ImportJob.Lease, meter: TransferMeter) async throws {
         do {
             switch job.stage(of: lease.task) {
-            case .listing: try await list(under: lease)
+            case .listing: try await list(under: lease, meter: meter)
             case .fetching, .joining: try await fetchUnit(under: lease, meter: meter)
             case .committing: try await commit()
             }
@@ -47,15 +47,16 @@ extension AuthorizedImport {
         try await environment.drafts.attributes.checkNotLost(newest.currentAttributes, of: newest)
     }
 
-    private func list(under lease: ImportJob.Lease) async throws {
+    private func list(under lease: ImportJob.Lease, meter: TransferMeter) async throws {
         var destination = try await destination(draft: job.table)
         try await checkAttributes()
-        let objects = try await listSource(cidOptions: destination.options.request?.cidOptions)
+        let objects = try await listSource(
+            cidOptions: destination.options.request?.cidOptions, meter: meter)
         let newest = try await snapshot(of: "", in: destination)
         let version = newest.view
         let losses = VersionLosses(shards: try await lostShards(), content: newest.content)
-        let hasScope =
-            try await version.root != nil ? version.entry(at: objects.scope) != nil : false
+        let cursor = try await VersionCursor(
+            version, scope: objects.scope, pathCount: objects.objectCount)
         let draft = try await intactDraft(in: destination)
         let peerCount = try await environment.driver.read { $0.members.count { $0.status == .up } }
         let options = try destination.importOptions()
@@ -65,10 +66,10 @@ extension AuthorizedImport {
             let plan = PlanWriter(
                 to: layer, unitByteLimit: environment.settings.unitByteLimit,
                 workerCount: peerCount * environment.settings.workerCount)
-            let scope = objects.scope
+
             var comparison = Comparison(
                 objects: objects,
-                version: ChangeCursor(hasScope ? version.flatten(scope, to: scope, time: 0) : nil),
+                version: cursor,
                 losses: losses, draft: ChangeCursor(draft), options: options,
                 deletes: parameters.deletes,
                 plan: plan)
@@ -105,12 +106,13 @@ extension AuthorizedImport {
         return item
     }
 
-    private func listSource(cidOptions: String?) async throws -> SortedObjects {
+    private func listSource(cidOptions: String?, meter: TransferMeter) async throws -> SortedObjects
+    {
         let objects = try SortedObjects(
-            of: source, to: parameters.path, cidOptions: cidOptions ?? "",
+            of: source, to: parameters.path, cidOptions: cidOptions ?? "", ignoring: rules,
             scratch: environment.maker.peer.storage.scratch)
         objects.onFailure = logFailure
-        try await withSource { try await $0.list(objects.add) }
+        try await withSource(meter: meter) { try await $0.list(objects.add) }
         if parameters.deletes, let gap = objects.gap {
             throw ImportFailure(
                 .conflict, "--delete needs a complete listing, but it has failed at \(gap)")
@@ -147,12 +149,13 @@ extension AuthorizedImport {
         // With a base only new blocks need capacity, and their amount is not known yet.
         destination.options.expectedByteCount = base == nil ? byteCount + 1 : nil
         let options = try destination.importOptions()
-        try await withSource { source in
+        try await withSource(meter: meter) { source in
             try await environment.withLayer(lease.id, to: destination) { layer in
                 try await base?.offerBlocks(to: layer)
                 let fetcher = ObjectFetcher(
-                    source: source, retries: SourceRetries(delay: environment.settings.retryDelay),
-                    meter: meter, options: options, environment: environment)
+                    downloader: Downloader(
+                        source: source, meter: meter, retryDelay: environment.settings.retryDelay),
+                    options: options, environment: environment)
                 if parameters.archive != nil {
                     let unit = ArchiveUnit(of: self, to: layer, fetcher: fetcher)
                     let write = try await layer.sealWrite(of: unit.write(items))
@@ -179,8 +182,11 @@ extension AuthorizedImport {
 
     private func complete(
         _ lease: ImportJob.Lease, with write: DraftCommit, in layer: LayerBuilder,
-        _ report: ImportReport
+        _ given: ImportReport
     ) async throws {
+        var report = given
+        // The log has the warnings anyway.
+        if try await environment.driver.read({ $0.clusterVersion < 5 }) { report.warned = .init() }
         try await layer.finish(
             with: .catalog(.importing(.complete(job.id, lease: lease.id, write, report))))
     }
@@ -211,6 +217,13 @@ extension AuthorizedImport {
         if let problem {
             throw ImportFailure(.conflict, "\(problem) during the import; import again")
         }
+    }
+
+    func warn(_ reason: String, about path: String, in report: inout ImportReport) {
+        report.warned.add(path: path, reason: reason)
+        environment.maker.log.warning(
+            "imported an object with a warning",
+            metadata: ["import": "\(job.id)", "path": "\(path)", "reason": "\(reason)"])
     }
 
     /// The job names only the first failures, and the log all of them.

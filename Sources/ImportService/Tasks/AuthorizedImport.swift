@@ -1,4 +1,5 @@
 import EditService
+import FileImport
 import IngestAPI
 import Pinset
 import PosixIO
@@ -45,14 +46,22 @@ struct AuthorizedImport: Sendable {
         return try await environment.drafts.read(address, linearizable: false) { $0 }
     }
 
-    func withSource<Value>(_ body: (any SourceReader) async throws -> Value) async throws -> Value {
+    var rules: IgnoreRules { IgnoreRules(lines: parameters.ignored) }
+
+    func withSource<Value>(meter: TransferMeter, _ body: (any SourceReader) async throws -> Value)
+        async throws -> Value
+    {
         if source.scheme == .file { return try await body(openDirectory()) }
-        return try await SourceClient.with(environment.settings) { client in
+        return try await SourceClient.with(
+            environment.settings, limits: environment.limits, owner: job.owner, meter: meter
+        ) { client in
             guard source.isWeb else {
-                let account = try await environment.maker.peer.storage.workers.run {
-                    try S3Account(environment: environment.settings.environment)
+                let bucket = try await S3Bucket(source.authority, client: client) {
+                    try await environment.maker.peer.storage.workers.run {
+                        try S3Account(environment: environment.settings.environment)
+                    }
                 }
-                return try await body(S3Source(url: source, account: account, client: client))
+                return try await body(S3Source(url: source, bucket: bucket))
             }
             return try await body(WebSource(client: client, permission: permission, entries: urls))
         }
@@ -60,7 +69,8 @@ struct AuthorizedImport: Sendable {
 
     func openDirectory() async throws -> DirectorySource {
         try await DirectorySource.open(
-            source, permission: permission, privatePaths: environment.settings.privatePaths)
+            source, permission: permission, privatePaths: environment.settings.privatePaths,
+            ignoring: rules)
     }
 
     /// Until the listing completes, the table has the URLs that the request has sent.

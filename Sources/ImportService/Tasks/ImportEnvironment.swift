@@ -14,6 +14,7 @@ struct ImportEnvironment: Sendable {
     let reader: BlockReader
     let slabs: SlabPool
     let settings: ImportSettings
+    let limits = RequestLimits()
 
     var driver: any ReplicatedState { maker.peer.driver }
     var drafts: DraftReader { maker.editor.drafts.reader }

@@ -10,15 +10,11 @@ struct ObjectFetcher: Sendable {
         let entry: TreeEntry
         /// Those that are not in the layer yet.
         var blocks: [Block] = []
-        var attributes: [String: String]
+        var attributes: [String: String] = [:]
+        var warning: String?
     }
 
-    /// How often an object that changes is read from its start.
-    private static let attemptLimit = 4
-
-    let source: any SourceReader
-    let retries: SourceRetries
-    let meter: TransferMeter
+    let downloader: Downloader
     let options: ImportOptions
     let environment: ImportEnvironment
 
@@ -30,11 +26,11 @@ struct ObjectFetcher: Sendable {
     ///
     /// - Returns: `nil` if the object has become too large for that.
     func fetchInMemory(_ item: PlanItem) async throws -> Fetched? {
-        try await downloading(item) { download in
+        try await downloader.read(item.object) { download in
             let isFile = item.object.kind == .file
-            guard !isFile || fits(download.head.byteCount) else { return nil }
+            guard !isFile || fits(download.expectedByteCount ?? 0) else { return nil }
             var bytes = ByteBuffer()
-            bytes.reserveCapacity(download.head.byteCount ?? 0)
+            bytes.reserveCapacity(download.expectedByteCount ?? 0)
             while let piece = try await download.next() {
                 bytes.writeImmutableBuffer(piece)
                 guard !isFile || fits(bytes.readableBytes) else { return nil }
@@ -49,58 +45,46 @@ struct ObjectFetcher: Sendable {
                         symlinkTo: Array($0), metadata: metadata, options: options, scratch: scratch
                     )
             }
-            return Fetched(
-                entry: TreeEntry(small.entry), blocks: small.blocks,
-                attributes: Self.attributes(of: item, download))
+            return try await Self.described(
+                Fetched(entry: TreeEntry(small.entry), blocks: small.blocks), item, download)
         }
     }
 
     /// A failed attempt leaves blocks in the layer that nothing links to.
     func fetch(_ item: PlanItem, into layer: LayerBuilder) async throws -> Fetched {
-        try await downloading(item) { download in
+        let object = item.object
+        func store(_ download: inout ObjectDownload) async throws -> Fetched {
             // A part is only a list of leaves, and the join adds the listed metadata.
-            let isPart = item.action == .part
             let file = try await layer.importFile(
-                options: options, metadata: isPart ? .none : download.head.metadata,
+                options: options, metadata: item.action == .part ? .none : download.head.metadata,
                 slabs: environment.slabs
             ) { sink in
                 while let piece = try await download.next() { try await sink(piece) }
             }
-            return Fetched(entry: file, attributes: Self.attributes(of: item, download))
+            return try await Self.described(Fetched(entry: file), item, download)
         }
+        guard item.action == .part else { return try await downloader.read(object, store) }
+        var download = try await ObjectDownload(
+            object, range: item.range,
+            of: ObjectContent(version: object.version, isStrong: true, byteCount: object.byteCount),
+            by: downloader)
+        return try await store(&download)
     }
 
     private func fits(_ byteCount: Int?) -> Bool {
         byteCount.map { SmallFile.canHold(byteCount: $0, options: options) } ?? false
     }
 
-    private func downloading<Value>(
-        _ item: PlanItem, _ body: (inout ObjectDownload) async throws -> Value
-    ) async throws -> Value {
-        var attempt = 1
-        while true {
-            do {
-                var download = try await ObjectDownload(
-                    item.object, range: item.action == .part ? item.range : nil, from: source,
-                    retries: retries, meter: meter)
-                return try await body(&download)
-            } catch let fault as SourceFault
-                where fault.kind == .changed && item.action != .part && attempt < Self.attemptLimit
-            {
-                try await Task.sleep(for: environment.settings.retryDelay * attempt)
-                attempt += 1
-            }
-        }
-    }
-
     /// An object that has changed since the listing gets no stamp, so the next import fetches it.
-    private static func attributes(of item: PlanItem, _ download: ObjectDownload) -> [String:
-        String]
+    private static func described(_ content: Fetched, _ item: PlanItem, _ download: ObjectDownload)
+        async throws -> Fetched
     {
-        var attributes = download.head.attributes
+        var fetched = content
+        (fetched.attributes, fetched.warning) =
+            try await download.head.loadAttributes?() ?? ([:], download.warning)
         if download.isListedVersion || item.object.sha256 != nil {
-            attributes[ImportAttribute.stamp] = item.stamp
+            fetched.attributes[ImportAttribute.stamp] = item.stamp
         }
-        return attributes
+        return fetched
     }
 }

@@ -12,8 +12,6 @@ import ShardReading
 final class UnitWriter {
     private static let windowCount = 32
     private static let windowByteCount = 8 << 20
-    /// So many objects in a row without a usable response mean that the source is down.
-    private static let outageLimit = 16
 
     private(set) var report = ImportReport()
 
@@ -64,7 +62,10 @@ final class UnitWriter {
             (row.action, row.attributes) = (.put(fetched.entry), fetched.attributes)
             if item.action != .part {
                 report.fetched.objectCount += 1
-                fetcher.meter.countObject()
+                fetcher.downloader.meter.countObject()
+            }
+            if let warning = fetched.warning, item.action != .part || item.range.lowerBound == 0 {
+                job.warn(warning, about: item.path.description, in: &report)
             }
             if item.action != .join {
                 report.fetched.byteCount += Int(clamping: fetched.entry.fileByteCount)
@@ -72,7 +73,7 @@ final class UnitWriter {
             outageCount = 0
         } catch let fault as SourceFault {
             outageCount = fault.isOutage ? outageCount + 1 : 0
-            guard outageCount < Self.outageLimit else { throw fault }
+            guard outageCount < SourceFault.outageLimit else { throw fault }
             // The join reports a part's failure, or fetches an object that has changed.
             if item.action == .part, fault.kind == .changed { return }
             if item.action != .part {

@@ -29,7 +29,13 @@ final class MemberTable {
         case special
     }
 
+    /// Each name may be a directory that is built in the step.
+    private static let namesPerStep = 1000
+
     private let scratch: any ScratchSpace
+    private var sorted: SortedRecords?
+    private var following: (key: [UInt8], value: Value)?
+    private var cumulativeByteCount: UInt64 = 0
     /// Each record is a path key, a sequence number and a value.
     private let sorter: ExternalSorter
     /// For hard links: the hash of a path key, to the offset and length of its latest value.
@@ -82,14 +88,30 @@ final class MemberTable {
         }
     }
 
-    /// Adds the last member of each path to the tree, whose top becomes a directory.
-    func drain(into tree: inout DirectoryTree, emitter: inout BlockEmitter) throws(ImportError) {
-        try tree.openDirectory(ImportPath(components: []), .none, emitter: &emitter)
+    /// Adds the last member of some more paths to the tree, whose top becomes a directory.
+    ///
+    /// - Returns: Whether any are left.
+    func drainSome(into tree: inout DirectoryTree, emitter: inout BlockEmitter) throws(ImportError)
+        -> Bool
+    {
         try reportingScratch {
-            var held: (key: [UInt8], value: Value)?
-            var cumulativeByteCount: UInt64 = 0
-            func release() throws {
-                guard let (key, value) = held else { return }
+            if sorted == nil {
+                try tree.openDirectory(ImportPath(components: []), .none, emitter: &emitter)
+                sorted = try sorter.takeSorted()
+                following = try read()
+            }
+            var nameCount = 0
+            while nameCount < Self.namesPerStep, let (key, first) = following {
+                var value = first
+                following = try read()
+                while let later = following, later.key == key {
+                    switch (value, later.value) {
+                    case (.directory, .directory(let metadata)) where metadata.isEmpty: break
+                    case (.leaf, _): (value, totals.hasReplacedMembers) = (later.value, true)
+                    default: value = later.value
+                    }
+                    following = try read()
+                }
                 let path = try ImportPath(components: key.split(separator: 0).map(Array.init))
                 if case .leaf(_, let subtree) = value {
                     // Hard links multiply a size at no cost.
@@ -97,26 +119,17 @@ final class MemberTable {
                     guard cumulativeByteCount < 1 << 62 else { throw ImportError.treeTooLarge }
                 }
                 try insert(value, at: path, into: &tree, emitter: &emitter)
+                nameCount += path.components.count + 1
             }
-            try sorter.forEachSorted { record in
-                var end = 0
-                while record[end] != 0 || record[end + 1] != 0 { end += 1 }
-                let key = Array(record[..<end])
-                let value = try Self.decode(.init(rebasing: record[(end + 10)...]))
-                guard let earlier = held, earlier.key == key else {
-                    try release()
-                    held = (key, value)
-                    return
-                }
-                switch (earlier.value, value) {
-                case (.directory, .directory(let metadata)) where metadata.isEmpty: return
-                case (.leaf, _): totals.hasReplacedMembers = true
-                default: break
-                }
-                held = (key, value)
-            }
-            try release()
+            return following != nil
         }
+    }
+
+    private func read() throws -> (key: [UInt8], value: Value)? {
+        guard let record = try sorted?.next() else { return nil }
+        var end = 0
+        while record[end] != 0 || record[end + 1] != 0 { end += 1 }
+        return (Array(record[..<end]), try Self.decode(.init(rebasing: record[(end + 10)...])))
     }
 
     private func insert(

@@ -15,8 +15,15 @@ package struct ImportParameters: Equatable, Sendable {
     /// Set if the source is one archive to unpack.
     package let archive: ArchiveFormat?
     package let maxExpansion: Int?
+    /// Of the names in a zip.
+    package let nameEncoding: String?
+    /// Patterns as in a `.gitignore`.
+    package let ignored: [[UInt8]]
 
-    private static let names = ["urls", "delete", "keep-going", "rate", "format", "max-expansion"]
+    private static let names = [
+        "urls", "delete", "keep-going", "rate", "format", "max-expansion", "name-encoding",
+        "ignore",
+    ]
     private static let refused = ["draft", "base", "mode", "mtime", "wrap-with-directory"]
 
     package init(parsing items: [QueryItem], now: WallTime) throws(ParameterError) {
@@ -27,6 +34,12 @@ package struct ImportParameters: Equatable, Sendable {
         bytesPerSecond = try reader.size("rate", in: 1024...Int.max)
         archive = try reader.choice("format")
         maxExpansion = try reader.number("max-expansion", in: 0...Int(1) << 53)
+        ignored = try reader.text("ignore")?.utf8.split(separator: 0x0A).map(Array.init) ?? []
+        nameEncoding = try reader.text("name-encoding")
+        if let nameEncoding, archive != .zip {
+            throw .unsupported(
+                name: "name-encoding", value: nameEncoding, advice: "it requires format=zip")
+        }
         if let archive, isList || deletes {
             throw .contradiction(
                 "format=\(archive.rawValue)", isList ? "urls" : "delete",

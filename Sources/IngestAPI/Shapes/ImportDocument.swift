@@ -41,6 +41,9 @@ package struct ImportDocument: Equatable, Sendable, Codable {
     package var failures: [Omission] = []
     package var skipped = 0
     package var skips: [Omission] = []
+    /// The number of objects that were stored with a warning, and the first 100; absent without any.
+    package var warned: Int?
+    package var warnings: [Omission]?
     /// The size of the draft that an ended import keeps for a rerun.
     package var keptBytes: Int?
     /// Why the import failed, or the failure that it is retrying.
@@ -55,6 +58,7 @@ package struct ImportDocument: Equatable, Sendable, Codable {
     private enum CodingKeys: String, CodingKey {
         case id, source, dataset, path, owner, state, created, updated, objects, bytes, unchanged
         case removed, units, peers, failed, failures, skipped, skips, error, version, root, changed
+        case warned, warnings
         case fetchedObjects = "fetched_objects"
         case fetchedBytes = "fetched_bytes"
         case completedUnits = "completed_units"

@@ -88,6 +88,10 @@ extension ImportDocument {
         (failed, skipped) = (totals.failed.count, totals.skipped.count)
         failures = totals.failed.items.map { Omission(path: $0.path, reason: $0.reason) }
         skips = totals.skipped.items.map { Omission(path: $0.path, reason: $0.reason) }
+        if totals.warned.count > 0 {
+            warned = totals.warned.count
+            warnings = totals.warned.items.map { Omission(path: $0.path, reason: $0.reason) }
+        }
         keptBytes = state.keptDraft(of: job).map { draft in
             Int(clamping: draft.writes.reduce(Int128(0)) { $0 + Int128($1.byteCount) })
         }

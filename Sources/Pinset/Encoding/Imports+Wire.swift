@@ -137,6 +137,7 @@ extension ImportReport: WireValue {
         fields.put("removed", removedCount)
         fields.put("failed", failed)
         fields.put("skipped", skipped)
+        fields.put("warned", optional: warned.count > 0 ? warned : nil)
         return fields.wire
     }
 
@@ -151,6 +152,7 @@ extension ImportReport: WireValue {
         removedCount = try fields.takeCount("removed")
         failed = try fields.take("failed")
         skipped = try fields.take("skipped")
+        warned = try fields.takeOptional("warned") ?? ImportOmissions()
         try fields.finish()
     }
 }

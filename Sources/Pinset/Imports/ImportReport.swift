@@ -61,6 +61,8 @@ package struct ImportReport: Equatable, Sendable {
     package var failed = ImportOmissions()
     /// Devices, sockets and FIFOs. They are no failure.
     package var skipped = ImportOmissions()
+    /// Objects that were stored with a caveat. Needs cluster version 5.
+    package var warned = ImportOmissions()
 
     package init() {}
 
@@ -68,5 +70,6 @@ package struct ImportReport: Equatable, Sendable {
         fetched += unit.fetched
         failed += unit.failed
         skipped += unit.skipped
+        warned += unit.warned
     }
 }

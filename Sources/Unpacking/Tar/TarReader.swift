@@ -10,6 +10,7 @@ package struct TarReader: Equatable, Sendable, Codable {
     static let extensionByteLimit: UInt64 = 8 << 20
     /// Two for each stored part of a sparse file.
     static let extentNumberLimit = 2_000_000
+    private static let recordByteCount: UInt64 = 10_240
 
     private enum Phase: Equatable, Sendable, Codable {
         case header
@@ -44,6 +45,10 @@ package struct TarReader: Equatable, Sendable, Codable {
     private var globalMtime: TarOverrides.Time?
     private var extentLineCount: UInt64?
     private var file = OpenFile()
+    /// These two are absent from the checkpoints of release 0.4.0.
+    private(set) var tree: TreeCost?
+    /// Where the second block of the end marker ends.
+    private var markerEnd: UInt64?
 
     /// Unsafe only in name: the bytes are never written again.
     nonisolated(unsafe) private static let zeros: UnsafeRawBufferPointer = {
@@ -68,8 +73,7 @@ package struct TarReader: Equatable, Sendable, Codable {
             switch phase {
             case .content: return content(&input)
             case .ended:
-                offset += UInt64(input.dropZeros())
-                guard input.isEmpty else { throw .dataAfterEnd(offset: offset) }
+                try readEnd(&input)
                 return nil
             case .header:
                 guard let block = collect(TarHeader.byteCount, from: &input) else { return nil }
@@ -84,7 +88,27 @@ package struct TarReader: Equatable, Sendable, Codable {
                 guard !input.isEmpty else { return nil }
                 member = try readExtentLine(&input, of: header, start: start)
             }
-            if let member { return .member(member) }
+            guard let member else { continue }
+            if tree == nil { tree = TreeCost() }
+            tree?.add(member.path)
+            return .member(member)
+        }
+    }
+
+    /// POSIX leaves the rest of the last record undefined. A header there is still another archive.
+    private mutating func readEnd(_ input: inout UnsafeRawBufferPointer) throws(UnpackError) {
+        let start = markerEnd ?? 0
+        let end = (start + Self.recordByteCount - 1) / Self.recordByteCount * Self.recordByteCount
+        while !input.isEmpty {
+            if (start..<end).contains(offset) {
+                guard let block = collect(TarHeader.byteCount, from: &input),
+                    TarHeader(bytes: block).hasValidChecksum
+                else { continue }
+                throw .dataAfterEnd(offset: offset - UInt64(block.count))
+            }
+            var zeros = input.take(offset < start ? Int(start - offset) : input.count)
+            offset += UInt64(zeros.dropZeros())
+            guard zeros.isEmpty else { throw .dataAfterEnd(offset: offset) }
         }
     }
 
@@ -144,7 +168,7 @@ package struct TarReader: Equatable, Sendable, Codable {
         guard header.hasValidChecksum else {
             if header.bytes.allSatisfy({ $0 == 0 }) {
                 guard overrides == TarOverrides() else { throw corrupt("a header is missing") }
-                phase = .ended
+                (phase, markerEnd) = (.ended, offset + UInt64(TarHeader.byteCount))
                 return nil
             }
             let start = offset - UInt64(TarHeader.byteCount)

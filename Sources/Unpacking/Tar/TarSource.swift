@@ -30,13 +30,13 @@ package final class TarSource: ArchiveReader {
     package func next() throws -> ArchiveEvent? {
         repeat {
             if let event = try tar.next(&unread) { return event }
-            unread = try read()
-        } while !unread.isEmpty
+            if !tar.isPaused { unread = try read() }
+        } while tar.isPaused || !unread.isEmpty
         try tar.finish()
         return nil
     }
 
-    package func skipFile() { tar.reader.skipFile() }
+    package func skipFile() { tar.skipFile() }
 
     private func read() throws -> UnsafeRawBufferPointer {
         switch input {

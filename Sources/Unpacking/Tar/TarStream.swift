@@ -1,6 +1,7 @@
+import SystemCodecs
 import Zstandard
 
-/// Reads a tar that arrives in pieces, decompresses gzip and zstd, and limits the expansion.
+/// Reads a tar that arrives in pieces, decompresses it, and limits the expansion.
 ///
 /// After an error it must be discarded.
 package final class TarStream {
@@ -8,7 +9,15 @@ package final class TarStream {
         case plain
         case gzip(GzipInflater)
         case zstd(ZstdDecompressor)
+        case other(StreamDecoder)
     }
+
+    /// Bounds the work between two pauses, also where the tar has no events.
+    private static let stepsPerPause = 16
+
+    /// The last call of `next` has returned `nil` although it needs no input. Call it again.
+    package private(set) var isPaused = false
+    private var stepCount = 0
 
     /// For a plain tar, a copy between two pieces is a point to resume from.
     package internal(set) var reader: TarReader
@@ -42,16 +51,21 @@ package final class TarStream {
 
     var isPlain: Bool { if case .plain? = coding { true } else { false } }
 
-    /// The next event; `nil` once `input` is consumed and more is needed.
+    /// The next event; `nil` once `input` is consumed and more is needed, or at a pause.
     package func next(_ input: inout UnsafeRawBufferPointer) throws -> ArchiveEvent? {
+        isPaused = false
         guard let coding = try coding ?? detect(&input) else { return nil }
         if !unreadStart.isEmpty {
             var rest = unreadStart
             defer { unreadStart = rest }
             if let event = try next(&rest, coding) { return event }
+            if isPaused { return nil }
         }
         return try next(&input, coding)
     }
+
+    /// Passes over the rest of the open file, including its `endFile`.
+    package func skipFile() { reader.skipFile() }
 
     /// Call it at the end of the input, after `next` has returned `nil`.
     package func finish() throws(UnpackError) {
@@ -65,6 +79,8 @@ package final class TarStream {
             }
         case .zstd(let decompressor):
             guard decompressor.isAtFrameEnd else { throw .truncated(offset: compressedByteCount) }
+        case .other(let decoder):
+            guard decoder.isAtStreamEnd else { throw .truncated(offset: compressedByteCount) }
         }
         try reader.finish()
     }
@@ -76,12 +92,18 @@ package final class TarStream {
         }
         guard startByteCount == ForeignFormat.magicByteCount else { return nil }
         unreadStart = start.prefix(startByteCount)
-        coding =
-            switch ForeignFormat(start: unreadStart) {
-            case .gzip: .gzip(GzipInflater(.paddedGzip))
-            case .zstd: .zstd(try Self.makeDecompressor())
-            default: .plain
-            }
+        do {
+            coding =
+                switch ForeignFormat(start: unreadStart) {
+                case .gzip: .gzip(GzipInflater(.paddedGzip))
+                case .zstd: .zstd(try ZstdDecompressor())
+                case .xz: .other(try StreamDecoder(.xz))
+                case .bzip2: .other(try StreamDecoder(.bzip2))
+                case .zip, nil: .plain
+                }
+        } catch {
+            throw UnpackError.decompression("\(error)")
+        }
         return coding
     }
 
@@ -97,6 +119,9 @@ package final class TarStream {
             let event = try reader.next(&decompressed)
             try checkExpansion(of: compressedByteCount)
             if let event { return event }
+            stepCount += 1
+            isPaused = stepCount.isMultiple(of: Self.stepsPerPause)
+            if isPaused { return nil }
             let available = input.count
             decompressed = output.prefix(try decompress(&input, coding))
             compressedByteCount += UInt64(available - input.count)
@@ -104,16 +129,9 @@ package final class TarStream {
         }
     }
 
-    private static func makeDecompressor() throws(UnpackError) -> ZstdDecompressor {
-        do {
-            return try ZstdDecompressor()
-        } catch {
-            throw .decompression("\(error)")
-        }
-    }
-
     private func checkExpansion(of byteCount: UInt64) throws(UnpackError) {
         try limit.check(reader.unpackedByteCount, archiveByteCount: archiveByteCount ?? byteCount)
+        try limit.check(reader.tree, archiveByteCount: archiveByteCount ?? byteCount)
     }
 
     private func decompress(_ input: inout UnsafeRawBufferPointer, _ coding: Coding)
@@ -127,6 +145,9 @@ package final class TarStream {
                 // tar may fill its last record with zeros.
                 if decompressor.isAtFrameEnd { _ = input.dropZeros() }
                 return try decompressor.stream(from: &input, into: output.bytes)
+            case .other(let decoder):
+                if decoder.isAtStreamEnd { _ = input.dropZeros() }
+                return try decoder.decode(&input, into: output.bytes)
             }
         } catch {
             throw .decompression("\(error)")

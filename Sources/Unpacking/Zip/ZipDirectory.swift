@@ -47,17 +47,25 @@ struct ZipDirectory {
         entryCount = count
     }
 
-    /// Finds the end record, which only its comment and zeros may follow.
+    /// Finds the end record. Other bytes may follow its comment, unless they have further zip records,
+    /// as after an update that was cut off.
     private static func findEnd(in window: ReadWindow, byteCount: UInt64) throws -> UInt64 {
         let count = Int(min(byteCount, 128 << 10))
         let start = byteCount - UInt64(count)
         let tail = try window.bytes(at: start, atLeast: count)
         let paddingStart = (tail.lastIndex { $0 != 0 } ?? -1) + 1
-        for index in stride(from: count - endByteCount, through: 0, by: -1)
-        where tail.uint32(index) == 0x0605_4B50 {
-            let end = index + endByteCount + tail.uint16(index + 20)
-            if (paddingStart...count).contains(end) { return start + UInt64(index) }
+        var (followed, lastRecord): (Int?, Int?) = (nil, nil)
+        for index in stride(from: count - 4, through: 0, by: -1) {
+            let signature = tail.uint32(index)
+            if signature == 0x0605_4B50, index + endByteCount <= count {
+                let end = index + endByteCount + tail.uint16(index + 20)
+                if (paddingStart...count).contains(end) { return start + UInt64(index) }
+                if end <= count, lastRecord ?? -1 < end { followed = followed ?? index }
+            } else if signature == 0x0403_4B50 || signature == 0x0201_4B50 {
+                lastRecord = lastRecord ?? index
+            }
         }
-        throw UnpackError.notZip
+        guard let followed else { throw UnpackError.notZip }
+        return start + UInt64(followed)
     }
 }

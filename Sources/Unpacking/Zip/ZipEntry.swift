@@ -10,7 +10,7 @@ struct ZipEntry {
     /// As it is stored, to compare with the local header.
     let rawName: [UInt8]
     /// UTF-8 if the encoding is known, with slashes as separators.
-    private(set) var name: [UInt8]
+    private(set) var name: [UInt8] = []
     let isEncrypted: Bool
     let method: Int
     let checksum: UInt64
@@ -26,7 +26,7 @@ struct ZipEntry {
     }
 
     /// - Parameter record: At least `byteCount(of:)` bytes.
-    init(_ record: UnsafeRawBufferPointer) {
+    init(_ record: UnsafeRawBufferPointer, names: ZipNames) throws(UnpackError) {
         var rest = UnsafeRawBufferPointer(rebasing: record[Self.fixedByteCount...])
         rawName = Array(rest.take(record.uint16(28)))
         let flags = record.uint16(8)
@@ -38,15 +38,16 @@ struct ZipEntry {
         headerOffset = record.uint32(42)
         // FAT, HPFS, NTFS under both of its numbers, and VFAT.
         let isFromWindows = [0, 6, 10, 11, 14].contains(record[5])
-        let isUTF8 = flags & 0x800 != 0 || String(validating: rawName, as: UTF8.self) != nil
-        name = isFromWindows && !isUTF8 ? Self.decodeCodePage437(rawName) : rawName
+
         metadata.mtime = Self.time(date: record.uint16(14), time: record.uint16(12))
         var extras = rest.take(record.uint16(30))
         while extras.count >= 4 {
             let head = extras.take(4)
             apply(extra: head.uint16(0), extras.take(head.uint16(2)))
         }
-        if isFromWindows { name = name.map { $0 == UInt8(ascii: "\\") ? UInt8(ascii: "/") : $0 } }
+        name = try names.decode(
+            name.isEmpty ? rawName : name, isUTF8: flags & 0x800 != 0 || !name.isEmpty,
+            isFromWindows: isFromWindows)
         // Unix and macOS.
         apply(attributes: UInt32(record.uint32(38)), hasMode: [3, 19].contains(record[5]))
     }
@@ -106,14 +107,5 @@ struct ZipEntry {
         let days = 365 * years + leapDays + (153 * months + 2) / 5 + max(date & 31, 1) - 719_469
         let seconds = (time >> 11) * 3600 + (time >> 5 & 63) * 60 + (time & 31) * 2
         return UnixFSTime(seconds: Int64(days * 86_400 + seconds))
-    }
-
-    private static let codePage437 = Array(
-        ("ÇüéâäàåçêëèïîìÄÅÉæÆôöòûùÿÖÜ¢£¥₧ƒáíóúñÑªº¿⌐¬½¼¡«»░▒▓│┤╡╢╖╕╣║╗╝╜╛┐"
-            + "└┴┬├─┼╞╟╚╔╩╦╠═╬╧╨╤╥╙╘╒╓╫╪┘┌█▄▌▐▀αßΓπΣσµτΦΘΩδ∞φε∩≡±≥≤⌠⌡÷≈°∙·√ⁿ²■\u{A0}")
-            .unicodeScalars)
-
-    private static func decodeCodePage437(_ bytes: [UInt8]) -> [UInt8] {
-        bytes.flatMap { $0 < 0x80 ? [$0] : Array(codePage437[Int($0) - 0x80].utf8) }
     }
 }

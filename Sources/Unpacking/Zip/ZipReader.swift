@@ -2,7 +2,7 @@ import CZlib
 import Importer
 import Spill
 
-/// Reads the stored and deflated members of a zip archive, in the order of its central directory.
+/// Reads the stored, Deflate and Deflate64 members of a zip archive, in the order of its central directory.
 ///
 /// Sizes and checksums come from that directory, so data descriptors are never read. Memory does not
 /// depend on the number or size of the members.
@@ -15,7 +15,7 @@ package final class ZipReader: ArchiveReader {
         var checksum: UInt = 0
     }
 
-    private static let (stored, deflated) = (0, 8)
+    private static let (stored, deflated, deflated64) = (0, 8, 9)
 
     private let limit: ExpansionLimit
     private let archiveByteCount: UInt64
@@ -23,14 +23,20 @@ package final class ZipReader: ArchiveReader {
     private let contents: ReadWindow
     private let directory: ZipDirectory
     private let inflater = GzipInflater(.deflate)
+    private var inflater64: Deflate64Inflater?
+    private let names: ZipNames
+    private var tree = TreeCost()
     private let output = OwnedBuffer()
     private var recordOffset: UInt64
     private var entryCount: UInt64 = 0
     private var unpackedByteCount: UInt64 = 0
     private var file: OpenFile?
 
-    package init(_ source: any PositionedReader, byteCount: UInt64, limit: ExpansionLimit) throws {
-        self.limit = limit
+    package init(
+        _ source: any PositionedReader, byteCount: UInt64, limit: ExpansionLimit,
+        names: ZipNames = ZipNames()
+    ) throws {
+        (self.limit, self.names) = (limit, names)
         archiveByteCount = byteCount
         records = ReadWindow(source, byteCount: byteCount)
         contents = ReadWindow(source, byteCount: byteCount)
@@ -75,7 +81,10 @@ package final class ZipReader: ArchiveReader {
             }
             kind = .symlink(target: target)
         }
-        return .member(try ArchiveMember(name: entry.name, kind: kind, metadata: entry.metadata))
+        let member = try ArchiveMember(name: entry.name, kind: kind, metadata: entry.metadata)
+        tree.add(member.path)
+        try limit.check(tree, archiveByteCount: archiveByteCount)
+        return .member(member)
     }
 
     private func nextEntry() throws -> ZipEntry? {
@@ -94,7 +103,7 @@ package final class ZipReader: ArchiveReader {
             fixed.uint32(0) == 0x0201_4B50, case let count = ZipEntry.byteCount(of: fixed),
             count <= remaining
         else { throw corrupt("has an invalid record") }
-        let entry = ZipEntry(try records.bytes(at: recordOffset, atLeast: count))
+        let entry = try ZipEntry(records.bytes(at: recordOffset, atLeast: count), names: names)
         recordOffset += UInt64(count)
         entryCount += 1
         return entry
@@ -103,8 +112,8 @@ package final class ZipReader: ArchiveReader {
     /// Checks an entry against its local header, which also tells where the content starts.
     private func open(_ entry: ZipEntry) throws -> OpenFile {
         guard !entry.isEncrypted else { throw UnpackError.encrypted(name: entry.name) }
-        guard entry.method == Self.stored || entry.method == Self.deflated else {
-            let names = [9: "Deflate64", 12: "bzip2", 14: "LZMA", 93: "zstd", 95: "xz"]
+        guard [Self.stored, Self.deflated, Self.deflated64].contains(entry.method) else {
+            let names = [12: "bzip2", 14: "LZMA", 93: "zstd", 95: "xz"]
             throw UnpackError.unsupported(
                 "the compression method of \(readable(entry.name)), "
                     + "\(names[entry.method] ?? "number \(entry.method)"),")
@@ -112,13 +121,17 @@ package final class ZipReader: ArchiveReader {
         guard entry.byteCount < 1 << 60, entry.type != .directory || entry.byteCount == 0 else {
             throw corrupt(entry, "has an invalid size")
         }
-        let header = try contents.bytes(at: entry.headerOffset, atLeast: 30 + entry.rawName.count)
+        // The directory may have another order than the members. Extra fields are usually short.
+        let header = try contents.bytes(
+            at: entry.headerOffset, atLeast: 30 + entry.rawName.count,
+            wanted: entry.compressedByteCount.saturatingSum(UInt64(128 + entry.rawName.count)))
         let start = entry.headerOffset + UInt64(30 + header.uint16(26) + header.uint16(28))
         let end = start.saturatingSum(entry.compressedByteCount)
         guard header.uint32(0) == 0x0403_4B50, header.uint16(26) == entry.rawName.count,
             header[30...].starts(with: entry.rawName), end <= directory.range.lowerBound
         else { throw corrupt(entry, "does not match the central directory") }
         inflater.reset()
+        inflater64 = entry.method == Self.deflated64 ? Deflate64Inflater() : nil
         return OpenFile(entry: entry, unread: start..<end)
     }
 
@@ -152,12 +165,15 @@ package final class ZipReader: ArchiveReader {
     private func read(_ open: inout OpenFile) throws -> UnsafeRawBufferPointer {
         while true {
             var window = try contents.bytes(
-                at: open.unread.lowerBound, atLeast: open.unread.isEmpty ? 0 : 1)
+                at: open.unread.lowerBound, atLeast: open.unread.isEmpty ? 0 : 1,
+                wanted: open.unread.upperBound - open.unread.lowerBound)
             var input = window.take(Int(clamping: open.unread.upperBound - open.unread.lowerBound))
             var (bytes, consumed) = (input, input.count)
-            if open.entry.method == Self.deflated {
+            if open.entry.method != Self.stored {
                 do {
-                    bytes = output.prefix(try inflater.inflate(&input, into: output.bytes))
+                    bytes = output.prefix(
+                        try inflater64?.inflate(&input, into: output.bytes)
+                            ?? inflater.inflate(&input, into: output.bytes))
                 } catch {
                     throw corrupt(open.entry, "has invalid deflate data")
                 }

@@ -33,7 +33,7 @@ paths:
         file name is expanded into the files it contains.
       security: [{token: [ingest]}]
       parameters: &import
-        - {name: format, in: query, description: 'tar unpacks a plain, gzip or zstd archive, which is the body or the only file of the form', schema: {enum: [unixfs, car, tar], default: unixfs}}
+        - {name: format, in: query, description: 'tar unpacks a plain, gzip, zstd, xz or bzip2 archive, which is the body or the only file of the form', schema: {enum: [unixfs, car, tar], default: unixfs}}
         - {name: max-expansion, in: query, description: 'With format=tar: refuse an archive that unpacks to more than this many times its size plus 1 GiB; 0 for no limit', schema: {type: integer, minimum: 0, default: 200}}
         - {name: profile, in: query, schema: {enum: [unixfs-v0-2015, unixfs-v1-2025]}}
         - {name: name, in: query, description: 'The dataset that gets a new version. Omitted redundancy, allocations, shard size and metadata are those of its policy', schema: {type: string, maxLength: 255}}
@@ -1203,6 +1203,8 @@ paths:
         - {name: delete, in: query, description: Remove what the source does not have, schema: {type: boolean, default: false}}
         - {name: format, in: query, description: 'Unpack the source, which is one archive', schema: {enum: [tar, zip]}}
         - {name: max-expansion, in: query, description: As for /add, schema: {type: integer, minimum: 0, default: 200}}
+        - {name: name-encoding, in: query, description: 'Of the names in a zip that are not marked as UTF-8, such as cp932', schema: {type: string}}
+        - {name: ignore, in: query, description: 'Patterns as in a .gitignore, one per line', schema: {type: string}}
         - {name: keep-going, in: query, description: Commit although objects have failed, schema: {type: boolean, default: false}}
         - {name: rate, in: query, description: Bytes per second that all peers together read, schema: {type: [integer, string]}}
       requestBody:
@@ -2257,6 +2259,8 @@ components:
         state: {enum: [listing, fetching, committing, done, incomplete, failed, cancelled]}
         failures: {type: array, description: The first 100, items: {type: object, required: [path, reason]}}
         owner: {type: string}
+        warned: {type: integer, description: Objects that were stored with a warning}
+        warnings: {type: array, description: The first 100, items: {type: object, required: [path, reason]}}
         kept_bytes: {type: integer, description: What an ended import keeps for a rerun}
         error: {type: string}
         error_code: {type: string}

@@ -19,6 +19,7 @@ const columnsFor = (peers) => ({
       destination(job), make("div", { class: "note brief", title: job.source }, job.source),
       job.error && make("div", { class: "note alarm" }, job.error),
       omissions(job, "failed", job.failures), omissions(job, "skipped", job.skips),
+      omissions(job, "warned", job.warnings, "with a warning"),
       job.kept_bytes > 0 && make("div", { class: "note" }, `${bytes(job.kept_bytes)} is kept. Repeat the import to continue it.`),
     ],
   },
@@ -56,7 +57,7 @@ function progress(job) {
   ];
 }
 
-const omissions = (job, kind, listed) => job[kind] > 0 && make("details", { class: "note", "data-key": `${kind} ${job.id}` },
-  make("summary", { class: kind === "failed" && "alarm", "data-key": `show ${kind} ${job.id}` }, `${counted(job[kind], "object")} ${kind}`),
+const omissions = (job, kind, listed, label = kind) => job[kind] > 0 && make("details", { class: "note", "data-key": `${kind} ${job.id}` },
+  make("summary", { class: kind === "failed" && "alarm", "data-key": `show ${kind} ${job.id}` }, `${counted(job[kind], "object")} ${label}`),
   make("ul", {}, listed.map(({ path, reason }) => make("li", {}, make("bdi", {}, path), `: ${reason}`)),
     job[kind] > listed.length && make("li", {}, `and ${number(job[kind] - listed.length)} more`)));

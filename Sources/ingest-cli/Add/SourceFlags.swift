@@ -1,6 +1,7 @@
 import ArgumentParser
 import FileImport
 import IngestClient
+import Synchronization
 
 /// Options of `add` and `put` that select what is read.
 struct SourceFlags: ParsableArguments {
@@ -37,8 +38,8 @@ struct SourceFlags: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "Input format: unixfs for files and directories, car for CAR files, tar (plain, gzip or "
-                + "zstd) or zip for an archive to unpack."))
+            "Input format: unixfs for files and directories, car for CAR files, tar (plain, gzip, "
+                + "zstd, xz or bzip2) or zip for an archive to unpack."))
     var format = Format.unixfs
 
     static var maxExpansionHelp: ArgumentHelp {
@@ -49,6 +50,18 @@ struct SourceFlags: ParsableArguments {
 
     @Option(help: Self.maxExpansionHelp)
     var maxExpansion: Int?
+
+    static var nameEncodingHelp: ArgumentHelp {
+        ArgumentHelp(
+            "Encoding of the names in a zip that are not marked as UTF-8, such as cp932 or gbk.",
+            valueName: "encoding")
+    }
+
+    @Option(help: Self.nameEncodingHelp)
+    var nameEncoding: String?
+
+    /// An archive is read several times.
+    private static let hasWarned = Atomic(false)
 
     @Flag(
         help: ArgumentHelp(
@@ -61,7 +74,12 @@ struct SourceFlags: ParsableArguments {
 
     var archive: ArchiveOptions? {
         ArchiveOptions.Format(rawValue: format.rawValue).map {
-            ArchiveOptions($0, maxExpansion: maxExpansion)
+            var options = ArchiveOptions($0, maxExpansion: maxExpansion)
+            options.nameEncoding = nameEncoding
+            options.warn = {
+                if !Self.hasWarned.exchange(true, ordering: .relaxed) { Console.shared.warn($0) }
+            }
+            return options
         }
     }
 
@@ -77,6 +95,12 @@ struct SourceFlags: ParsableArguments {
         }
         if let maxExpansion, maxExpansion < 0 || archive == nil {
             throw ValidationError("--max-expansion must be 0 or more, with --format tar or zip")
+        }
+        if let nameEncoding {
+            guard format == .zip else {
+                throw ValidationError("--name-encoding requires --format zip")
+            }
+            try ArchiveOptions.check(nameEncoding: nameEncoding)
         }
         if archive != nil, dereferenceSymlinks {
             throw ValidationError("--dereference-symlinks does not apply to archives")
@@ -122,6 +146,7 @@ struct SourceFlags: ParsableArguments {
         var words = ["\(hidden) \(dereferenceArgs) \(isWrapped)"]
         if format != .unixfs { words.append(format.rawValue) }
         if dereferenceSymlinks { words.append("--dereference-symlinks") }
+        if let nameEncoding { words += ["--name-encoding", nameEncoding] }
         words += ignore.map(\.encoded) + ["rules"]
         if let rules { words.append(String(decoding: rules.bytes, as: UTF8.self)) }
         return try words + ["paths"] + input.absolutePaths()

@@ -35,15 +35,30 @@ struct ImportCommand: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Import the HTTP URLs in this local file. Each line is URL [PATH [SHA-256]].",
+            "Import the HTTP URLs in this local file, or - for standard input. Each line is URL [PATH] [SHA-256].",
             valueName: "file"), completion: .file())
-    var urls: String?
+    var urls: RawArgument?
 
-    @Option(help: "Unpack the source, which is one archive: tar (plain, gzip or zstd) or zip.")
+    @Option(
+        help:
+            "Unpack the source, which is one archive: tar (plain, gzip, zstd, xz or bzip2) or zip.")
     var format: String?
 
     @Option(help: SourceFlags.maxExpansionHelp)
     var maxExpansion: Int?
+
+    @Option(help: SourceFlags.nameEncodingHelp)
+    var nameEncoding: String?
+
+    @Option(
+        parsing: .singleValue,
+        help:
+            "Skip entries that match this .gitignore pattern, and keep them with --delete. Repeatable."
+    )
+    var ignore: [String] = []
+
+    @Option(help: "File of .gitignore patterns, one per line.", completion: .file())
+    var ignoreRulesPath: RawArgument?
 
     @Flag(help: "Remove the files below the path that the source does not have.")
     var delete = false
@@ -81,7 +96,7 @@ struct ImportCommand: AsyncParsableCommand {
     func run() async throws {
         let source =
             try urls.map {
-                try TextFile.normalized(FileSystem.loadFile($0, byteLimit: Self.listByteLimit))
+                try TextFile.normalized(TypedFile($0, byteLimit: Self.listByteLimit).bytes)
             }
             ?? Array(arguments[0].utf8)
         if urls == nil { _ = try SourceURL(arguments[0]) }
@@ -96,10 +111,12 @@ struct ImportCommand: AsyncParsableCommand {
 
     private func query(for target: EditTargetDocument) throws -> [QueryItem] {
         let location = try target.location
+        let rules = try ignoreRulesPath.map { [try TextFile.decode(TypedFile($0).bytes)] } ?? []
         let own = [QueryItem](nonEmpty: [
             "name": location.name, "target": "\(location.path)",
             "urls": urls == nil ? nil : "true", "delete": delete ? "true" : nil,
             "format": format, "max-expansion": maxExpansion?.description,
+            "name-encoding": nameEncoding, "ignore": (rules + ignore).joined(separator: "\n"),
             "keep-going": keepGoing ? "true" : nil,
             "rate": try rate.map { "\(try FlagValue.size($0, flag: "--rate"))" },
             "message": message, "if-version": ifVersion?.description,

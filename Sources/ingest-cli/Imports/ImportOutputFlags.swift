@@ -26,6 +26,7 @@ struct ImportOutputFlags: ParsableArguments {
                 "the import continues; follow it with ingest-cli imports watch \(started.id)")
             throw error
         }
+        Self.name(job.warnings ?? [], of: job.warned ?? 0, as: "check")
         Self.name(job.skips, of: job.skipped, as: "left out")
         Self.name(job.failures, of: job.failed, as: "cannot import")
         if job.state == .done, let root = job.root {

@@ -80,7 +80,10 @@ struct DaemonConfiguration: Sendable {
     var scrubPeriod: Duration
     var lockLimit: Duration
     var undoLimit: Duration?
+    private static let century = Duration.seconds(3_153_600_000)
     var auditRetention: Duration
+    /// About settings that are valid, but probably mistaken.
+    var warnings: [String]
     /// `nil` if this peer moves no data in the background.
     var repairBytesPerSecond: Int?
     var logLevel: Logger.Level
@@ -149,8 +152,11 @@ struct DaemonConfiguration: Sendable {
         scrubBytesPerSecond = scrubRate == 0 ? nil : scrubRate
         scrubPeriod = try values.duration(.scrubPeriod, in: .seconds(1)...(.seconds(31_536_000)))
         auditRetention = try values.duration(
-            .auditRetention, in: .seconds(1)...(.seconds(3_153_600_000)))
-        lockLimit = try values.duration(.lockLimit, in: .seconds(1)...(.seconds(3_153_600_000)))
+            .auditRetention, in: .seconds(1)...Self.century)
+        // The number may mean days or years, and a deleted entry cannot be restored.
+        if UInt(values.text(.auditRetention)) != nil { auditRetention = Self.century }
+        warnings = values.unitWarnings
+        lockLimit = try values.duration(.lockLimit, in: .seconds(1)...Self.century)
         let repairRate = try values.byteCount(.repairRate) ?? 0
         repairBytesPerSecond = repairRate == 0 ? nil : repairRate
         let level = values.text(.logLevel)

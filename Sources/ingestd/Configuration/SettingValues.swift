@@ -86,6 +86,23 @@ struct SettingValues {
         return duration
     }
 
+    /// Names the durations without a unit that were probably not meant as seconds.
+    var unitWarnings: [String] {
+        Setting.all.compactMap { setting in
+            guard UInt(setting.defaultValue) == nil, let number = UInt(text(setting)),
+                let usual = GoDuration.parse(setting.defaultValue)
+            else { return nil }
+            let start = "\(setting.name) is \(number), without a unit, so"
+            let advice = "write a unit, as in \(number)d or \(number)s"
+            if setting.name == Setting.auditRetention.name {
+                return "\(start) no audit entry is deleted; \(advice)"
+            }
+            return usual >= .seconds(300) && number <= usual.components.seconds / 10
+                ? "\(start) it means seconds, and its default is \(setting.defaultValue); \(advice)"
+                : nil
+        }
+    }
+
     /// A URL of HTTP; `nil` for an empty value.
     func webAddress(_ setting: Setting) throws -> String? {
         let given = text(setting)

@@ -37,7 +37,7 @@ def an_adopted_server_has_its_default_and_the_tokens_of_the_newest_backup(bench)
     expect(with_token(daemon, token).get('/catalog').status == 200, 'the token is lost')
     write(daemon.api, 'new', {'new': b'1'})
     redundancy = daemon.api.get_json('/catalog/new')['policy']['redundancy']
-    expect('2+1' in redundancy, 'the default is %s', redundancy)
+    expect(redundancy == {'erasure': '2+1'}, 'the default is %s', redundancy)
 
 
 @expects_errors(DISK_FAULTS)

@@ -236,7 +236,8 @@ def a_released_server_is_recovered_from_its_disks(bench):
     release_servers.configure(bench, [daemon])
     manifest = unpack('0.4.0-standalone', daemon.directory.parent)
     # The previous state supplies only the tokens.
-    run(daemon, 'recover', '--from-disks')
+    run(daemon, 'recover', '--from-disks', '--skip-missing-disks',
+        *[f'--disk={disk}' for disk in release_servers.disks_of(daemon)])
     expect_disks_up(daemon.start(), 3)
     release_servers.expect_complete(bench, daemon, manifest['servers'])
 

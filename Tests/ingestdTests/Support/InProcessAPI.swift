@@ -56,7 +56,8 @@ struct InProcessAPI {
 
     /// - Parameter settings: Replaces the contents of `ingestd.yaml`.
     static func run(
-        settings: String? = nil, _ body: (InProcessAPI) async throws -> Void
+        settings: String? = nil, configure: (inout DaemonConfiguration) -> Void = { _ in },
+        _ body: (InProcessAPI) async throws -> Void
     ) async throws {
         let directory = NSTemporaryDirectory() + "api-" + UUID().uuidString
         // A leftover directory does not affect other tests.
@@ -67,8 +68,10 @@ struct InProcessAPI {
         try (tokens + ["\(token("import")) import source=s3://bucket/"]).joined(separator: "\n")
             .write(toFile: directory + "/tokens", atomically: true, encoding: .utf8)
         let flags = ["--data", directory, "--token-file", directory + "/tokens", "--headroom", "0"]
+        var configuration = try await SettingOptions.parse(flags).load()
+        configure(&configuration)
         let daemon = try await Daemon(
-            configuration: SettingOptions.parse(flags).load(), replacesStorage: false, log: log)
+            configuration: configuration, replacesStorage: false, log: log)
         let (ready, signal) = AsyncStream.makeStream(of: Void.self)
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask {

@@ -1,5 +1,6 @@
 import AsyncSupport
 import Importer
+import IngestAPI
 import NIOCore
 
 /// A file, directory or symlink of a source.
@@ -15,6 +16,8 @@ struct SourceObject: Equatable, Sendable {
     var version: String?
     /// Changes also with the attributes, the inode or the final URL. Only listings compare it.
     var revision: String?
+    /// As release 0.4.0 has spelled the version. Only listings have it.
+    var formerVersion: String?
     var acceptsRanges = false
     /// Only a mounted directory has any.
     var metadata = EntryMetadata.none
@@ -26,20 +29,52 @@ enum ListedItem: Sendable {
     /// - Parameter hidesOthers: The listing is incomplete because of it.
     case failure(name: [UInt8], reason: String, hidesOthers: Bool)
     case skipped(name: [UInt8], reason: String)
+    /// Left out as if it were ignored.
+    case omitted(name: [UInt8])
+}
+
+/// What identifies one body of an object.
+struct ObjectContent: Sendable {
+    var version: String?
+    /// Whether an equal version promises equal bytes.
+    var isStrong = false
+    /// Of the whole object, as it is sent.
+    var byteCount: Int?
+    /// The content coding of a URL's body. That of an S3 object is only an attribute.
+    var coding: String?
+    /// The target of a redirect, with its signature.
+    var location: SourceURL?
+
+    /// Whether bytes of both may be joined.
+    func continues(_ other: ObjectContent) -> Bool {
+        isStrong && other.isStrong && (version, coding) == (other.version, other.coding)
+            && (byteCount ?? other.byteCount) == other.byteCount ?? byteCount
+    }
 }
 
 /// The response to a request for an object's content.
 struct OpenedObject {
-    /// Of the whole object.
-    var byteCount: Int?
-    var version: String?
-    /// Where the body begins. A server without ranges begins at 0.
-    var offset = 0
+    typealias Attributes = (values: [String: String], warning: String?)
+
+    var content: ObjectContent
+    /// `nil` if the body is the whole object.
+    var range: Range<Int>?
+    /// False if only the end of the connection ends the body.
+    var isDelimited = true
     var metadata = EntryMetadata.none
-    /// What S3 stores about it.
-    var attributes: [String: String] = [:]
+    /// What S3 stores about it. It may send a request, so call it after the body has ended.
+    var loadAttributes: (() async throws -> Attributes)?
     /// Returns the next piece of the body, or `nil` at its end.
     var next: () async throws -> ByteBuffer?
+
+    init(content: ObjectContent, next: @escaping () async throws -> ByteBuffer?) {
+        (self.content, self.next) = (content, next)
+    }
+
+    /// For the response to a request for the first byte.
+    var hasRanges: Bool {
+        range == 0..<1 && content.isStrong && content.byteCount != nil && content.coding == nil
+    }
 }
 
 /// One kind of source. Its methods throw `SourceFault` for what concerns only one request.
@@ -49,8 +84,8 @@ protocol SourceReader: Sendable {
 
     /// - Parameters:
     ///   - range: `nil` for all of it. An upper bound of `Int.max` stands for the end.
-    ///   - version: What the object must have. The caller checks it too.
-    func open(_ object: SourceObject, range: Range<Int>?, version: String?) async throws
+    ///   - known: What the object must be. The caller checks it too.
+    func open(_ object: SourceObject, range: Range<Int>?, of known: ObjectContent?) async throws
         -> OpenedObject
 }
 
@@ -66,8 +101,17 @@ struct SourceFault: Error, CustomStringConvertible {
 
     static let changed = SourceFault(.changed, "it keeps changing while it is being read")
 
-    let kind: Kind
+    static let wrongRange = SourceFault(.changed, "the server did not send the requested range")
+    /// So many objects in a row without a usable response mean that the source is down.
+    static let outageLimit = 16
+
+    var kind: Kind
     let description: String
+    /// Of the response, if there was one.
+    var status: UInt?
+    var (isTimeout, isRefusal) = (false, false)
+    /// Other requests of this peer may have caused it, so it does not count as an attempt.
+    var isCrowded = false
 
     init(_ kind: Kind, _ description: String) {
         self.kind = kind
@@ -87,7 +131,11 @@ struct SourceRetries {
     private var backoff: Backoff
     private var (failureCount, throttleCount) = (0, 0)
 
-    init(delay: Duration) { backoff = Backoff(first: delay, limit: delay * 32) }
+    private let meter: TransferMeter
+
+    init(delay: Duration, meter: TransferMeter) {
+        (backoff, self.meter) = (Backoff(first: delay, limit: delay * 32), meter)
+    }
 
     /// - Throws: The error, unless another attempt may succeed.
     mutating func wait(after error: any Error) async throws {
@@ -96,7 +144,7 @@ struct SourceRetries {
         var random = SystemRandomNumberGenerator()
         var delay = backoff.next(using: &random)
         if case .throttled(let pause) = fault.kind {
-            throttleCount += 1
+            if !fault.isCrowded { throttleCount += 1 }
             delay = max(delay, min(pause ?? .zero, Self.longestPause))
         } else {
             failureCount += 1
@@ -104,7 +152,22 @@ struct SourceRetries {
         guard failureCount < Self.failureLimit, throttleCount < Self.throttleLimit else {
             throw fault
         }
-        try await Task.sleep(for: delay)
+        try await meter.sleep(for: delay)
+    }
+
+    /// Repeats an optional request only while the source asks for short pauses.
+    func whileThrottled<Value>(_ request: () async throws -> Value) async throws -> Value {
+        var retries = self
+        while true {
+            do {
+                return try await request()
+            } catch let fault as SourceFault {
+                guard case .throttled(let pause) = fault.kind, pause ?? .zero <= .seconds(60) else {
+                    throw fault
+                }
+                try await retries.wait(after: fault)
+            }
+        }
     }
 
     func run<Value>(_ request: () async throws -> Value) async throws -> Value {

@@ -29,19 +29,17 @@ struct ImportServiceTests {
         ]
         var account = try S3Account(environment: environment)
         #expect(account.keys?.accessKey == "key" && account.keys?.secret == "a=b")
-        #expect(try account.address(of: "b").server.authority == "b.s3.eu-west-1.amazonaws.com")
-        #expect(try account.address(of: "a.b").path == "/a.b")
+        #expect(
+            try account.address(of: "b", in: account.region).server.authority
+                == "b.s3.eu-west-1.amazonaws.com")
+        #expect(try account.address(of: "a.b", in: "r").path == "/a.b")
 
         environment["AWS_ACCESS_KEY_ID"] = "other"
+        environment["AWS_SECRET_ACCESS_KEY"] = "secret"
         environment["AWS_ENDPOINT_URL"] = "http://127.0.0.1:9000"
         account = try S3Account(environment: environment)
         #expect(account.keys?.accessKey == "other" && account.sessionToken == nil)
-        #expect(try account.address(of: "b").server.origin == "http://127.0.0.1:9000")
-    }
-
-    @Test(arguments: ["s3://b/key", "http://h/", "http://h/a ../b", "http://h/a b 12", "a b c d"])
-    func aMalformedLineOfAListIsRefused(line: String) {
-        #expect(throws: (any Error).self) { try ListEntry(line: line) }
+        #expect(try account.address(of: "b", in: "r").server.origin == "http://127.0.0.1:9000")
     }
 
     @Test func oneOwnersImportsDoNotHoldUpAnothers() {
@@ -50,7 +48,10 @@ struct ImportServiceTests {
                 ImportWorker.Origin(job: job, owner: String(job.prefix(1)))
             }
             return ImportWorker.next(
-                among: jobs.map(origin), busy: busy.map(origin), workerCount: 2)?.job
+                among: jobs.map(origin),
+                busy: busy.map {
+                    .init(origin: origin(String($0.prefix(2))), isWaiting: $0.hasSuffix("w"))
+                }, workerCount: 2)?.job
         }
         #expect(next(["a1", "a2"], busy: ["a1"]) == "a2")
         #expect(next(["a1", "a2", "b1"], busy: ["a1"]) == "b1")
@@ -58,6 +59,10 @@ struct ImportServiceTests {
         #expect(next(["a3", "b1"], busy: ["a1", "a2"]) == "b1")
         #expect(next(["a3", "b1"], busy: ["a1", "a2", "b1"]) == nil)
         #expect(next(["d1"], busy: ["a1", "a2", "b1", "c1"]) == nil)
+        // A task that waits leaves its worker to other jobs.
+        #expect(next(["d1"], busy: ["a1w", "a2w", "b1w", "c1w"]) == "d1")
+        #expect(next(["a1", "b1"], busy: ["a1w", "a1w", "b1"]) == "b1")
+        #expect(next(["a1"], busy: ["a1w", "b1w"]) == nil)
     }
 
     @Test func onlyAnImportsDraftIsDiscardedAndOnlyWhenItIsOld() async throws {

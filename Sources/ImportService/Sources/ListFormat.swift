@@ -1,0 +1,110 @@
+import Foundation
+import IngestAPI
+
+/// Splits the lines of a list into a URL, a path and a SHA-256. It refuses what could mean two things.
+struct ListFormat {
+    struct Fields: Equatable {
+        var url = ""
+        var path = ""
+        var sha256 = ""
+    }
+
+    private typealias Column = WritableKeyPath<Fields, String>
+
+    /// Set by a header.
+    private var columns: [Column]?
+    private var isCSV = false
+    private var isFirst = true
+
+    /// - Returns: `nil` for a header.
+    mutating func read(_ line: String) throws -> Fields? {
+        if exchange(&isFirst, with: false), !line.contains("://"), try readHeader(line) {
+            return nil
+        }
+        let values = try split(line)
+        guard let columns else { return try Self.guess(values) }
+        guard values.count <= columns.count else {
+            throw Self.failure("it has more fields than the header; quote a field with a separator")
+        }
+        var fields = Fields()
+        for (column, value) in zip(columns, values) { fields[keyPath: column] = value }
+        return fields
+    }
+
+    private mutating func readHeader(_ line: String) throws -> Bool {
+        isCSV = line.contains(",")
+        let named = try split(line).map { name -> Column? in
+            switch name.lowercased().filter({ $0.isLetter || $0.isNumber }) {
+            case "url", "urls", "uri", "link": \.url
+            case "path", "name", "file", "filename": \.path
+            case "sha256": \.sha256
+            default: nil
+            }
+        }
+        guard named.contains(\.url) else { return false }
+        guard !named.contains(nil), Set(named).count == named.count else {
+            throw Self.failure("a header can have only the columns url, path and sha256")
+        }
+        columns = named.compactMap(\.self)
+        return true
+    }
+
+    /// Fields are separated by tabs or, in a line without any, by spaces. They may be quoted as in CSV.
+    private func split(_ line: String) throws -> [String] {
+        let separator: Character = isCSV ? "," : line.contains("\t") ? "\t" : " "
+        var (rest, values) = (line[...], [String]())
+        repeat {
+            rest = rest.drop { $0 == " " }
+            var value = ""
+            if rest.first == "\"" {
+                repeat {
+                    let text = rest.dropFirst().prefix { $0 != "\"" }
+                    guard text.endIndex < rest.endIndex else {
+                        throw Self.failure("a quote is not closed")
+                    }
+                    rest = rest[text.endIndex...].dropFirst()
+                    value += text + (rest.first == "\"" ? "\"" : "")
+                } while rest.first == "\""
+            }
+            let plain = rest.prefix { $0 != separator }
+            let text = plain.trimmingCharacters(in: .whitespaces)
+            guard value.isEmpty || text.isEmpty else { throw Self.failure("text follows a quote") }
+            values.append(value + text)
+            rest = rest[plain.endIndex...]
+        } while rest.popFirst() != nil
+        return values
+    }
+
+    private static func guess(_ values: [String]) throws -> Fields {
+        // The output of sha256sum.
+        if values.count == 2, isDigest(values[0], length: 64) {
+            return Fields(url: String(values[1].trimmingPrefix("*")), sha256: values[0])
+        }
+        guard values.count <= 3 else {
+            throw failure("expected URL [PATH] [SHA-256]; use tabs or quotes if a field has spaces")
+        }
+        var fields = Fields(url: values[0])
+        (fields.path, fields.sha256) = (
+            values.dropFirst().first ?? "", values.dropFirst(2).first ?? ""
+        )
+        let isOwnName = fields.url.prefix { $0 != "?" }.hasSuffix("/" + fields.path)
+        let mayBeDigest = values.count == 2 && !isOwnName
+        if mayBeDigest, isDigest(fields.path, length: 64) { swap(&fields.path, &fields.sha256) }
+        if mayBeDigest && [32, 40, 96, 128].contains(where: { isDigest(fields.path, length: $0) })
+            || fields.path.contains("://") || ["#", "'"].contains(fields.path.prefix(1))
+        {
+            throw failure(
+                "its second field may be a comment, a URL, a quoted name or a digest other than SHA-256; "
+                    + "if it is a path, begin it with ./")
+        }
+        return fields
+    }
+
+    static func isDigest(_ text: String, length: Int) -> Bool {
+        text.utf8.count == length && text.allSatisfy(\.isHexDigit)
+    }
+
+    private static func failure(_ reason: String) -> ImportFailure {
+        ImportFailure(.badParameter, reason)
+    }
+}
