@@ -324,6 +324,9 @@ def a_resumed_download_never_joins_two_targets_of_a_redirect(bench):
                 self.was_cut, self.first = True, content
                 return handler.respond(200, content, headers, cut=size // 2)
             self.last = content
+            if first := int(handler.headers.get('Range', 'bytes=0-')[6:].partition('-')[0]):
+                headers['Content-Range'] = f'bytes {first}-{size - 1}/{size}'
+                return handler.respond(206, content[first:], headers)
             return handler.respond(200, content, headers)
     with Rotation({}) as source, bench.daemon(environment=settings(bench, source.url, source.url)) as daemon:
         source.hook, source.hooks_head = source.send, True

@@ -2,12 +2,14 @@
 import collections
 import contextlib
 import hashlib
+import hmac
 import http.server
 import json
 import os
 import shutil
 import subprocess
 import threading
+import time
 import urllib.parse
 
 from client import DONE, PARTIAL, Client
@@ -19,6 +21,7 @@ from s3_requests import S3Client
 from wire import API, WireError
 
 ACCESS_KEY, SECRET_KEY = 'importer', 'secret-of-the-importer'
+RCLONE = 'rclone=1.73.3'
 MINIO = 'minio-server=2025.01.20.14.49.07'
 
 
@@ -197,7 +200,32 @@ def minio(bench):
 
 
 @contextlib.contextmanager
-def web_server(bench, root):
+def rclone_s3(bench, root):
+    """Yields the URL of `rclone serve s3` for the buckets in a directory."""
+    api = API('127.0.0.1', free_port())
+    command = [
+        conda_program(RCLONE, 'rclone'), 'serve', 's3', '--quiet', '--addr', f'127.0.0.1:{api.port}', '--auth-key',
+        f'{ACCESS_KEY},{SECRET_KEY}', '--config', bench.directory / 'rclone.conf', root]
+    with _serving(command, api, '/'):
+        yield api.url
+
+
+def presigned(url, path):
+    """A URL for GET that is valid for an hour."""
+    now = time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())
+    scope = f'{now[:8]}/us-east-1/s3/aws4_request'
+    query = urllib.parse.urlencode({
+        'X-Amz-Algorithm': 'AWS4-HMAC-SHA256', 'X-Amz-Credential': f'{ACCESS_KEY}/{scope}', 'X-Amz-Date': now,
+        'X-Amz-Expires': 3600, 'X-Amz-SignedHeaders': 'host'})
+    request = f'GET\n{path}\n{query}\nhost:{urllib.parse.urlsplit(url).netloc}\n\nhost\nUNSIGNED-PAYLOAD'
+    key = f'AWS4{SECRET_KEY}'.encode()
+    for text in *scope.split('/'), f'AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}':
+        key = hmac.digest(key, text.encode(), 'sha256')
+    return f'{url}{path}?{query}&X-Amz-Signature={key.hex()}'
+
+
+@contextlib.contextmanager
+def web_server(bench, root, directives=''):
     """Yields the URL of an nginx that serves a directory."""
     program = shutil.which('nginx', path=os.environ['PATH'] + ':/usr/sbin')
     if not program:
@@ -207,6 +235,7 @@ def web_server(bench, root):
     paths = ' '.join(f'{kind}_temp_path {kind};' for kind in ('client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'))
     (directory / 'nginx.conf').write_text(f"""
         daemon off; master_process off; pid nginx.pid; error_log error.log; events {{}}
-        http {{ access_log off; {paths} server {{ listen 127.0.0.1:{api.port}; root {root}; }} }}""")
+        http {{ access_log off; {paths} {directives}
+            server {{ listen 127.0.0.1:{api.port}; root {root}; }} }}""")
     with _serving([program, '-p', directory, '-c', 'nginx.conf', '-e', 'error.log'], api, '/'):
         yield api.url

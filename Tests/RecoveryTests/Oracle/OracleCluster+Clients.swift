@@ -18,6 +18,7 @@ extension OracleCluster {
             ("untag", 4, { $0.untag() }),
             ("lock", 3, { $0.lock() }), ("remove", 5, { $0.remove(isPermanent: false) }),
             ("delete", 5, { $0.remove(isPermanent: true) }), ("restore", 2, { $0.restore() }),
+            ("untag and delete", 3, { $0.untagAndDelete() }),
             ("set", 5, { $0.changePolicy() }), ("rename", 1, { $0.rename() }),
             ("move", 1, { $0.move() }), ("remove dataset", 1, { $0.removeDataset() }),
             ("token", 2, { $0.addToken() }), ("revoke", 1, { $0.revoke() }),
@@ -144,6 +145,14 @@ extension OracleCluster {
             let tag = pick(version.tags)
         else { return }
         apply(.catalog(.removeTag(version.dataset, tag)))
+    }
+
+    private mutating func untagAndDelete() {
+        guard !isPending, let claim = pick(allClaims.filter { $0.isTagged && isReadable($0) }),
+            let version = claim.version
+        else { return }
+        for tag in version.tags { apply(.catalog(.removeTag(version.dataset, tag))) }
+        apply(.catalog(.removeClaims([claim.id], until: nil, keeping: [])))
     }
 
     private mutating func lock() {
