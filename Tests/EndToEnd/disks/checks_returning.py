@@ -89,5 +89,5 @@ def health_notes_that_default_redundancies_differ(bench):
 CHECKS = [
     an_adopted_server_has_its_default_and_the_tokens_of_the_newest_backup,
     a_write_through_a_server_without_online_disks_is_recorded_elsewhere, a_voter_whose_etcd_was_rolled_back_rejoins,
-    health_notes_that_default_redundancies_differ, 
+    health_notes_that_default_redundancies_differ,
 ]
