@@ -195,7 +195,11 @@ final class ImportWorker: BackgroundWorker {
         limit(meter, to: job.parameters, of: job.job)
         do {
             try await withThrowingTaskGroup(of: Void.self) { group in
-                group.addTask { try await job.perform(lease, meter: meter) }
+                let actor = AuditActor(
+                    job: monitor.status.name, token: job.job.request.options.request?.author)
+                group.addTask {
+                    try await actor.perform { try await job.perform(lease, meter: meter) }
+                }
                 group.addTask { try await self.supervise(lease, of: job, meter: meter) }
                 defer { group.cancelAll() }
                 try await group.next()

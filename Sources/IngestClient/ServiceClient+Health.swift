@@ -12,6 +12,16 @@ extension ServiceClient {
         }
     }
 
+    /// Empty if the daemon predates the route, or the token may not use it.
+    package func usage() async throws -> [UsageDocument] {
+        do {
+            return try await page(UsageDocument.path).values
+        } catch let error as ClientError where [.pathUnknown, .forbidden].contains(error.errorCode)
+        {
+            return []
+        }
+    }
+
     package func finishRecovery(_ parameters: RecoveryParameters) async throws -> FinishedRecovery {
         try decoded(
             try await call(request(.POST, FinishedRecovery.path, parameters.queryItems)).bytes)

@@ -57,8 +57,6 @@ package struct PinsetState: Sendable {
     /// Leaf nodes, in order, of the cluster DAGs that have two levels.
     var clusterDAGLeaves: [CID: [CID]] = [:]
     var stacks: [UploadID: LayerStack] = [:]
-    /// The sum of `LayerStack.draftShardCount`.
-    var draftShardCount = 0
     var placements = PlacementIndex()
     /// Of the holders that are not draining.
     package internal(set) var spread = Spread(countsPeers: false)

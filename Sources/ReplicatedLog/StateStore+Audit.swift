@@ -7,20 +7,28 @@ import Pinset
 extension StateStore {
     /// Bounds the time for which an expiry delays the log.
     private static let expiryLimit = 1_000
+    /// With more datasets, a query reads the entries of their owner instead.
+    private static let keyLimit = 2_000
 
     /// Reads beside the writer.
     package func auditEntries(_ query: AuditQuery) async throws -> AuditPage {
         try await pool.read { [path] db in
             var page = AuditPage()
             guard try db.tableExists("audit") else { return page }
+            let keys = try Self.datasetKeys(matching: query.patterns, db)
             var (rest, byteCount) = (query, 0)
             while true {
-                let rows = try Row.fetchCursor(db, Self.request(for: rest))
+                let rows = try Row.fetchCursor(db, Self.request(for: rest, among: keys))
                 var rowCount = 0
                 while let bytes = try rows.next()?.bytes(0) {
                     let entry = try Self.auditEntry(bytes, path: path)
                     (rest.after, rowCount) = (entry.position, rowCount + 1)
-                    guard query.isIncluded(entry) else { continue }
+                    guard
+                        query.patterns.isEmpty
+                            || entry.subject.dataset.map({ name in
+                                query.patterns.contains { $0.matches(name) }
+                            }) == true
+                    else { continue }
                     guard page.entries.count < query.limit, byteCount <= AuditQuery.pageByteLimit
                     else {
                         page.next = page.entries.last?.position
@@ -97,9 +105,43 @@ extension StateStore {
                 """)
     }
 
+    /// The datasets that have had a matching name. It visits each name once, and no entry.
+    ///
+    /// - Returns: `nil` without patterns, or if there are too many.
+    private static func datasetKeys(matching patterns: [NamePattern], _ db: Database) throws -> Set<
+        String
+    >? {
+        guard !patterns.isEmpty else { return nil }
+        let next = try db.cachedStatement(
+            sql: "SELECT dataset FROM audit WHERE dataset >= ? ORDER BY dataset LIMIT 1")
+        let nextKey = try db.cachedStatement(
+            sql: "SELECT min(dataset_key) FROM audit WHERE dataset = ? AND dataset_key > ?")
+        var keys: Set<String> = []
+        for pattern in patterns {
+            var bound = pattern.prefix
+            while let name = try String.fetchOne(next, arguments: [bound]),
+                name.utf8.starts(with: pattern.prefix.utf8)
+            {
+                // Names have no control characters.
+                bound = name + "\u{1}"
+                var key = ""
+                while pattern.matches(name),
+                    let found = try String.fetchOne(nextKey, arguments: [name, key])
+                {
+                    key = found
+                    keys.insert(key)
+                }
+                guard keys.count <= keyLimit else { return nil }
+            }
+        }
+        return keys
+    }
+
     /// A unary plus keeps SQLite from using a column's index, which would make it sort all matches.
     /// The limit does the same for several owners or datasets.
-    private static func request(for query: AuditQuery) -> SQLRequest<Row> {
+    private static func request(for query: AuditQuery, among visible: Set<String>?) -> SQLRequest<
+        Row
+    > {
         var terms: [SQL] = ["1"]
         if let after = query.after.map({ Data($0.bytes) }) {
             terms.append(query.isNewestFirst ? "position < \(after)" : "position > \(after)")
@@ -118,10 +160,12 @@ extension StateStore {
         }
         if !keys.isEmpty {
             terms.append("dataset_key IN (\(keys.joined(separator: " UNION ALL ")))")
+        } else if let visible {
+            terms.append("dataset_key IN \(visible.sorted())")
         }
         if let owners = query.owners {
             terms.append(
-                keys.isEmpty
+                keys.isEmpty && visible == nil
                     ? "owner IN \(owners)"
                     : "(+owner IN \(owners) OR +dataset_key IN \(query.ownedKeys))")
         }

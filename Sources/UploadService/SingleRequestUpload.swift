@@ -21,6 +21,8 @@ package final class SingleRequestUpload {
         package var expectedByteCount: Int?
         /// Reads parts as Kubo does, and commits each top-level entry as a root of its own.
         package var followsKubo = false
+        /// The state must remember the result under the ID of the upload.
+        package var needsRecord = false
         package var progress: ProgressReport?
         /// Receives each finished entry, with the peers of the newest shard.
         package var report: (ImportedEntry, [PeerID]) throws -> Void = { _, _ in }
@@ -132,7 +134,8 @@ package final class SingleRequestUpload {
         async throws -> UploadSession?
     {
         let parameters = request.parameters
-        guard parameters.target != nil, parameters.format == .unixfs, parameters.base == nil,
+        guard parameters.target != nil, !request.needsRecord, parameters.format == .unixfs,
+            parameters.base == nil,
             let byteCount = request.expectedByteCount, byteCount <= Payload.memoryByteLimit
         else { return nil }
         var (options, token) = try await maker.admit(parameters, author: request.author)

@@ -122,6 +122,9 @@ static const struct {
     {"WebUI/upload.js", TEXT{
 #embed "WebUI/upload.js" suffix(, 0)
     }},
+    {"WebUI/usage.js", TEXT{
+#embed "WebUI/usage.js" suffix(, 0)
+    }},
     {"WebUI/versions.js", TEXT{
 #embed "WebUI/versions.js" suffix(, 0)
     }},

@@ -37,9 +37,9 @@ struct DoctorCommand: AsyncParsableCommand {
     private func clusterProblems(_ client: ServiceClient) async throws -> [String] {
         do {
             let health = try await client.requireHealthReport()
-            try report(health.summary)
+            try report(health.headline)
             health.printNotes()
-            return health.issues.map(\.line)
+            return service.isJSON ? health.issues.map(\.line) : HealthText(health).lines
         } catch ClientError.refused(let document) where document.status == 403 {
             try report("skipped the cluster health check: \(document.message)")
             // A token without the read scope can still test whether an upload would be accepted.

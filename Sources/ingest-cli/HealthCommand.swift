@@ -18,7 +18,7 @@ struct HealthCommand: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "alerts",
             abstract:
-                "List issues, worst first. Exit with 3 if there are any.",
+                "List causes with their effects and the next step. Exit with 3 if there are any.",
             discussion: """
                 Examples:
                   ingest-cli health alerts --enc json
@@ -28,13 +28,15 @@ struct HealthCommand: AsyncParsableCommand {
 
         func run() async throws {
             let report = try await service.withClient { try await $0.requireHealthReport() }
-            for issue in report.issues {
+            for issue in report.issues where service.isJSON {
                 try service.report(
                     [
                         "alert": issue.message, "remedy": issue.remedy, "code": issue.code,
                         "severity": issue.severity,
                     ], as: issue.line)
             }
+            if !service.isJSON { try HealthText(report).lines.forEach(Console.shared.printLine) }
+            try Console.shared.flush()
             report.printNotes()
             guard report.issues.isEmpty else { throw CommandOutcome(.partial, nil) }
             if !service.isJSON { try Console.shared.printLine("nothing is wrong") }
@@ -77,11 +79,13 @@ struct HealthCommand: AsyncParsableCommand {
 }
 
 extension HealthReport {
-    var summary: String { "cluster health: \(health) (cluster version \(clusterVersion))" }
+    var headline: String { "cluster health: \(health) (cluster version \(clusterVersion))" }
 
-    /// Notes go to stderr because scripts treat each line on stdout as a problem.
+    /// Notes go to stderr because scripts treat the output on stdout as a problem.
     func printNotes() {
-        for note in notes { Console.shared.printError("note: \(note)") }
+        for line in notes.flatMap({ HealthText.wrapped($0, after: "note: ") }) {
+            Console.shared.printError(line)
+        }
         if let repair { Console.shared.printError(repair.line) }
     }
 }
@@ -100,6 +104,14 @@ extension HealthReport.Issue {
 }
 
 extension ServiceClient {
+    /// Warns if a drain of this peer, or of one of its disks, cannot finish.
+    func warnOfStalledDrain(on peer: String) async throws {
+        for issue in try await healthReport()?.issues ?? []
+        where issue.code == "drain_stalled" && issue.peers.contains(peer) {
+            Console.shared.warn("\(issue.message); \(issue.remedy)")
+        }
+    }
+
     func requireHealthReport() async throws -> HealthReport {
         if let report = try await healthReport() { return report }
         throw CommandOutcome(

@@ -66,15 +66,20 @@ struct PeersCommand: AsyncParsableCommand {
             commandName: "drain",
             abstract: "Stop placing shards on a peer and replicate its shards elsewhere.",
             discussion: """
+                A drain leaves a tenth of each target free for uploads. The command warns if it cannot finish.
+
                 Examples:
                   ingest-cli peers drain peer3
-                  ingest-cli status --wait 1h
+                  ingest-cli status --wait 48h
                 """)
 
         @OptionGroup var member: Member
 
         func run() async throws {
-            try await member.perform("draining") { try await $0.setDraining($1, true) }
+            try await member.perform("draining") { client, peer in
+                try await client.setDraining(peer, true)
+                try await client.warnOfStalledDrain(on: peer)
+            }
         }
     }
 

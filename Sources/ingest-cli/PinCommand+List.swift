@@ -54,7 +54,11 @@ extension PinCommand {
 
         private func listRemoved(_ client: ServiceClient) async throws {
             for pin in try await client.removedPins(named: name, owner: rootOptions.owner) {
-                let end = pin.expireAt.map { "expires \($0)" } ?? ""
+                var end = pin.expireAt.map { "expires \($0)" } ?? ""
+                // Scripts rely on the columns.
+                if let size = pin.size, long || Console.shared.outputIsTerminal {
+                    end += "  " + ByteCountText.text(Int(clamping: size))
+                }
                 try Console.shared.printLine(
                     service.isJSON
                         ? JSONBody.encode(pin) : Array("\(pin.cid)  \(end)  \(pin.name)".utf8))

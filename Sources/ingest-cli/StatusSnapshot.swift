@@ -12,6 +12,7 @@ struct StatusSnapshot {
     private var report: HealthReport?
     /// Has the caller's quota.
     private var identity: PeerDocument?
+    private var usage: [UsageDocument] = []
     /// `nil` for the pin of a shard or cluster DAG, which has no shard table.
     private var shards: HealthReport.ShardCounts?
 
@@ -27,6 +28,7 @@ struct StatusSnapshot {
             if report == nil { count(try await client.shardTables()) }
             do {
                 identity = try await client.identity()
+                usage = try await client.usage()
             } catch ClientError.refused(let document) where document.status == 503 {
                 // A peer that is not a member still reports the cluster's status.
             }
@@ -84,7 +86,8 @@ struct StatusSnapshot {
 
     var summaryLines: [String] {
         var lines: [String] = []
-        if let report { lines = [report.summary] + report.issues.map { "  \($0.line)" } }
+        if let report { lines = [report.headline] + HealthText(report).lines }
+        if report?.rebalancing == true { lines.append("rebalancing is enabled") }
         if let counts = report?.disks {
             let states = ["up", "draining", "failed", "down"].filter { counts[$0] ?? 0 > 0 }
             lines.append(
@@ -117,14 +120,26 @@ struct StatusSnapshot {
         }
         if let distinct = report?.distinctShards, distinct != shards?.total {
             lines.append(
-                "distinct shards: \(distinct), counting shared shards once and including uploads "
-                    + "and removed pins")
+                "distinct shards: \(distinct), including uploads and removed pins")
         }
         if let quota = identity?.quotaBytes, let used = identity?.quotaUsedBytes {
             let texts = [used, quota].map { ByteCountText.text(Int(clamping: $0)) }
             lines.append("quota: \(texts[0]) of \(texts[1]) used")
         }
-        return lines
+        return lines + usageLines
+    }
+
+    private var usageLines: [String] {
+        guard !usage.isEmpty else { return [] }
+        var table = TextTable(["OWNER", "USED", "REMOVED", "QUOTA"])
+        table.rightAligned = [1, 2, 3]
+        for owner in usage {
+            let sizes = [owner.usedBytes, owner.removedBytes, owner.quotaBytes].map {
+                $0.map { ByteCountText.text($0) } ?? "-"
+            }
+            table.add([owner.name ?? owner.owner] + sizes)
+        }
+        return table.lines
     }
 
     private var conversion: String? {

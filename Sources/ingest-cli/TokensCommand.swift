@@ -33,8 +33,9 @@ struct TokensCommand: AsyncParsableCommand {
             }
             var table = TextTable([
                 "TOKEN", "NAME", "FOR", "UNTIL", "QUOTA", "OWNER", "DATASETS", "LABEL", "USED",
+                "REMOVED",
             ])
-            table.rightAligned = [4, 8]
+            table.rightAligned = [4, 8, 9]
             for token in tokens {
                 table.add([
                     token.id, token.name, token.scopes.joined(separator: ","),
@@ -42,7 +43,10 @@ struct TokensCommand: AsyncParsableCommand {
                     token.quotaBytes.map { ByteCountText.text(Int(clamping: $0)) } ?? "-",
                     token.owner ?? token.id, token.datasets?.joined(separator: " ") ?? "*",
                     token.label ?? "-",
-                    token.quotaUsedBytes.map { ByteCountText.text(Int(clamping: $0)) } ?? "-",
+                    (token.usedBytes ?? token.quotaUsedBytes).map {
+                        ByteCountText.text(Int(clamping: $0))
+                    } ?? "-",
+                    token.removedBytes.map { ByteCountText.text(Int(clamping: $0)) } ?? "-",
                 ])
             }
             try table.print()

@@ -1,4 +1,5 @@
 import ClusterCore
+import EditService
 import Foundation
 import ImportPipeline
 import IngestAPI
@@ -101,7 +102,8 @@ struct Daemon: Sendable {
                 storageID: try Self.storageID(in: directory, replacing: replacesStorage),
                 replacesStorage: replacesStorage,
                 gracePeriod: configuration.gracePeriod,
-                maxVersion: configuration.maxVersion, timers: configuration.timers,
+                maxVersion: configuration.maxVersion,
+                removedDataFactor: configuration.removedDataFactor, timers: configuration.timers,
                 disks: DiskSettings(configuration, peer: identity.peer, segments: segments)),
             driver: driver,
             history: LogArchive(
@@ -118,7 +120,8 @@ struct Daemon: Sendable {
         // A process that was killed may have made directories without coming to this.
         try FileSystem.synchronizeDirectory(directory)
         reader = BlockReader(
-            peer: peer.id, driver: driver, storage: storage, network: client, log: log)
+            peer: peer.id, driver: driver, storage: storage, network: client, log: log
+        ).holdingLayouts(in: peer.commits)
         let jobs = try BackgroundJobs(configuration, peer: peer, reader: reader)
         maintain = jobs.maintain
         let s3Settings = S3Settings(configuration, identity: identity)

@@ -44,6 +44,23 @@ struct DiskRepairTests {
         #expect(cluster.state.checkInvariants() == [])
     }
 
+    @Test func aBatchOfRebuildsForADrainLeavesSpaceForUploads() throws {
+        var cluster = try RepairScenario(peerCount: 4, version: 5)
+        for number in 0..<24 {
+            try cluster.convert(cluster.add("\(number)", replicas: 2), to: "2+1")
+        }
+        try cluster.run(seconds: 60)
+        for peer in cluster.state.holders {
+            try cluster.apply(.setCapacity(peer.peer, byteCount: peer.usedByteCount * 100 / 80))
+        }
+        try cluster.apply(.setPeerStatus(cluster.peers[3], .down(since: .zero)))
+        try cluster.apply(.drainPeer(cluster.peers[3]))
+        cluster.actions = []
+        try cluster.run(seconds: 60)
+        #expect(!cluster.startedJobs.isEmpty)
+        #expect(cluster.state.holders.allSatisfy { $0.spareByteCount >= 0 })
+    }
+
     @Test func idleDisksShareTheirSearches() throws {
         let counts = try [2, 24].map { diskCount in
             var cluster = try RepairScenario(peerCount: 1, version: 4)
@@ -93,6 +110,8 @@ struct DiskRepairTests {
         #expect(progress.bytesPerSecond == 100 && progress.remainingTime == .seconds(40))
         record(9000, at: 20)
         #expect(progress.bytesPerSecond == 50 && progress.remainingTime == .seconds(180))
+        record(9000, at: 75)
+        #expect(progress.remainingTime == nil)
         record(9000, at: 305)
         #expect(progress.bytesPerSecond == nil)
     }

@@ -79,6 +79,15 @@ struct ResumedDownloadTests {
         }
     }
 
+    @Test func aDestinationThatAKilledRunHasOpenedBecomesReadOnlyAgain() async throws {
+        let root = try await store.add(FileTree(source, "mode=0555"))
+        chmod(target.path, 0o555)
+        _ = try ResumedDirectories(root: Directory(target.path), stored: EntryMetadata(mode: 0o555))
+        try await restore(root)
+        defer { for name in ["", "/d"] { chmod(target.path + name, 0o755) } }
+        #expect(try FileSystem.loadStatus(target.path)?.permissions == 0o555)
+    }
+
     @Test func aWritableDestinationDoesNotBecomeReadOnly() async throws {
         let root = try await store.add(FileTree(source, "mode=0555"))
         chmod(target.path, 0o755)

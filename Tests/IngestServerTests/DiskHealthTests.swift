@@ -57,7 +57,7 @@ struct DiskHealthTests {
         #expect(issue.message.hasPrefix("disk /mnt/d1 of peer p1 "))
         #expect(issue.peers == [healthy.members[1].peer.description])
         #expect(issue.disks == [.init(id: "\(healthy.attachedDisks[4].peer)", path: "/mnt/d1")])
-        #expect(issue.remedy.contains("disks rm p1:/mnt/d1") == (kind != .starting))
+        #expect(issue.remedy.contains("disks drain p1:/mnt/d1") == (kind != .starting))
     }
 
     @Test func anUnreachableServerIsOneIssueAndItsDisksAreOffline() {
@@ -79,6 +79,69 @@ struct DiskHealthTests {
             $0.roots.unhealthy = [.init(cid: root, name: "photos", shards: census)]
         }
         #expect(report.issues.count { $0.remedy.hasPrefix("start p2 ") } == 2)
+    }
+
+    @Test(arguments: [true, false])
+    func aLostServerComesBeforeItsSymptomsAndAdoptionIsTheNextStep(canDrain: Bool) throws {
+        var census = ShardCensus()
+        (census.total, census.underReplicated) = (5, 5)
+        let root = try CID("bafkqaaa")
+        let summary = try #require(
+            assess {
+                $0.members[2].status = .down(since: .zero)
+                $0.canDrainOffline = canDrain
+                $0.roots.shards = census
+                $0.roots.toleratedFailures = FailureTolerance(hosts: 0, zones: 0, disks: 0)
+                $0.roots.unhealthy = [.init(cid: root, name: "photos", shards: census)]
+                $0.drafts.unhealthy = [
+                    (".attributes of photos", census), (".table-import-1 of my logs", census),
+                ]
+            }.summary)
+        let cause = try #require(summary.causes.first)
+        #expect(summary.causes.count == 1 && cause.message == "peer p2 is down")
+        #expect(cause.effects == ["5 shards under-replicated in my logs and photos"])
+        #expect(summary.data.isCritical && summary.data.message.contains("no further failure"))
+        #expect(summary.uploads == .init("accepted"))
+        #expect(cause.command?.contains("--adopt") == true)
+        #expect(cause.advice.contains("peers drain p2") == canDrain)
+    }
+
+    @Test func theAdviceForAFailedDiskFollowsItsDrain() {
+        func command(_ change: (inout HealthObservations) -> Void) -> String? {
+            assess {
+                $0.attachedDisks[4].disk?.fault = DiskFailure(.missing)
+                change(&$0)
+            }.summary?.causes.first?.command
+        }
+        #expect(command { _ in } == "ingest-cli disks drain p1:/mnt/d1 --wait 48h")
+        #expect(command { $0.canDrainOffline = false }?.hasPrefix("ingestd disks add") == true)
+        #expect(
+            command { $0.drained = [$0.attachedDisks[4].peer] } == "ingest-cli disks rm p1:/mnt/d1")
+        let id = healthy.attachedDisks[4].peer
+        #expect(
+            command { $0.attachedDisks[4].name = "p1:/a; b" }
+                == "ingest-cli disks drain \(id) --wait 48h")
+    }
+
+    @Test(arguments: [true, false])
+    func rejectedUploadsFollowFromAnOutageUnlessSpaceIsShort(lacksSpace: Bool) {
+        let summary = assess {
+            $0.members[2].status = .down(since: .zero)
+            $0.placementFailure = .init(text: "too few", lacksSpace: lacksSpace)
+        }.summary
+        #expect(summary?.causes.map(\.code) == ["peer_down"] + (lacksSpace ? ["no_capacity"] : []))
+        #expect(summary?.uploads == .init("rejected", isCritical: true))
+    }
+
+    @Test func aDrainThatLacksSpaceIsReportedWhileItStillMoves() {
+        let cause = assess {
+            for index in 0..<3 {
+                ($0.attachedDisks[index].isDraining, $0.attachedDisks[index].copyCount) = (true, 1)
+            }
+            $0.drainShortfallByteCount = 3 << 20
+        }.summary?.causes.first
+        #expect(cause?.message.hasPrefix("the drain of p0 cannot finish") == true)
+        #expect(cause?.command == "ingest-cli peers undrain p0")
     }
 
     @Test func fullDisksAreGroupedByPeer() {

@@ -164,7 +164,7 @@ struct HealthModelTests {
         let metrics = DaemonMetrics()
         let report = assess {
             $0.members[1].copiesByteCount = 901
-            $0.placementFailure = "no space"
+            $0.placementFailure = .init(text: "no space")
             $0.isReadOnly = true
         }
         #expect(report.issues.map(\.code) == ["nearly_full", "no_capacity", "read_only"])

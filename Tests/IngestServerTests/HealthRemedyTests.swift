@@ -46,7 +46,7 @@ struct HealthRemedyTests {
         let issues = assess {
             $0.roots.unhealthy = [.init(cid: cid, name: "", shards: census)]
             $0.members[1].copiesByteCount = 950
-            $0.placementFailure = "no space"
+            $0.placementFailure = .init(text: "no space")
             $0.removedByteCount = 114 << 20
         }.issues
         #expect(issues.map(\.code) == ["under_replicated", "nearly_full", "no_capacity"])

@@ -138,7 +138,8 @@ struct PackedStateTests {
         for offline: Set<PeerID> in [[], state.withDisks([Names.peer("a")])] {
             #expect(
                 state.survey(offline: offline).toleratedFailures
-                    == state.tolerance(of: shards, offline: offline))
+                    == state.tolerance(
+                        of: shards.map { state.protection(of: $0, offline: offline) }))
         }
         #expect(state.charge(ofOwner: "alice").blockByteCount == 24 * 100_000)
     }

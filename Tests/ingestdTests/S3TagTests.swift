@@ -36,6 +36,47 @@ struct S3TagTests {
         }
     }
 
+    @Test(arguments: ["new", nil], [false, true])
+    func aTagDoesNotUndoALaterWrite(content: String?, wasInDraft: Bool) async throws {
+        try await InProcessAPI.run { api in
+            try await api.addTree(["d/a": "old", "b": "b"], "name=data")
+            if wasInDraft {
+                try await api.signed("PUT /data/d/a", "drafted")
+                try await api.signed("PUT /data/d/a?tagging", Self.document)
+                try await api.edit("/drafts/commit?name=data")
+                #expect(try await api.tagValues("data/d/a") == ["a&amp;b"])
+                try await api.signed("DELETE /data/d/a?tagging")
+            }
+            for key in ["d/a", "b"] {
+                try await api.signed("PUT /data/\(key)?tagging", Self.document)
+            }
+            if let content {
+                try await api.put(["f": content], "name=data&target=d/a")
+            } else {
+                try await api.edit("/edits/remove?name=data&path=d")
+            }
+            for isCommitted in [false, true] {
+                if isCommitted { try await api.edit("/drafts/commit?name=data") }
+                #expect(try await api.keys(in: "data") == ["b"] + (content == nil ? [] : ["d/a"]))
+                #expect(try await api.tagValues("data/b") == ["a&amp;b"])
+                guard let content else { continue }
+                #expect(try await api.signed("GET /data/d/a").text == content)
+                #expect(try await api.tagValues("data/d/a").isEmpty)
+            }
+        }
+    }
+
+    @Test func aTagOnADirectoryDoesNotReplaceALaterFile() async throws {
+        try await InProcessAPI.run { api in
+            try await api.addTree(["d/": "", "b": "b"], "name=data")
+            try await api.signed("PUT /data/d/?tagging", Self.document)
+            try await api.edit("/edits/remove?name=data&path=d")
+            try await api.put(["f": "file"], "name=data&target=d")
+            try await api.edit("/drafts/commit?name=data")
+            #expect(try await api.signed("GET /data/d").text == "file")
+        }
+    }
+
     @Test func aCopyKeepsOrReplacesTagsAndAPutDropsThem() async throws {
         try await InProcessAPI.run { api in
             try await api.signed("PUT /data")

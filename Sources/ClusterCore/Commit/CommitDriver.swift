@@ -15,7 +15,10 @@ final class CommitDriver {
     private let log: Logger
 
     init(_ plan: CommitMachine.Plan, in environment: CommitEnvironment, log: Logger) {
-        machine = MachineCell(CommitMachine(plan, gracePeriod: environment.gracePeriod))
+        machine = MachineCell(
+            CommitMachine(
+                plan, gracePeriod: environment.gracePeriod,
+                removedDataFactor: environment.removedDataFactor))
         files = UploadFiles(plan, in: environment)
         upload = plan.upload
         peer = environment

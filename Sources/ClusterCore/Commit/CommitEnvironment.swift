@@ -15,6 +15,7 @@ package struct CommitEnvironment: Sendable {
     package let recorder: RootRecorder
     let transfers: TransferEnvironment
     let gracePeriod: Duration
+    let removedDataFactor: Int
     package let log: Logger
 
     package var facts: FactRecorder { transfers.reconciler.facts }

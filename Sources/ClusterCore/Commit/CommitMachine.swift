@@ -36,6 +36,8 @@ package struct CommitMachine: Sendable {
     package let plan: Plan
     /// How long a peer is down before its replicas count as lost.
     let gracePeriod: Duration
+    /// See `PeerSettings.removedDataFactor`.
+    private let removedDataFactor: Int
     var phase = Phase.idle
     package internal(set) var openShard: OpenShard?
     /// Closed and reused shards, by number.
@@ -56,7 +58,8 @@ package struct CommitMachine: Sendable {
     /// Whether that attempt has succeeded.
     package private(set) var isCompleted = false
 
-    package init(_ plan: Plan, gracePeriod: Duration) {
+    package init(_ plan: Plan, gracePeriod: Duration, removedDataFactor: Int = 0) {
+        self.removedDataFactor = removedDataFactor
         self.plan = plan
         self.gracePeriod = gracePeriod
     }
@@ -76,6 +79,7 @@ package struct CommitMachine: Sendable {
             phase = .opening
             updateAllowance(in: state)
             try allowance.check(Charge(recordOf: plan.options))
+            try checkRemovedData(in: state)
             return [.register, .perform(opening(in: state))]
         case .beginShard(let storedByteCount, let isReplay):
             return try beginShard(storedByteCount: storedByteCount, isReplay: isReplay, in: state)
@@ -128,6 +132,19 @@ package struct CommitMachine: Sendable {
         guard let quota = plan.quotaByteCount, let owner = plan.options.owner else { return }
         allowance = QuotaAllowance(
             quotaByteCount: quota, used: state.charge(ofOwner: owner, besides: plan.upload))
+    }
+
+    /// A removal or a commit adds no content, and is how an owner frees space.
+    private func checkRemovedData(in state: PinsetState) throws(CommitError) {
+        let request = plan.options.request
+        guard let quota = plan.quotaByteCount, let owner = plan.options.owner,
+            removedDataFactor > 0,
+            request?.isRemoval != true, request?.commitsDraft != true
+        else { return }
+        let allowed = Int(clamping: Int128(quota) * Int128(removedDataFactor))
+        let byteCount = state.removedCharge(ofOwner: owner).byteCount
+        guard byteCount > allowed else { return }
+        throw .removedDataExceeded(byteCount: byteCount, allowedByteCount: allowed)
     }
 
     /// Checks what the state has of this upload, and what is about to be added to it.

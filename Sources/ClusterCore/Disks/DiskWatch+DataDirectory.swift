@@ -7,18 +7,33 @@ extension DiskWatch {
     /// directory, so the error of `check` ends it.
     init(dataDirectory path: String, storageID: StorageID, workers: WorkerPool) {
         let check: @Sendable () throws -> Void = {
+            var isPresent = false
             do throws(IdentityError) {
-                if try StorageID.load(from: path) == storageID { return }
+                isPresent = try StorageID.load(from: path) == storageID
             } catch {
                 // Errors such as a lack of descriptors say nothing about the directory.
                 if case .io = error { return }
             }
+            if isPresent { return try Self.checkShardFolder(in: path) }
             throw DiskOffline(
                 path, .missing,
                 "the data directory no longer has this peer's \(StorageID.fileName), so the daemon "
                     + "is exiting; mount or restore the directory, and start the daemon again")
         }
         self.init(workers: workers, check: check)
+    }
+
+    /// The cluster would count on files that cannot be read. The files of a folder that is
+    /// missing or damaged are reported one by one instead.
+    private static func checkShardFolder(in path: String) throws(DiskOffline) {
+        do throws(IOError) {
+            _ = try Directory(path + "/shards")
+        } catch {
+            guard error.isInaccessible else { return }
+            throw DiskOffline(
+                path, .errors,
+                "\(error); the daemon is exiting, so that other peers repair its shards")
+        }
     }
 
     /// Runs until the task is cancelled or the check fails.

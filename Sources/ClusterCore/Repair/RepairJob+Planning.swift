@@ -21,6 +21,7 @@ extension RepairJob {
             let targets = state.peersForMissingCopy(
                 of: cid, lost: view.lost, avoiding: view.avoided)
             return make(.copy, on: targets)
+        case .rebuild where state.crowdsOutUploads(record, on: view.local): return nil
         case .rebuild:
             return state.lacksGoodCopy(cid, lost: view.lost) ? make(.copy, on: [view.local]) : nil
         case .decode where !record.isConverting || record.codings.isEmpty: return nil

@@ -11,6 +11,8 @@ package struct RepairProgress: Equatable, Sendable {
 
     /// The rate is the average of this period.
     private static let period = Duration.seconds(300)
+    /// Repair has stopped if it has completed no file for this long.
+    private static let stallTime = Duration.seconds(60)
 
     private var missing = MissingFiles()
     private var samples: [Sample] = []
@@ -26,7 +28,9 @@ package struct RepairProgress: Equatable, Sendable {
     /// `nil` if nothing has been repaired recently.
     package var bytesPerSecond: Int? {
         guard let first = samples.first, let last = samples.last, last.time > first.time,
-            last.repairedByteCount > first.repairedByteCount
+            last.repairedByteCount > first.repairedByteCount,
+            let moved = samples.first(where: { $0.repairedByteCount == last.repairedByteCount }),
+            last.time - moved.time <= Self.stallTime
         else { return nil }
         let seconds = (last.time - first.time) / .seconds(1)
         return max(1, Int(Double(last.repairedByteCount - first.repairedByteCount) / seconds))

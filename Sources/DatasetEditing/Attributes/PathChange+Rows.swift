@@ -26,7 +26,7 @@ extension PathChange {
         switch action {
         case .put: false
         case .directory: subtreeTime == nil && attributes.isEmpty
-        case .remove, .removeIfEmpty, .prune: true
+        case .remove, .removeIfEmpty, .prune, .amend: true
         }
     }
 

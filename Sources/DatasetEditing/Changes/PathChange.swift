@@ -1,4 +1,5 @@
 import Importer
+import Multiformats
 
 /// One change of a tree. Missing parent directories are implied.
 package struct PathChange: Equatable, Sendable {
@@ -15,6 +16,9 @@ package struct PathChange: Equatable, Sendable {
         /// Like `removeIfEmpty`, but has no effect after another change of the same path, or on a
         /// directory that is empty in the underlying tree.
         case prune
+        /// Replaces the time and attributes of the file with this CID, or of the directory for `nil`.
+        /// It has no effect on any other entry, and none on the tree. Needs cluster version 5.
+        case amend(CID?)
     }
 
     package var path: EditPath
@@ -47,12 +51,27 @@ package struct PathChange: Equatable, Sendable {
         if case .put(let entry) = action, !entry.isDirectory { entry } else { nil }
     }
 
+    var isAmendment: Bool { if case .amend = action { true } else { false } }
+
+    /// For an amendment, the change that sets its entry with the new attributes.
+    ///
+    /// - Parameter entry: What is at the path; `nil` for a directory.
+    /// - Returns: `nil` if the amendment is for other content.
+    package func applied(to entry: TreeEntry?) -> PathChange? {
+        let file = entry?.isDirectory == false ? entry : nil
+        guard action == .amend(file?.cid) else { return nil }
+        return PathChange(
+            path, file.map { .put($0) } ?? .directory(nil), time: time, attributes: attributes)
+    }
+
     /// Whether it hides everything older at and below its path.
     var clears: Bool { replaces || action == .remove || file != nil }
 
     /// The single change that has the effect of `older` followed by this one.
     func following(_ older: PathChange?) -> PathChange {
         guard let older else { return self }
+        if case .amend(let file) = action { return amending(older, file: file) }
+        if older.isAmendment, action != .prune { return self }
         var combined = self
         combined.replaces = replaces || older.clears
         guard !clears else { return combined }
@@ -62,6 +81,18 @@ package struct PathChange: Equatable, Sendable {
         default: break
         }
         return combined
+    }
+
+    private func amending(_ older: PathChange, file: CID?) -> PathChange {
+        switch older.action {
+        case .amend, .prune: return self
+        case .put(let entry) where entry.cid == file: break
+        case .directory where file == nil: break
+        case .put, .directory, .remove, .removeIfEmpty: return older
+        }
+        var amended = older
+        (amended.time, amended.attributes) = (time, attributes)
+        return amended
     }
 
     /// - Throws: If a run cannot hold this change.

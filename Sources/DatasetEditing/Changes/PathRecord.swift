@@ -5,6 +5,9 @@ package struct PathRecord: Equatable, Sendable {
     /// A time that is further ahead of the clocks than this many milliseconds is wrong.
     package static let clockTolerance: Int64 = 15 * 60_000
 
+    /// The attribute that has the S3 tags.
+    package static let tagsKey = "t"
+
     /// Milliseconds since 1970.
     package var time: Int64
     package var attributes: [String: String]

@@ -42,7 +42,7 @@ extension DraftView {
     /// A file or symlink of the version that is in the place of a directory that a change needs.
     private func file(replacedByParentOf change: PathChange) async throws -> Difference? {
         switch change.action {
-        case .remove, .removeIfEmpty, .prune: return nil
+        case .remove, .removeIfEmpty, .prune, .amend: return nil
         case .put, .directory: break
         }
         for path in change.path.ancestors {
@@ -93,6 +93,7 @@ extension DraftView {
             }
             guard let metadata, metadata != node.metadata else { return [] }
             return [Difference(path: path, status: .changed, kind: .directory, entry: nil)]
+        case .amend: return []
         case .remove, .removeIfEmpty, .prune:
             guard let removal else { return [] }
             if change.clears { return removal }

@@ -52,7 +52,7 @@ package struct DraftView: Sendable {
     /// The time and attributes of an entry: those of its change, or else the version's.
     package func record(of entry: ViewEntry) async throws -> PathRecord {
         let isDirectory = entry.kind == .directory
-        let written = entry.change.map {
+        let written = (entry.amendment ?? entry.change).map {
             let isAhead = $0.time > updatedAt.saturating(PathRecord.clockTolerance)
             return PathRecord(time: isAhead ? updatedAt : $0.time, attributes: $0.attributes)
         }
@@ -140,7 +140,7 @@ extension PathChange {
         switch action {
         case .put(let entry): entry.kind
         case .directory: .directory
-        case .remove, .removeIfEmpty, .prune: nil
+        case .remove, .removeIfEmpty, .prune, .amend: nil
         }
     }
 }

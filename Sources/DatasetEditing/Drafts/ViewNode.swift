@@ -12,6 +12,8 @@ package struct ViewEntry: Equatable, Sendable {
     /// Whether it is a directory of the underlying version that the draft has not removed or made
     /// implied.
     package var isInherited = false
+    /// A later change of only its time and attributes.
+    var amendment: PathChange?
 
     /// Whether it is a directory that the draft creates or keeps explicitly.
     package var isExplicit: Bool { kind == .directory && change != nil }
@@ -32,6 +34,8 @@ struct ViewNode: Sendable {
     private(set) var stored: TreeEntry?
     /// The visible changes of this path, combined.
     private(set) var change: PathChange?
+    /// Is newer than `change`, and may be for other content.
+    private var amendment: PathChange?
     /// The runs with visible changes below this path, oldest first.
     private(set) var runs: [Run] = []
 
@@ -56,6 +60,8 @@ struct ViewNode: Sendable {
     }
 
     mutating func apply(_ newer: PathChange) {
+        if newer.action != .prune { amendment = newer.isAmendment ? newer : nil }
+        if newer.isAmendment { return }
         change = newer.following(change)
         if newer.clears { (stored, runs) = (nil, []) }
     }
@@ -76,15 +82,17 @@ struct ViewNode: Sendable {
         guard try await isDirectory() else {
             return file.map {
                 ViewEntry(
-                    path: path, kind: $0.kind, entry: $0, change: change?.file == nil ? nil : change
-                )
+                    path: path, kind: $0.kind, entry: $0,
+                    change: change?.file == nil ? nil : change,
+                    amendment: amendment?.applied(to: $0))
             }
         }
         let isUntouched = change == nil && runs.isEmpty && stored?.isDirectory == true
         return ViewEntry(
             path: path, kind: .directory, entry: isUntouched ? stored : nil,
             change: isExplicit ? change : nil,
-            isInherited: stored?.isDirectory == true && change?.action != .removeIfEmpty)
+            isInherited: stored?.isDirectory == true && change?.action != .removeIfEmpty,
+            amendment: amendment?.applied(to: nil))
     }
 
     func hasEntries() async throws -> Bool {

@@ -38,7 +38,7 @@ final class TreeEdit {
         }
         switch change.action {
         case .put, .directory: break
-        case .remove, .removeIfEmpty, .prune:
+        case .remove, .removeIfEmpty, .prune, .amend:
             change.replaces = change.clears
             change.action = .directory(nil)
         }
@@ -73,7 +73,7 @@ final class TreeEdit {
             current = try await edit(current, at: path, nil, merging: directory, emit)
             touchesDirectory = false
         case .directory, .removeIfEmpty, .prune: touchesDirectory = true
-        case .put, .remove, nil: break
+        case .put, .remove, .amend, nil: break
         }
         let merges =
             source?.isDirectory == true

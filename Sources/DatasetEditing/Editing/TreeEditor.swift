@@ -45,7 +45,8 @@ package struct TreeEditor: Sendable {
         _ changes: any ChangeSource, to root: CID?, emit: BlockSink
     ) async throws -> EditResult {
         let edit = TreeEdit(
-            changes, reader: reader, options: options, isStrict: conflicts == .refuse,
+            MappedChanges(changes) { $0.isAmendment ? nil : $0 }, reader: reader, options: options,
+            isStrict: conflicts == .refuse,
             isMove: false)
         return try await edit.run(on: root, emit: emit)
     }

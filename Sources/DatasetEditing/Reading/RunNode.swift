@@ -72,6 +72,7 @@ extension PathChange {
             case .remove: [.unsigned(3)]
             case .removeIfEmpty: [.unsigned(4)]
             case .prune: [.unsigned(5)]
+            case .amend(let file): [.unsigned(6)] + (file.map { [.bytes($0.bytes)] } ?? [])
             }
         return .array([
             .bytes(path.joined), .bool(replaces), .integer(time),
@@ -115,6 +116,8 @@ extension PathChange.Action {
         case (3, 1): self = .remove
         case (4, 1): self = .removeIfEmpty
         case (5, 1): self = .prune
+        case (6, 1): self = .amend(nil)
+        case (6, 2): self = try .amend(CID(bytes: require(fields[1].bytesValue)))
         default: throw Malformed()
         }
     }

@@ -36,15 +36,18 @@ package enum AttributeTransferError: CodedError, Equatable {
 extension AttributeStore {
     package static let frameByteLimit = 512 << 10
 
+    /// - Parameter isAmended: Sends what the dataset shows while the version is its newest.
     package func send(
-        _ version: Claim, base: Claim?, to emit: ([UInt8]) async throws -> Void
+        _ version: Claim, isAmended: Bool = false, base: Claim?,
+        to emit: ([UInt8]) async throws -> Void
     ) async throws {
         func frame(_ block: [UInt8]) -> [UInt8] {
             var frame: [UInt8] = []
             frame.appendRun(block)
             return frame
         }
-        let (own, other) = (version.version?.attributes, base?.version?.attributes)
+        let own = isAmended ? version.currentAttributes : version.version?.attributes
+        let other = base?.version?.attributes
         try await emit(frame((own ?? VersionAttributes(id: .random())).header))
         guard let root = own?.tree?.root else { return }
         let content = try await blocks.open(root) { state in
@@ -60,12 +63,13 @@ extension AttributeStore {
 
     /// - Parameters:
     ///   - base: Has the attributes that the sender's base has.
+    ///   - amendedAt: Makes them the amended attributes of the newest version, with this time.
     ///   - read: Returns the next bytes of the stream, or `nil` at its end.
     package func receive(
-        into version: Claim, base: Claim?, quotaByteCount: Int?,
+        into version: Claim, base: Claim?, amendedAt: LogTime? = nil, quotaByteCount: Int?,
         from read: @escaping () async throws -> [UInt8]?
     ) async throws {
-        guard version.version?.attributes?.isProvisional == true else {
+        guard amendedAt != nil || version.version?.attributes?.isProvisional == true else {
             throw AttributeTransferError.notProvisional(reference: version.reference)
         }
         let frames = Frames(read)
@@ -75,6 +79,7 @@ extension AttributeStore {
         var attributes = VersionAttributes(id: .random())
         attributes.since = header.since.map(LogTime.init(clamping:))
         attributes.recent = header.recent
+        attributes.amendedAt = amendedAt
         let root = header.root
         let old = root == nil ? nil : base?.version?.attributes
         var destination = try await destination(of: version)
@@ -92,7 +97,11 @@ extension AttributeStore {
             guard change.attributes?.tree?.root == root else {
                 throw AttributeTransferError.differentBase
             }
-            try await peer.driver.settle(.catalog(.setAttributes(version.id, change)))
+            try await peer.driver.settle(
+                .catalog(
+                    amendedAt == nil
+                        ? .setAttributes(version.id, change) : .amendAttributes(version.id, change))
+            )
         }
         try await peer.recorder.record(version.root)
     }

@@ -202,7 +202,15 @@ extension AttributeStore {
             }
         }
         if let changes = version.committed?() {
-            sources.append(Self.rows(committing: changes, of: request?.draft, at: time))
+            let content = TreeReader(
+                Blocks(content: version.content, memory: version.nodes), cache: cache)
+            var resolved = Self.resolvingAmendments(in: changes, of: version.root, content)
+            if request?.draft?.hasPrefix(DraftID.importPrefix) == true, let tree = base?.tree,
+                tree.hasAttributes
+            {
+                resolved = Self.keepingTags(of: tree, in: resolved)
+            }
+            sources.append(Self.rows(committing: resolved, of: request?.draft, at: time))
         }
         var prepared = try await apply(
             ChangeMerge(sources), to: base, at: time, in: version.destination)
@@ -215,6 +223,37 @@ extension AttributeStore {
             prepared.change.basis = version.previous?.currentAttributes?.id
         }
         return prepared
+    }
+
+    /// Drops the amendments for content that the new version does not have.
+    private static func resolvingAmendments(
+        in changes: any ChangeSource, of root: CID, _ content: TreeReader
+    )
+        -> any ChangeSource
+    {
+        MappedChanges(changes) { change in
+            guard case .amend = change.action else { return change }
+            return try await content.entry(at: change.path, in: root).flatMap {
+                change.applied(to: $0)
+            }
+        }
+    }
+
+    /// A file that an import has fetched again keeps its tags if it has not changed, unless the
+    /// source has some.
+    private static func keepingTags(of tree: AttributeTree, in changes: any ChangeSource)
+        -> any ChangeSource
+    {
+        MappedChanges(changes) { change in
+            let key = PathRecord.tagsKey
+            guard case .put(let file) = change.action, !change.attributes.isEmpty,
+                change.attributes[key] == nil
+            else { return change }
+            var tagged = change
+            tagged.attributes[key] = try await tree.record(at: change.path, file: file.cid)
+                .attributes[key]
+            return tagged
+        }
     }
 
     /// Readers have seen the changes of the draft `s3`. Those of another draft take effect now.

@@ -171,7 +171,7 @@ package struct AttributeTable: AttributeSource {
                     return PathChange(
                         change.path, .directory(nil), time: change.time,
                         attributes: change.attributes)
-                case .directory, .remove, .prune: continue
+                case .directory, .remove, .prune, .amend: continue
                 }
             }
             return nil

@@ -67,7 +67,7 @@ extension PathChange {
     var isRemoval: Bool {
         switch action {
         case .remove, .removeIfEmpty, .prune: true
-        case .put, .directory: false
+        case .put, .directory, .amend: false
         }
     }
 }

@@ -7,9 +7,6 @@ import ShardPlanner
 import ShardReading
 
 extension DraftReader {
-    /// A download fetches this much when it begins, so it need not hold the rest.
-    package static let unheldByteCount = 8 << 20
-
     /// Keeps the blocks of a draft write on all peers while `body` runs, even if a merge, a commit
     /// or a discard drops the write. That takes an open upload, and therefore two commands.
     ///
@@ -18,13 +15,7 @@ extension DraftReader {
     package func holding<Value>(
         _ write: UploadID, _ body: (DatasetReader?) async throws -> Value
     ) async throws -> Value {
-        var options = UploadOptions(
-            name: "", policy: try AllocationPolicy(), shardLimitByteCount: nil, coordinator: peer.id
-        )
-        options.sources = [write]
-        // Like that of a batch, the upload is not listed and soon forgotten.
-        options.request = ClaimRequest()
-        options.request?.isBatch = true
+        let options = try UploadOptions(reading: write, on: peer.id)
         let layer = LayerBuilder(
             CommitMachine.Plan(upload: .random(), options: options), peer: peer, reader: blocks)
         do {

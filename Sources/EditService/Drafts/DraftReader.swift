@@ -57,6 +57,21 @@ package final class DraftReader: Sendable {
         }
     }
 
+    /// Whether the list of a write's changes is lost. A shard on a peer that is only down is not.
+    func isLost(_ write: DraftWrite) async throws -> Bool {
+        guard try await peer.driver.read({ !$0.lostShards(ofLayout: write.id).isEmpty }) else {
+            return false
+        }
+        let content = try await blocks.open(write.run) { $0.indexedLayers(of: write.id) }
+        var changes = tree(content).cursor(inRun: write.run)
+        do {
+            while try await changes.next() != nil {}
+            return false
+        } catch  where error.isDamage {
+            return true
+        }
+    }
+
     /// Whether an error is a failed read that a new snapshot may avoid.
     func isOutdated(_ snapshot: DraftSnapshot, of address: DraftAddress, after error: any Error)
         async throws -> Bool
@@ -74,7 +89,11 @@ package final class DraftReader: Sendable {
     {
         let basis = try await peer.driver.read(level) { try DraftSnapshot.Basis(address, in: $0) }
         let id = basis.dataset.map { DraftID(dataset: $0.id, name: address.name) }
-        let runs = basis.draft?.writes.map(\.run) ?? []
+        var runs: [CID] = []
+        for write in basis.draft?.writes ?? [] {
+            if !basis.lostShards.isEmpty, try await isLost(write) { continue }
+            runs.append(write.run)
+        }
         let content = try await blocks.open(basis.root ?? runs.last ?? .emptyInline) {
             [root = basis.root] state in
             id.map { state.indexedLayers(of: $0, with: root) } ?? []

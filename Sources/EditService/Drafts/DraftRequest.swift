@@ -54,7 +54,7 @@ package struct DraftWriteResult: Equatable, Sendable {
                 replacedCount += 1
             }
         case .remove: if try await view.entry(at: change.path) != nil { removedCount += 1 }
-        case .directory, .removeIfEmpty, .prune: break
+        case .directory, .removeIfEmpty, .prune, .amend: break
         }
     }
 }

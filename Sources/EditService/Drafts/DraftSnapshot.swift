@@ -7,6 +7,9 @@ import ShardReading
 
 /// Names a draft, which need not exist.
 package struct DraftAddress: Hashable, Sendable {
+    /// The internal drafts of S3 multipart uploads begin with it.
+    package static let multipartPrefix = ".s3-"
+
     package let dataset: String
     package let owner: String?
     package let name: String
@@ -61,6 +64,9 @@ package struct DraftSnapshot: Sendable {
         let layers: [IndexedLayer]
         /// Those of the version beneath the draft.
         let attributes: AttributeBasis?
+        /// Only for a multipart upload, whose writes are independent and can be sent again. Its view
+        /// omits those that are lost.
+        var lostShards: Set<CID> = []
 
         init(_ address: DraftAddress, in state: PinsetState) throws {
             dataset = try address.dataset(in: state)
@@ -71,6 +77,9 @@ package struct DraftSnapshot: Sendable {
             layers = id.map { state.indexedLayers(of: $0, with: nil) } ?? []
             attributes = id.flatMap(state.version(beneath:)).map {
                 AttributeBasis($0, isCurrent: true, in: state)
+            }
+            if address.name.hasPrefix(DraftAddress.multipartPrefix), let draft {
+                lostShards = state.lostShards(of: draft)
             }
         }
     }
@@ -86,6 +95,10 @@ package struct DraftSnapshot: Sendable {
     /// The root of the newest version. An internal draft has none.
     package var root: CID? { basis.root }
     package var version: Claim? { basis.attributes?.claim }
+    /// Finds the parts of a multipart upload that have lost data.
+    package var lostParts: VersionLosses {
+        VersionLosses(shards: basis.lostShards, content: content)
+    }
 }
 
 extension PinsetState {

@@ -253,7 +253,7 @@ package final class DatasetEditor: Sendable {
     }
 
     /// Catches up, and returns an ID that is unused or belongs to the request's earlier success.
-    func nextUpload(for mode: Mode) async throws -> UploadID {
+    package func nextUpload(for mode: Mode) async throws -> UploadID {
         guard await peer.driver.catchUp(within: Self.logTimeout) else {
             try Task.checkCancellation()
             throw DatasetEditError.logUnreachable

@@ -39,23 +39,12 @@ struct EditAttempt {
     /// Finds the writes whose list of changes is lost, and skips them if the request allows that.
     mutating func checkRuns() async throws {
         guard case .commit(let skipsLost) = edit.operation else { return }
-        for write in basis.writes where try await isLost(write) { skipped.insert(write.id) }
+        for write in basis.writes where try await editor.drafts.reader.isLost(write) {
+            skipped.insert(write.id)
+        }
         guard skipped.isEmpty || skipsLost else {
             throw DatasetEditError.lostWrites(
                 draft: destination.draft ?? "", changeCount: skippedChangeCount)
-        }
-    }
-
-    /// A shard on a peer that is only down does not count as lost.
-    private func isLost(_ write: DraftWrite) async throws -> Bool {
-        guard try await !lostShards(of: write.id).isEmpty else { return false }
-        let content = try await editor.reader.open(write.run) { $0.indexedLayers(of: write.id) }
-        var changes = editor.drafts.reader.tree(content).cursor(inRun: write.run)
-        do {
-            while try await changes.next() != nil {}
-            return false
-        } catch  where error.isDamage {
-            return true
         }
     }
 

@@ -1,4 +1,5 @@
 import DatasetEditing
+import EditService
 import Importer
 import Pinset
 

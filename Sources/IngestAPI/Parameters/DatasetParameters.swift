@@ -103,6 +103,9 @@ package struct CatalogParameters: Equatable, Sendable {
     package let version: String?
     /// The version that a transfer of attributes is relative to.
     package let base: String?
+    /// The transfer is of amended attributes, which the receiver dates with `amendedAt`.
+    package let isAmended: Bool
+    package let amendedAt: WallTime?
     package let reference: String?
     package let allowsPath: Bool
     package let scope: Scope
@@ -119,6 +122,13 @@ package struct CatalogParameters: Equatable, Sendable {
         destination = try reader.text("to")
         version = try reader.text("version")
         base = try reader.text("base")
+        isAmended = try reader.flag("amended") ?? false
+        let time = try reader.text("amended-at")
+        amendedAt = time.flatMap { WallTime($0) }
+        if let time, amendedAt == nil {
+            throw .invalid(
+                name: "amended-at", value: time, expected: "a time such as 2030-01-31T00:00:00Z")
+        }
         reference = try reader.text("ref")
         allowsPath = try reader.flag("path") ?? false
         scope = try reader.choice("scope") ?? .pinned

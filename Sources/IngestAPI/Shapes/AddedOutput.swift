@@ -108,9 +108,11 @@ package struct AddedOutput: Equatable, Sendable, Codable {
 
     /// The line for an upload that an earlier request has completed.
     package static func line(
-        ofCompleted root: CID, dataset: AddedVersion?, edit: EditDocument? = nil
+        ofCompleted root: CID, dataset: AddedVersion?, edit: EditDocument? = nil,
+        isNamed: Bool = false
     ) -> [UInt8] {
-        var output = Array("{\"cid\":\"\(root)\"".utf8)
+        let name = isNamed ? "\"name\":\"\(root)\"," : ""
+        var output = Array("{\(name)\"cid\":\"\(root)\"".utf8)
         dataset?.appendField(to: &output)
         edit?.appendField(to: &output)
         JSONText.appendRaw("}\n", to: &output)

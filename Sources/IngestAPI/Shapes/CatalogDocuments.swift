@@ -38,6 +38,8 @@ package struct CatalogEntry: Equatable, Sendable, Codable {
     /// inclusive bounds.
     package var lastVersion = 0
     package var skippedVersions: [[Int]] = []
+    /// The files in its drafts, multipart uploads and imports; absent if there is none.
+    package var draftBytes: Int?
     /// The version that each tag is on.
     package var tags: [String: Int] = [:]
     /// Absent if no version is live.
@@ -51,6 +53,7 @@ package struct CatalogEntry: Equatable, Sendable, Codable {
         case removedVersions = "removed_versions"
         case lastVersion = "last_version"
         case skippedVersions = "skipped_versions"
+        case draftBytes = "draft_bytes"
     }
 
     package init(name: String, created: WallTime) {
@@ -83,6 +86,8 @@ package struct CatalogVersion: Equatable, Sendable, Codable {
     package var pin: DatasetDocument
     /// The ID of the token that added the version.
     package var author: String?
+    /// The name of that token's owner.
+    package var authorName: String?
     package var message = ""
     package var tags: [String] = []
     package var metadata: [String: String] = [:]
@@ -94,6 +99,9 @@ package struct CatalogVersion: Equatable, Sendable, Codable {
     package var attributes: String?
     /// Present until `mirror` has replaced the attributes of a copy with those of its original.
     package var hasProvisionalAttributes: Bool?
+    /// Set after an edit that changed only attributes: their digest, and the time of that edit.
+    package var amendedAttributes: String?
+    package var amendedAt: WallTime?
     /// Present while the version is locked.
     package var lockedUntil: WallTime?
     /// The end of a removed version's undo window.
@@ -110,6 +118,9 @@ package struct CatalogVersion: Equatable, Sendable, Codable {
     private enum CodingKeys: String, CodingKey {
         case version, pin, author, message, tags, metadata, batch, attributes, kept, reasons
         case hasProvisionalAttributes = "attributes_provisional"
+        case authorName = "author_name"
+        case amendedAttributes = "amended_attributes"
+        case amendedAt = "amended_at"
         case cidOptions = "cid_options"
         case lockedUntil = "locked_until"
         case removedUntil = "removed_until"

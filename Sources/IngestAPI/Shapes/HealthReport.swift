@@ -17,7 +17,7 @@ package struct HealthReport: Equatable, Sendable, Codable {
     package var shards: ShardCounts
     /// Whether each voter's etcd member works, by peer ID; `nil` if unknown or not peer-managed.
     package var voters: [String: Bool]?
-    /// Unlike `shards`, counts a shared shard once and includes uploads and restorable roots.
+    /// Unlike `shards`, includes uploads and restorable roots.
     package var distinctShards: Int?
     /// Shards that are stored as fragments.
     package var codedShards: Int?
@@ -27,9 +27,14 @@ package struct HealthReport: Equatable, Sendable, Codable {
     package var disks: [String: Int]?
     /// Absent if repair and drains have nothing to write.
     package var repair: RepairDocument?
+    /// Releases up to 0.4.0 omit it.
+    package var summary: HealthSummary?
+    /// Present while rebalancing is enabled.
+    package var rebalancing: Bool?
 
     private enum CodingKeys: String, CodingKey {
-        case health, quorum, issues, notes, roots, drafts, shards, voters, disks, repair
+        case health, quorum, issues, notes, roots, drafts, shards, voters, disks, repair, summary,
+            rebalancing
         case clusterVersion = "cluster_version"
         case distinctShards = "distinct_shards"
         case codedShards = "erasure_coded_shards"
@@ -80,7 +85,7 @@ package struct HealthReport: Equatable, Sendable, Codable {
         }
     }
 
-    /// A shard that several roots share counts once for each.
+    /// A shard that several roots or drafts share counts once.
     package struct ShardCounts: Equatable, Sendable, Codable {
         package var total: Int
         package var unavailable: Int
@@ -109,7 +114,7 @@ package struct HealthReport: Equatable, Sendable, Codable {
 package struct RepairDocument: Equatable, Sendable, Codable {
     package var files: Int
     package var bytes: Int
-    /// The recent average; absent if nothing was written.
+    /// The recent average. Both are absent while nothing moves, or if a drain cannot finish.
     package var bytesPerSecond: Int?
     package var remainingSeconds: Int?
 

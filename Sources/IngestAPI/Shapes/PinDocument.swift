@@ -32,6 +32,8 @@ package struct PinDocument: Equatable, Sendable {
     package var reference: String?
     /// When the pin was made.
     package var timestamp = WallTime.zero
+    /// Only in a list of removed pins: the size of the file content.
+    package var size: UInt64?
 
     package init(cid: String, type: PinKind) {
         self.cid = cid
@@ -41,7 +43,8 @@ package struct PinDocument: Equatable, Sendable {
 
 extension PinDocument: Codable {
     private enum CodingKeys: String, CodingKey {
-        case name, mode, metadata, origins, cid, type, allocations, reference, timestamp, erasure
+        case name, mode, metadata, origins, cid, type, allocations, reference, timestamp, erasure,
+            size
         case replicationFactorMin = "replication_factor_min"
         case replicationFactorMax = "replication_factor_max"
         case shardSize = "shard_size"
@@ -72,6 +75,7 @@ extension PinDocument: Codable {
         try container.encode(maxDepth, forKey: .maxDepth)
         try container.encode(reference, forKey: .reference)
         try container.encode(timestamp, forKey: .timestamp)
+        try container.encodeIfPresent(size, forKey: .size)
     }
 
     /// Takes null for an empty list, which Go writes.
@@ -97,5 +101,6 @@ extension PinDocument: Codable {
         maxDepth = try container.decode(Int.self, forKey: .maxDepth)
         reference = try container.decodeIfPresent(String.self, forKey: .reference)
         timestamp = try container.decode(WallTime.self, forKey: .timestamp)
+        size = try container.decodeIfPresent(UInt64.self, forKey: .size)
     }
 }

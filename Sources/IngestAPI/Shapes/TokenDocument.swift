@@ -12,6 +12,9 @@ package struct TokenDocument: Equatable, Sendable, Codable {
     package var quotaBytes: UInt64?
     /// What counts against that quota; nil without one.
     package var quotaUsedBytes: UInt64?
+    /// See `UsageDocument`. Releases up to 0.4.0 omit both.
+    package var usedBytes: UInt64?
+    package var removedBytes: UInt64?
     /// The owner's ID. Releases up to 0.2.0 omit it.
     package var owner: String?
     /// The patterns of the dataset names that the token is restricted to; nil for no restriction.
@@ -26,6 +29,8 @@ package struct TokenDocument: Equatable, Sendable, Codable {
         case expireAt = "expire_at"
         case quotaBytes = "quota_bytes"
         case quotaUsedBytes = "quota_used_bytes"
+        case usedBytes = "used_bytes"
+        case removedBytes = "removed_bytes"
     }
 
     package init(

@@ -9,6 +9,8 @@ import PosixIO
 /// the download is complete, each gets its stored time, which adding entries has changed.
 final class ResumedDirectories {
     private static let ownerAccess: UInt32 = 0o700
+    /// The sticky bit marks a destination that a run has opened, in case that run is killed.
+    private static let openedMark: UInt32 = 0o1000
 
     private let root: Directory
     private let rootAttributes: EntryMetadata
@@ -18,11 +20,16 @@ final class ResumedDirectories {
     init(root: Directory, stored: EntryMetadata) throws {
         let current = try root.file.loadStatus().permissions
         // A writable destination may be the user's own directory, so it never becomes read-only.
-        let mode = Self.lockedMode(current, stored: stored.mode) == current ? current : nil
+        let locked = Self.lockedMode(current, stored: stored.mode)
+        let wasOpened = current & Self.openedMark != 0
+        let mode =
+            locked == current ? current : wasOpened ? locked.map { $0 & ~Self.openedMark } : nil
         self.root = root
         rootAttributes = EntryMetadata(mode: mode, mtime: stored.mtime)
         if mode != nil {
-            try Self.ifOwner { try root.file.setPermissions(current | Self.ownerAccess) }
+            try Self.ifOwner {
+                try root.file.setPermissions(current | Self.ownerAccess | Self.openedMark)
+            }
         }
     }
 

@@ -20,9 +20,12 @@ struct AttributeCopy {
 
     /// Call it after the step, which may have been interrupted here in an earlier run.
     ///
+    /// - Parameter isNewest: The copy is the newest version, whose attributes can be amended.
     /// - Returns: Whether the copy lacked the attributes.
-    mutating func run(for pin: MirroredPin, after step: MirrorPlan.Step) async throws -> Bool {
-        guard pin.hasSourceAttributes else { return false }
+    mutating func run(for pin: MirroredPin, after step: MirrorPlan.Step, isNewest: Bool)
+        async throws -> Bool
+    {
+        guard pin.hasSourceAttributes || isNewest && pin.amendedAt != nil else { return false }
         let (client, dataset) = (destination.client, DatasetAddress(pin.name))
         var copy: MirroredPin
         if case .keep(let existing) = step {
@@ -35,31 +38,56 @@ struct AttributeCopy {
                     try await client.catalogVersion("\(step.number)", of: dataset)
                 })
         }
-        let isMissing = copy.hasProvisionalAttributes && copy.attributes != pin.attributes
+        let isMissing =
+            pin.hasSourceAttributes && copy.hasProvisionalAttributes
+            && copy.attributes != pin.attributes
         if isMissing, !destination.isDryRun {
-            try await destination.retrying { [self] in try await transfer(pin, to: step.number) }
+            try await destination.retrying { [self] in
+                try await transfer(pin, to: step.number, base: base)
+            }
             copy.attributes = pin.attributes
         }
         note(pin, copy: copy)
-        return isMissing
+        guard isNewest, pin.hasLaterAmendment(than: copy) else { return isMissing }
+        if !destination.isDryRun { try await amend(step.number, like: pin) }
+        return true
     }
 
-    private func transfer(_ pin: MirroredPin, to number: Int) async throws {
+    private func amend(_ number: Int, like pin: MirroredPin) async throws {
+        do {
+            try await destination.retrying {
+                try await transfer(pin, to: number, base: base, amendedAt: pin.amendedAt)
+            }
+        } catch let error as ClientError
+            where [.badParameter, .upgradeRequired].contains(error.errorCode)
+        {
+            destination.context.notify(
+                "the latest change of the attributes of \(pin.name) is not mirrored, because the "
+                    + "destination needs cluster version 5: \(error.cause)")
+        }
+    }
+
+    private func transfer(
+        _ pin: MirroredPin, to number: Int, base: (source: Int, destination: Int)?,
+        amendedAt: WallTime? = nil
+    ) async throws {
         func request(
             _ method: HTTPMethod, of client: ServiceClient, _ dataset: DatasetAddress, number: Int,
-            base: Int?
+            base: Int?, _ more: [QueryItem]
         ) throws -> HTTPClientRequest {
             client.request(
                 method, try ServiceClient.path(dataset, ["versions", "\(number)", "attributes"]),
-                ServiceClient.items(["owner": dataset.owner, "base": base.map { "\($0)" }]))
+                ServiceClient.items(["owner": dataset.owner, "base": base.map { "\($0)" }]) + more)
         }
         let (source, client) = (destination.source, destination.client)
         let download = try await source.execute(
             request(
                 .GET, of: source, DatasetAddress(pin.name, owner: pin.owner ?? "none"),
-                number: pin.number, base: base?.source))
+                number: pin.number, base: base?.source,
+                ServiceClient.items(["amended": amendedAt.map { _ in "true" }])))
         var upload = try request(
-            .PUT, of: client, DatasetAddress(pin.name), number: number, base: base?.destination)
+            .PUT, of: client, DatasetAddress(pin.name), number: number, base: base?.destination,
+            ServiceClient.items(["amended-at": amendedAt?.description]))
         upload.body = .stream(download.body, length: .unknown)
         _ = try await client.call(upload)
     }
@@ -68,4 +96,12 @@ struct AttributeCopy {
 extension MirroredPin {
     /// A plan also lists the destination's own newest version, without a number.
     fileprivate var hasSourceAttributes: Bool { attributes != nil && version.number != nil }
+
+    /// Whether an edit has changed only its attributes, and the other copy has not seen that.
+    func hasLaterAmendment(than other: MirroredPin) -> Bool {
+        guard let time = amendedAt, amendedAttributes != other.amendedAttributes else {
+            return false
+        }
+        return other.amendedAt.map { $0 < time } ?? true
+    }
 }

@@ -165,7 +165,8 @@ struct MirrorDestination {
     func makeCopy(_ root: CID, _ parameters: AddParameters, over existing: String?) -> RootCopy {
         var context = context
         if let existing { context.base = .root(existing) }
-        return RootCopy(root: root, source: source, parameters: parameters, context: context)
+        return RootCopy(
+            root: root, source: source, parameters: parameters, storage: storage, context: context)
     }
 
     func isUnavailable(_ root: CID) async throws -> Bool {

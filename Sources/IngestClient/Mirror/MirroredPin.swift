@@ -32,6 +32,8 @@ struct MirroredPin {
     /// See `CatalogVersion`.
     var attributes: String?
     var hasProvisionalAttributes = false
+    var amendedAttributes: String?
+    var amendedAt: WallTime?
 }
 
 extension MirroredPin {
@@ -53,6 +55,7 @@ extension MirroredPin {
         tags = document.tags
         isLocked = document.lockedUntil != nil
         attributes = document.attributes
+        (amendedAttributes, amendedAt) = (document.amendedAttributes, document.amendedAt)
         hasProvisionalAttributes = document.hasProvisionalAttributes == true
         options = Options(metadata: document.metadata, expiry: document.pin.expireAt)
     }

@@ -145,6 +145,14 @@ package struct PinMirror {
             let outcome = try await attempt(entry.pin) { pin in
                 if let newest = plan.displacedVersion(by: step) {
                     try await destination.protect(newest, from: comparison.origin(of: newest))
+                    if let original = history.live.last(where: { comparison.isCopy(newest, of: $0) }
+                    ),
+                        newest.hasLaterAmendment(than: original)
+                    {
+                        context.notify(
+                            "warning: the attributes of \(name)@\(newest.number) were changed at the destination, "
+                                + "and the mirrored versions lack that change")
+                    }
                 }
                 guard destination.hasCatalog else {
                     // A transfer makes the root the newest version, even if it was in order.
@@ -158,7 +166,8 @@ package struct PinMirror {
                 let outcome = try await destination.perform(step, for: pin)
                 if outcome.isVanished { return outcome }
                 plan.complete(step, for: entry)
-                let lackedAttributes = try await attributes.run(for: pin, after: step)
+                let lackedAttributes = try await attributes.run(
+                    for: pin, after: step, isNewest: entry.isNewest)
                 let missing = pin.tags.filter { tag in
                     entry.isSelected && !ConflictTag.matches(tag)
                         && tags[tag].map { comparison.isCopy($0, of: pin) } != true

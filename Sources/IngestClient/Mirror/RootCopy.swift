@@ -7,6 +7,8 @@ struct RootCopy {
     let root: CID
     let source: ServiceClient
     let parameters: AddParameters
+    /// The redundancy, compression and shard size that the user has given.
+    let storage: AddParameters
     /// Of the destination.
     let context: UploadContext
 
@@ -109,7 +111,12 @@ struct RootCopy {
                 state.loadBlocks(of: $0, scratch: context.workshop.scratch)
             }
             // The same key with other parameters would be rejected.
-            let isUsable = !saved.upload.isEmpty || saved.fingerprints == [fingerprint]
+            let isSame = saved.fingerprints.first == fingerprints[0]
+            // Other options for the storage replace an upload, which may have been refused for its size.
+            let isUsable =
+                isSame
+                || !saved.upload.isEmpty
+                    && saved.fingerprints.dropFirst().allSatisfy { $0 == fingerprints[1] }
             if isUsable, saved.base == nil || base != nil { return (saved, base) }
             try await abort(saved)
         }
@@ -124,14 +131,17 @@ struct RootCopy {
         }
         let saved = SavedUpload(
             upload: "", seed: [.random(in: 0...UInt64.max), .random(in: 0...UInt64.max)],
-            bodyByteCount: 0, fingerprints: [fingerprint],
+            bodyByteCount: 0, fingerprints: fingerprints,
             base: base.map { .init(root: "\($0.root)", isComplete: $0.isComplete) })
         try state.save(saved, base: base)
         return (saved, base)
     }
 
-    private var fingerprint: UInt64 {
-        QueryString.encode(parameters.queryItems).utf8.reduce(0) { $0 &* 257 &+ UInt64($1) }
+    /// Of all parameters, and of those for the storage.
+    private var fingerprints: [UInt64] {
+        [parameters, storage].map {
+            QueryString.encode($0.queryItems).utf8.reduce(0) { $0 &* 257 &+ UInt64($1) }
+        }
     }
 
     private func transfer(_ upload: OpenUpload, _ state: SavedUploads, _ meter: ProgressMeter)

@@ -13,6 +13,7 @@ extension SourceUpload {
     /// Uploads the source and reports all entries except the root.
     package func run() async throws -> Outcome {
         input.createClientDirectories()
+        try await replaceRefusedUpload()
         var upload = self
         if context.isResumable, input.stream == nil, SavedUploads.exists(identity) {
             upload.lockedState = try remember()

@@ -432,6 +432,9 @@ package struct SourceUpload: Sendable {
             await abort(upload)
             return error
         }
+        if [.quotaExceeded, .noSpace].contains((error as? ClientError)?.errorCode) {
+            noteRefusal(of: upload)
+        }
         return UploadInterruption.stillOpen(upload: upload, cause: error)
     }
 

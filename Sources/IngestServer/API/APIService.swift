@@ -63,7 +63,8 @@ package struct APIService: Sendable {
         let monitor = HealthMonitor(
             localID: peer.id, driver: driver, liveness: peer.liveness, clock: peer.clock.local,
             isClustered: peer.client != nil, defaultReplicas: settings.defaultReplicas,
-            defaultErasure: settings.defaultErasure, etcd: etcd,
+            defaultErasure: settings.defaultErasure, shardByteCount: settings.defaultShardByteLimit,
+            etcd: etcd,
             tokenFileFailure: settings.tokenFileFailure,
             repairProgress: { repairer?.progress ?? RepairProgress() })
         let collector = MetricsCollector(
@@ -118,6 +119,7 @@ package struct APIService: Sendable {
             MonitoringRoutes(
                 monitor: monitor, collector: collector, isVoterReady: etcd.isVoterReady
             ).routes,
+            UsageRoutes(driver: driver, owners: owners).routes,
             S3Routes(credentials: settings.s3Credentials).routes,
             WorkerRoutes(registry: workers).routes,
             PageRoutes().routes,

@@ -36,8 +36,11 @@ extension AuditActorDocument {
 }
 
 extension AuditTrail {
-    /// Adds who removed the removed ones among the versions of a dataset, and when.
-    func describeRemovals(of versions: [CatalogVersion], in dataset: Dataset) async throws
+    /// Adds who removed the removed ones among the versions of a dataset, and when. Like the trail,
+    /// it names the actor only to an admin and to the dataset's owner.
+    func describeRemovals(
+        of versions: [CatalogVersion], in dataset: Dataset, for token: TokenRecord?
+    ) async throws
         -> [CatalogVersion]
     {
         var described = versions
@@ -56,6 +59,7 @@ extension AuditTrail {
                     guard let index = unknown.removeValue(forKey: number) else { continue }
                     described[index].removedAt = WallTime(
                         milliseconds: entry.time.millisecondsSinceEpoch)
+                    guard token?.mayControl(ownedBy: dataset.owner) != false else { continue }
                     described[index].removedBy = AuditActorDocument(entry.actor)
                 }
             }

@@ -43,7 +43,7 @@ struct AuditRoutes: Sendable {
         var owners = parameters.owner.map(state.ownerIDs(matching:))
         if let token, !token.isAdmin {
             owners = (owners ?? [token.owner]).intersection([token.owner])
-            query.isIncluded = { token.admits(name: $0.subject.dataset ?? "") }
+            query.patterns = token.datasets
         }
         query.owners = owners?.sorted().flatMap(state.recordedIDs(ofOwner:))
         query.datasetName = parameters.dataset

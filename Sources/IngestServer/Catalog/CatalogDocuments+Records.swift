@@ -5,7 +5,7 @@ import Pinset
 import ShardPlanner
 
 extension CatalogEntry {
-    init(_ dataset: Dataset, in state: PinsetState, offline: Set<PeerID>) {
+    init(_ dataset: Dataset, in state: PinsetState, with assessor: inout RootAssessor) {
         self.init(
             name: dataset.name,
             created: WallTime(milliseconds: dataset.createdAt.millisecondsSinceEpoch))
@@ -18,8 +18,12 @@ extension CatalogEntry {
         skippedVersions = dataset.gaps.map { [$0.lowerBound, $0.upperBound] }
         tags = state.tags(of: dataset.id)
         drafts = state.draftNames(of: dataset.id)
+        let writes = state.drafts(of: dataset.id).filter { !$0.id.isTable }.flatMap(\.writes)
+        if !writes.isEmpty {
+            draftBytes = Int(clamping: writes.reduce(Int128(0)) { $0 + Int128($1.byteCount) })
+        }
         latest = state.version(.latest, of: dataset.id).flatMap {
-            CatalogVersion($0, in: state, offline: offline)
+            CatalogVersion($0, in: state, with: &assessor)
         }
     }
 }
@@ -58,12 +62,13 @@ extension CatalogEntry.Policy {
 
 extension CatalogVersion {
     /// `nil` for a plain pin, and once the root has been deleted.
-    init?(_ claim: Claim, in state: PinsetState, offline: Set<PeerID>) {
+    init?(_ claim: Claim, in state: PinsetState, with assessor: inout RootAssessor) {
         guard let version = claim.version,
-            let pin = DatasetDocument(claim, in: state, offline: offline)
+            let pin = DatasetDocument(claim, in: state, with: &assessor)
         else { return nil }
         self.init(version: version.number, pin: pin)
         author = claim.author
+        authorName = claim.author.flatMap { state.ownerName(state.ownerID(ofToken: $0)) }
         message = version.message
         tags = version.tags
         metadata = claim.options.metadata.withoutOwner.dictionary
@@ -71,6 +76,11 @@ extension CatalogVersion {
         cidOptions = version.cidOptions
         attributes = version.attributes?.digest
         if version.attributes?.isProvisional == true { hasProvisionalAttributes = true }
+        if let amended = version.amendedAttributes {
+            amendedAttributes = amended.digest
+            amendedAt = WallTime(
+                milliseconds: (amended.amendedAt ?? claim.createdAt).millisecondsSinceEpoch)
+        }
         lockedUntil = claim.lockedUntil.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) }
         originalDate = claim.originalDate.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) }
         removedUntil = claim.removal.map { WallTime(milliseconds: $0.until.millisecondsSinceEpoch) }

@@ -14,8 +14,8 @@ extension CatalogRoutes {
     var attributeRoutes: [Route] {
         let path = "/catalog/{name}/versions/{version}/attributes"
         return [
-            route(.get, path, Self.readers, accepting: ["base"], sendAttributes),
-            route(.put, path, [.ingest], accepting: ["base"], receiveAttributes),
+            route(.get, path, Self.readers, accepting: ["base", "amended"], sendAttributes),
+            route(.put, path, [.ingest], accepting: ["base", "amended-at"], receiveAttributes),
         ]
     }
 
@@ -26,10 +26,11 @@ extension CatalogRoutes {
     {
         let (claim, base) = try await versions(of: call, parameters, requiring: nil)
         // A failure within the body would look like one of the connection.
-        try await attributes.checkNotLost(claim.version?.attributes, of: claim)
+        try await attributes.checkNotLost(
+            parameters.isAmended ? claim.currentAttributes : claim.version?.attributes, of: claim)
         let body = ResponseBody { [attributes] writer in
             var output = writer
-            try await attributes.send(claim, base: base) {
+            try await attributes.send(claim, isAmended: parameters.isAmended, base: base) {
                 try await output.write(ByteBuffer(bytes: $0))
             }
             try await output.finish(nil)
@@ -41,7 +42,8 @@ extension CatalogRoutes {
     private func receiveAttributes(_ call: APICall, _ parameters: CatalogParameters) async throws
         -> Response
     {
-        try await editor.versions.require(version: 4, for: "copying attributes")
+        try await editor.versions.require(
+            version: parameters.amendedAt == nil ? 4 : 5, for: "copying attributes")
         guard try await driver.read({ !$0.modes.contains(.readOnly) }) else {
             throw UploadServiceError.readOnly
         }
@@ -55,7 +57,10 @@ extension CatalogRoutes {
             try await budget.withDeadline(for: call.context) {
                 call.context.acceptBody()
                 var pieces = call.request.body.makeAsyncIterator()
-                try await attributes.receive(into: claim, base: base, quotaByteCount: quota) {
+                try await attributes.receive(
+                    into: claim, base: base, amendedAt: parameters.amendedAt.map { LogTime($0) },
+                    quotaByteCount: quota
+                ) {
                     try await pieces.next().map { Array(buffer: $0) }
                 }
             }

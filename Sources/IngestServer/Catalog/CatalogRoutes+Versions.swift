@@ -29,8 +29,8 @@ extension CatalogRoutes {
     /// Describes the present state of versions, and skips those that have been deleted.
     func documents(of claims: [Claim]) async throws -> [CatalogVersion] {
         let view = try await views.open()
-        return try await view.describe(claims) { claim, state in
-            state.claim(claim.id).flatMap { CatalogVersion($0, in: state, offline: view.offline) }
+        return try await view.assess(claims) { claim, assessor, state in
+            state.claim(claim.id).flatMap { CatalogVersion($0, in: state, with: &assessor) }
         }
     }
 
@@ -74,7 +74,7 @@ extension CatalogRoutes {
         }
         let page = Array(found.prefix(parameters.limit))
         var response = try Response.lines(
-            await driver.describeRemovals(of: documents(of: page), in: dataset))
+            await driver.describeRemovals(of: documents(of: page), in: dataset, for: call.token))
         if found.count > page.count {
             response.headers[.nextPage] = page.last?.version.map { "\($0.number)" }
         }
@@ -185,8 +185,8 @@ extension CatalogRoutes {
         }
         let end =
             parameters.isDryRun ? nil : try await editor.end(ofUndoWindow: window, for: call.token)
-        let documents = try await view.describe(plan.verdicts) { verdict, state in
-            var document = CatalogVersion(verdict.claim, in: state, offline: view.offline)
+        let documents = try await view.assess(plan.verdicts) { verdict, assessor, state in
+            var document = CatalogVersion(verdict.claim, in: state, with: &assessor)
             document?.kept = verdict.isKept
             document?.reasons = verdict.reasons.map(\.rawValue)
             return verdict.isKept ? document : document?.removed(until: end)

@@ -141,7 +141,7 @@ struct CatalogRoutes: Sendable {
         }
         let page = Array(found.prefix(parameters.limit))
         var response = try Response.lines(
-            await view.describe(page) { CatalogEntry($0, in: $1, offline: view.offline) })
+            await view.assess(page) { CatalogEntry($0, in: $2, with: &$1) })
         if found.count > page.count {
             response.headers[.nextPage] = page.last.map { DatasetCursor($0).text }
         }
@@ -153,7 +153,8 @@ struct CatalogRoutes: Sendable {
         let view = try await views.open()
         return try .json(
             await view.read {
-                CatalogEntry($0.dataset(dataset.id) ?? dataset, in: $0, offline: view.offline)
+                var assessor = RootAssessor(offline: view.offline)
+                return CatalogEntry($0.dataset(dataset.id) ?? dataset, in: $0, with: &assessor)
             })
     }
 

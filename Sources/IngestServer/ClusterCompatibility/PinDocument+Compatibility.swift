@@ -15,7 +15,9 @@ extension PinDocument {
         self.init(compatible: pin)
         guard pin.type == .meta, let root = state.root(pin.root) else { return }
         (type, maxDepth, reference) = (.pin, -1, nil)
-        allocations = state.shardCountsByPeer(of: root).keys.sorted().map(\.description)
+        var assessor = RootAssessor(offline: [])
+        let peers = assessor.condition(of: root, in: state).shardCountsByPeer.keys
+        allocations = peers.sorted().map(\.description)
     }
 
     /// The pin that a fetch will create.

@@ -44,6 +44,11 @@ struct Content: Sendable {
     ) async throws -> ResponseBody {
         try await dataset.checkIsDecodable()
         return ContentWriter.body(
-            byteCount: byteCount, gzipLevel: gzipLevel, reader: reader, metrics: metrics, produce)
+            byteCount: byteCount, gzipLevel: gzipLevel, reader: reader, metrics: metrics
+        ) { [dataset] writer in
+            let hold = try await dataset.hold(forDownloadOf: byteCount)
+            defer { withExtendedLifetime(hold) {} }
+            try await produce(writer)
+        }
     }
 }

@@ -100,7 +100,7 @@ struct DraftContentRoutes: Sendable {
         }
         let unheld = try await stream(snapshot.content)
         let writes = snapshot.draft?.writes.map(\.id) ?? []
-        guard range.count > DraftReader.unheldByteCount,
+        guard range.count > BlockReader.unheldByteCount,
             let write = try await snapshot.view.write(ofFileAt: path, among: writes)
         else { return unheld }
         return ResponseBody(contentLength: range.count) { [drafts] writer in

@@ -40,17 +40,36 @@ struct HealthIssue {
             default: .degraded
             }
         }
+
+        /// The issues that can bring this one about, the most likely first.
+        var causes: [Code] {
+            let peers: [Code] = [.peerDown, .peerUnreachable]
+            return switch self {
+            case .noQuorum, .tooFewVoters: peers
+            case .shardsOffline, .noCapacity: peers + [.diskFailed]
+            case .underReplicated, .misplaced: peers + [.diskFailed, .corruptReplicas]
+            case .rootRecordsMissing: [.diskFailed]
+            case .corruptReplicas: [.shardsLost]
+            case .nearlyFull: [.noCapacity]
+            default: []
+            }
+        }
     }
 
     var code: Code
     var message: String
+    /// Leads up to `command`, if there is one.
     var remedy: String
+    /// The next step, which must neither delete data nor stop uploads.
+    var command: String?
     var peers: [PeerID] = []
     /// The affected holders. The disks among them are reported, and their peers belong in `peers`.
     var holders: [PeerRecord] = []
     var roots: [NamedRoot] = []
     /// Labels of drafts.
     var drafts: [String] = []
+    /// It has its own cause, whatever else has failed.
+    var isIndependent = false
 
     /// The issue as reported, with the first roots and drafts appended to its message.
     var document: HealthReport.Issue {
@@ -63,8 +82,8 @@ struct HealthIssue {
         var issue = HealthReport.Issue(
             code: code.rawValue, severity: code.severity.rawValue,
             message: message + affected.map { " in \($0)" }.joined(separator: ", and"),
-            remedy: remedy,
-            peers: peers.map(\.description), roots: Array(sorted.prefix(100)))
+            remedy: remedy + (command.map { " `\($0)`" } ?? ""), peers: peers.map(\.description),
+            roots: Array(sorted.prefix(100)))
         let disks = holders.compactMap { DiskReference($0) }
         if !disks.isEmpty { issue.disks = disks }
         if !drafts.isEmpty { issue.drafts = Array(drafts.prefix(100)) }

@@ -52,7 +52,7 @@ extension HealthModel {
         guard observed.failureDomain == .disk, !down.isEmpty else { return nil }
         return "start \(labels(Array(down))); if the other hosts already have their share of a "
             + "shard, repair restores it only until it survives one more disk failure, and then "
-            + "waits until the peer returns or is drained with `ingest-cli peers drain`"
+            + "waits until the peer returns or is replaced"
     }
 
     /// Holders by their peers, in a stable order.
@@ -80,24 +80,41 @@ extension HealthModel {
             case .foreign: ("holds another disk", "mount the right disk at that path")
             case .starting: ("\(disks.count == 1 ? "is" : "are") still being checked", "")
             }
-        // A replacement at the same path has the same name.
-        let isReplaced = observed.attachedDisks.count { $0.name == disks[0].name } > 1
-        let name = isReplaced ? "\(disks[0].peer)" : disks[0].name
-        let replacement =
-            disks[0].isDraining
-            ? "once `ingest-cli disks ls` shows it as drained, run"
-            : "if it is permanently lost, run `ingest-cli disks drain \(name) --wait 48h`, then"
-        return HealthIssue(
+        var issue = HealthIssue(
             code: .diskFailed,
             message: "\(subject(disks, of: peer)) \(condition)"
                 + (fault.detail.isEmpty ? "" : " (\(fault.detail))"),
-            remedy: fault.kind == .starting
-                ? "wait; the peer uses a disk once it has compared its files with the state"
-                : (isReplaced
-                    ? "another disk has taken its path"
-                    : "\(fix), and the peer uses it again automatically")
-                    + "; \(replacement) `ingest-cli disks rm \(name)`",
+            remedy: "wait; the peer uses a disk once it has compared its files with the state",
             peers: [peer], holders: disks)
+        if fault.kind != .starting {
+            (issue.remedy, issue.command) = nextStep(forFailed: disks[0], fix: fix)
+        }
+        return issue
+    }
+
+    private func nextStep(forFailed disk: PeerRecord, fix: String) -> (
+        remedy: String, command: String?
+    ) {
+        let name = argument(for: disk)
+        if observed.drained.contains(disk.peer) {
+            return ("it is drained; remove it with", "ingest-cli disks rm \(name)")
+        }
+        // A replacement at the same path has the same name.
+        let isReplaced = observed.attachedDisks.count { $0.name == disk.name } > 1
+        let start =
+            isReplaced
+            ? "another disk has taken its path; "
+            : "\(fix), and the peer uses it again automatically. If it is permanently lost, "
+        guard observed.canDrainOffline else {
+            return (
+                start + "the other disks cannot hold its files, so add a disk on that server with",
+                "ingestd disks add --data DIR PATH"
+            )
+        }
+        return (
+            start + "rebuild its files on the other disks with",
+            "ingest-cli disks drain \(name) --wait 48h"
+        )
     }
 
     private func notes(on status: DiskStatus, of peer: PeerID) -> [String] {

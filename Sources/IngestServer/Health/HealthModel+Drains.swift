@@ -1,6 +1,7 @@
 import IngestAPI
 import Multiformats
 import Pinset
+import ShardPlanner
 
 extension HealthModel {
     /// One issue for each peer and cause, however many of the peer's disks are affected.
@@ -8,12 +9,37 @@ extension HealthModel {
         let byPeer = Dictionary(grouping: observed.drainStalls) {
             record($0.peer)?.owner ?? $0.peer
         }
-        return byPeer.sorted { $0.key < $1.key }.flatMap { peer, stalls in
+        let stalled = byPeer.sorted { $0.key < $1.key }.flatMap { peer, stalls in
             DrainStall.Cause.allCases.compactMap { cause in
                 let selected = stalls.filter { $0.cause == cause }
                 return selected.isEmpty ? nil : drainIssue(of: peer, selected, cause)
             }
         }
+        return stalled.isEmpty ? shortfallIssues : stalled
+    }
+
+    /// Drains that still move, but will stall.
+    private var shortfallIssues: [HealthIssue] {
+        guard observed.drainShortfallByteCount > 0 else { return [] }
+        return byPeer(observed.holders.filter { $0.isDraining && $0.copyCount > 0 }).map {
+            peer, holders in
+            HealthIssue(
+                code: .drainStalled,
+                message:
+                    "the drain of \(isDraining(peer) ? label(peer) : subject(holders, of: peer)) cannot finish: "
+                    + "it needs \(ByteCountText.text(observed.drainShortfallByteCount)) more free space",
+                remedy: "add capacity, delete data, or cancel the drain with",
+                command: cancellation(of: holders, on: peer), peers: [peer], holders: holders)
+        }
+    }
+
+    private func isDraining(_ peer: PeerID) -> Bool {
+        observed.holders.allSatisfy { $0.owner != peer || $0.isDraining }
+    }
+
+    private func cancellation(of holders: [PeerRecord], on peer: PeerID) -> String? {
+        let (noun, drained) = isDraining(peer) ? ("peers", record(peer)) : ("disks", holders.first)
+        return drained.map { "ingest-cli \(noun) undrain \(argument(for: $0))" }
     }
 
     private func drainIssue(of peer: PeerID, _ stalls: [DrainStall], _ cause: DrainStall.Cause)
@@ -21,7 +47,6 @@ extension HealthModel {
     {
         let holders = stalls.compactMap { record($0.peer) }
         let own = observed.holders.filter { $0.owner == peer }
-        let isWholePeer = own.allSatisfy(\.isDraining)
         let count = stalls.reduce(0) { $0 + $1.shardCount }
         // Several disks can have files of one shard.
         let (target, held) = own.allSatisfy(\.isMember) ? ("peer", "shard") : ("disk", "file")
@@ -38,11 +63,12 @@ extension HealthModel {
         let drafts = stalls.flatMap(\.drafts).filter { seen.insert($0).inserted }
         return HealthIssue(
             code: .drainStalled,
-            message: "the drain of \(isWholePeer ? label(peer) : subject(holders, of: peer)) is "
+            message:
+                "the drain of \(isDraining(peer) ? label(peer) : subject(holders, of: peer)) is "
                 + "stalled: no eligible \(target) for \(count.counting(held))",
-            remedy: remedy
-                + ", or cancel the drain with `ingest-cli \(isWholePeer ? "peers" : "disks") undrain`"
-                + (drafts.isEmpty ? "" : "; " + Self.draftRemedy(for: .drainStalled)),
+            remedy: remedy + (drafts.isEmpty ? "" : ", " + Self.draftRemedy(for: .drainStalled))
+                + ", or cancel the drain with",
+            command: cancellation(of: holders, on: peer),
             peers: [peer], holders: holders,
             roots: roots.map { NamedRoot(cid: $0.key.description, name: $0.value) }, drafts: drafts)
     }

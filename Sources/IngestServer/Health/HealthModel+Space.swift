@@ -3,28 +3,34 @@ import ShardPlanner
 
 /// Issues and remedies of a cluster that is running out of space.
 extension HealthModel {
-    private static let nearlyFullFraction = 0.9
-
     var spaceIssues: [HealthIssue] {
         // The capacity of an offline disk is not current.
         let unreadable = observed.offlineHolders
         let usable = observed.holders.filter {
             $0.isMember ? !isRetired($0) : !unreadable.contains($0.peer)
         }
+        let hasSpare = usable.contains { $0.freeByteCount > $0.capacityByteCount / 4 }
         var issues = byPeer(usable.filter(Self.isNearlyFull)).map { peer, full in
             let isWholePeer = full.count == observed.holders.count { $0.owner == peer }
             let what = isWholePeer ? "peer \(label(peer))" : subject(full, of: peer)
             return HealthIssue(
                 code: .nearlyFull,
                 message: "\(what) \(isWholePeer || full.count == 1 ? "is" : "are") nearly full",
-                remedy: "\(waysToFreeSpace), or run `ingest-cli rebalance`", peers: [peer],
+                remedy: hasSpare
+                    ? "\(waysToFreeSpace), or move files; to preview that, run" : usageStep.remedy,
+                command: hasSpare ? "ingest-cli rebalance" : usageStep.command, peers: [peer],
                 holders: full)
         }
         if let failure = observed.placementFailure, observed.hasQuorum {
+            let uploads = failure.sparesSmallUploads ? "large uploads" : "uploads"
             issues.append(
                 HealthIssue(
-                    code: .noCapacity, message: "uploads with default options are rejected",
-                    remedy: [failure, removedPinHint].compactMap { $0 }.joined(separator: "; ")))
+                    code: .noCapacity,
+                    message: "\(uploads) with default options are rejected for lack of "
+                        + (failure.lacksSpace ? "free space" : "peers or disks"),
+                    remedy: failure.lacksSpace ? usageStep.remedy : failure.text,
+                    command: failure.lacksSpace ? usageStep.command : nil,
+                    isIndependent: failure.lacksSpace))
         }
         return issues
     }
@@ -40,6 +46,19 @@ extension HealthModel {
             + "nearly full; \(waysToFreeSpace)"
     }
 
+    private var usageStep: (remedy: String, command: String) {
+        guard observed.removedByteCount > 0 else {
+            return (
+                "add capacity, or delete data; to see who uses the space, run", "ingest-cli status"
+            )
+        }
+        return (
+            "add capacity, or delete removed pins with `ingest-cli pin rm --now`; they still hold "
+                + "\(ByteCountText.text(observed.removedByteCount)). To list them, run",
+            "ingest-cli pin ls -l --removed"
+        )
+    }
+
     private var waysToFreeSpace: String {
         (removedPinHint ?? "delete pins with `ingest-cli pin rm --now`") + ", or add capacity"
     }
@@ -51,8 +70,6 @@ extension HealthModel {
     }
 
     private static func isNearlyFull(_ member: PeerRecord) -> Bool {
-        let taken = Double(member.usedByteCount) + Double(member.reservedByteCount)
-        return member.capacityByteCount == 0
-            || taken > nearlyFullFraction * Double(member.capacityByteCount)
+        member.capacityByteCount == 0 || member.spareByteCount < 0
     }
 }

@@ -71,8 +71,7 @@ extension HealthModel {
             failed.isEmpty
             ? "wait a minute after a join; if it persists, check that \(labels(others)) can run "
                 + "etcd (see the log), with the same etcd version as the voters and open etcd ports"
-            : "etcd adds no voter while one has failed; restore \(labels(failed)), or run "
-                + "`ingest-cli peers drain` and `ingest-cli peers rm` if the failure is permanent"
+            : "etcd adds no voter while one has failed; start or replace \(labels(failed))"
         let failures = failed.isEmpty ? "voter failure" : "more voter failure"
         return HealthIssue(
             code: .tooFewVoters,

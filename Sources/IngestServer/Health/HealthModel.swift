@@ -25,7 +25,7 @@ struct HealthModel {
         let notes: [[String]] = [
             voterNotes, replicaNotes, placementNotes, recoveryNotes, unknownFileNotes, clockNotes,
             versionNotes, defaultNotes, diskNotes, maintenanceNotes, importNotes,
-            decompressionNotes,
+            decompressionNotes, balanceNotes,
         ]
         var report = HealthReport(
             health: (issues.first?.code.severity ?? .healthy).rawValue, quorum: observed.hasQuorum,
@@ -38,6 +38,8 @@ struct HealthModel {
             })
         report.toleratedFailures = observed.roots.toleratedFailures.map { ToleratedFailures($0) }
         report.drafts = observed.drafts.counts
+        report.summary = summary(of: issues)
+        report.rebalancing = observed.isRebalancing ? true : nil
         report.disks = diskCounts
         report.distinctShards = observed.distinctShardCount
         report.codedShards = observed.codedShardCount
@@ -66,7 +68,9 @@ struct HealthModel {
         let shards = [
             shardIssue(
                 .shardsLost, \.lost, "without an intact replica or enough fragments",
-                remedy: "add the data again from its source, or remove it with `ingest-cli pin rm`"),
+                remedy:
+                    "add the data again from its source, or remove its files; to list the affected pins, run",
+                command: "ingest-cli pin ls -l"),
             shardIssue(
                 .shardsOffline, \.offline, "unreadable",
                 remedy:
@@ -91,23 +95,33 @@ struct HealthModel {
     }
 
     func shardIssue(
-        _ code: HealthIssue.Code, _ count: (ShardCensus) -> Int, _ condition: String, remedy: String
+        _ code: HealthIssue.Code, _ count: (ShardCensus) -> Int, _ condition: String,
+        remedy: String,
+        command: String? = nil
     ) -> HealthIssue? {
         let roots = observed.roots.unhealthy.filter { count($0.shards) > 0 }
         let drafts = observed.drafts.unhealthy.filter { count($0.shards) > 0 }.map(\.label)
         guard !roots.isEmpty || !drafts.isEmpty else { return nil }
-        var remedies = roots.isEmpty && code.severity == .unavailable ? [] : [remedy]
+        var remedies: [String] = []
         let attributeCount = code == .shardsLost ? drafts.count(where: DraftID.namesAttributes) : 0
-        if drafts.count > attributeCount { remedies.append(Self.draftRemedy(for: code)) }
+        // An outage is no reason to change a policy.
+        if drafts.count > attributeCount,
+            code.severity == .unavailable || observed.offlineHolders.isEmpty
+        {
+            remedies.append(Self.draftRemedy(for: code))
+        }
         if attributeCount > 0 {
             remedies.append(
                 "give up lost S3 attributes with "
                     + "`ingest-cli draft discard DATASET --draft \(DraftID.attributes)`")
         }
-        if code == .shardsLost, let rescue = rescueRemedy { remedies = [rescue] }
+        let concernsRoots = !roots.isEmpty || code.severity != .unavailable
+        if concernsRoots { remedies.insert(remedy, at: command == nil ? 0 : remedies.count) }
+        let rescue = code == .shardsLost ? rescueRemedy : nil
         return HealthIssue(
             code: code, message: "\(count(observed.roots.shards).counting("shard")) \(condition)",
-            remedy: remedies.joined(separator: "; "),
+            remedy: rescue ?? remedies.joined(separator: "; "),
+            command: rescue == nil && concernsRoots ? command : nil,
             roots: roots.map { NamedRoot(cid: $0.cid.description, name: $0.name) }, drafts: drafts)
     }
 
@@ -183,6 +197,11 @@ struct HealthModel {
         ]
     }
 
+    private var balanceNotes: [String] {
+        observed.isRebalancing
+            ? ["rebalancing is enabled; `ingest-cli rebalance` shows what is left to move"] : []
+    }
+
     private var maintenanceNotes: [String] {
         observed.members.compactMap { member in
             member.maintenanceEnd.map {
@@ -193,43 +212,12 @@ struct HealthModel {
         }
     }
 
-    private var peerIssues: [HealthIssue] {
-        observed.members.filter { offline.contains($0.peer) }.map { member in
-            if observed.hasQuorum, member.isInMaintenance, member.status != .up {
-                return HealthIssue(
-                    code: .peerDown, message: "peer \(label(member.peer)) is down for maintenance",
-                    remedy:
-                        "start it, or let repair begin with `ingest-cli peers maintenance --end`",
-                    peers: [member.peer])
-            }
-            // Without quorum the recorded status is stale, and peers cannot be removed.
-            let restart = "start it, or restore the network connection to it"
-            guard member.status == .up, let cause = observed.probes[member.peer]?.failure else {
-                return HealthIssue(
-                    code: .peerDown, message: "peer \(label(member.peer)) is down",
-                    remedy: observed.hasQuorum
-                        ? "start it; if it is permanently lost, run `ingest-cli peers drain`, then "
-                            + "`ingest-cli status --wait 1h`, then `ingest-cli peers rm`"
-                        : restart,
-                    peers: [member.peer])
-            }
-            return HealthIssue(
-                code: .peerUnreachable,
-                message:
-                    "peer \(label(member.peer)) is unreachable from \(label(observed.observer)) (\(cause))",
-                remedy: observed.hasQuorum
-                    ? "start it; if it is running, check its cluster.advertise, the firewall and both clocks"
-                    : restart,
-                peers: [member.peer])
-        }
-    }
-
     private var modeIssues: [HealthIssue] {
         guard observed.isReadOnly else { return [] }
         return [
             HealthIssue(
                 code: .readOnly, message: "the cluster is read-only",
-                remedy: "allow writes with `ingest-cli read-only off`")
+                remedy: "to allow writes, run", command: "ingest-cli read-only off")
         ]
     }
 }

@@ -20,6 +20,7 @@ struct HealthMonitor: Sendable {
     private let clock: LocalClock
     private let defaultReplicas: Int
     private let defaultErasure: ErasureParameters?
+    private let shardByteCount: Int
     private let tokenFileFailure: @Sendable () -> String?
     private let peerProbe: SharedProbe<[PeerID: PeerProbe]>
     private let quorumProbe: SharedProbe<Bool>
@@ -29,7 +30,7 @@ struct HealthMonitor: Sendable {
     init(
         localID: PeerID, driver: any ReplicatedState, liveness: LivenessMonitor, clock: LocalClock,
         isClustered: Bool, defaultReplicas: Int, defaultErasure: ErasureParameters?,
-        etcd: EtcdProbes, tokenFileFailure: @escaping @Sendable () -> String?,
+        shardByteCount: Int, etcd: EtcdProbes, tokenFileFailure: @escaping @Sendable () -> String?,
         repairProgress: @escaping @Sendable () -> RepairProgress
     ) {
         self.repairProgress = repairProgress
@@ -39,6 +40,7 @@ struct HealthMonitor: Sendable {
         self.clock = clock
         self.defaultReplicas = defaultReplicas
         self.defaultErasure = defaultErasure
+        self.shardByteCount = shardByteCount
         self.tokenFileFailure = tokenFileFailure
         peerProbe = SharedProbe(
             isSuccess: { $0.values.allSatisfy { $0.failure == nil } },
@@ -72,10 +74,10 @@ struct HealthMonitor: Sendable {
         observed.hasQuorum = hasQuorum
         observed.voters = try await listed
         observed.etcdStorage = try await storage ?? EtcdStorageStatus()
-        (observed.roots, observed.drafts) = try await driver.read {
-            [offline = observed.offlineHolders] state in
-            let survey = state.surveyNamingVersions(offline: offline)
-            return (survey, DraftSurvey(survey, in: state))
+        observed = try await driver.read { [observed] state in
+            var complete = observed
+            complete.observeData(in: state)
+            return complete
         }
         if observed.codedShardCount > 0 || defaultErasure != nil {
             do {
@@ -84,9 +86,10 @@ struct HealthMonitor: Sendable {
                 observed.codecFailure = "\(error)"
             }
         }
-        observed.unreadableCompressedData = try await driver.read { CompressedData(in: $0) }
         var report = HealthModel(observed).report
-        report.repair = RepairDocument(repairProgress())
+        report.repair = RepairDocument(
+            repairProgress(),
+            canFinish: observed.drainStalls.isEmpty && observed.drainShortfallByteCount == 0)
         return report
     }
 
@@ -127,6 +130,8 @@ struct HealthMonitor: Sendable {
             observed.removedByteCount = state.removedByteCount
             observed.codedShardCount = state.codedShardCount
             observed.drainStalls = state.drainStalls
+            observed.drainShortfallByteCount = state.drainShortfallByteCount
+            observed.isRebalancing = state.modes.contains(.balancing)
             observed.stalledDecompressionCount = CompactionMachine.stalledDatasetCount(
                 seenBy: id, in: state)
             observed.clusterVersion = state.clusterVersion
@@ -138,7 +143,7 @@ struct HealthMonitor: Sendable {
             observed.clockJumpMilliseconds = jump
             observed.correctedDateCount = state.countOfVersions(originallyAfter: now)
             if state.hasPins(expiringBy: now) { observed.deletionLagMilliseconds = lag }
-            observed.placementFailure = state.planner.refusal(of: policy)?.description
+            observed.placementFailure = .init(placing: shardByteCount, with: policy, in: state)
             return observed
         }
     }

@@ -19,6 +19,14 @@ struct HealthObservations: Sendable {
         }
     }
 
+    /// Why a shard with default options could not be placed.
+    struct PlacementFailure: Sendable {
+        var text: String
+        /// Otherwise too few holders are up.
+        var lacksSpace = true
+        var sparesSmallUploads = false
+    }
+
     var observer: PeerID
     var members: [PeerRecord]
     /// The records of all disks. Data directories are in `members`.
@@ -39,10 +47,15 @@ struct HealthObservations: Sendable {
     /// The space that removed pins hold until their restore period ends.
     var removedByteCount = 0
     var drainStalls: [DrainStall] = []
+    var drainShortfallByteCount = 0
+    /// Whether the other holders have the space for the files of all offline ones.
+    var canDrainOffline = true
+    /// The offline members and disks that are draining and can be removed.
+    var drained: Set<PeerID> = []
     var clusterVersion = ClusterVersion.newest
     var isReadOnly = false
-    /// Why a small upload with default options could not be placed.
-    var placementFailure: String?
+    var isRebalancing = false
+    var placementFailure: PlacementFailure?
     /// Why the observer cannot load the erasure codec, if the cluster uses it.
     var codecFailure: String?
     var unreadableCompressedData: CompressedData?
@@ -84,5 +97,31 @@ extension HealthObservations {
             attachedDisks: state.holders.filter { !$0.isMember }, failureDomain: state.failureDomain
         )
         imports = ImportSurvey(state)
+    }
+
+    /// Adds what depends on the offline holders, so the probes must be complete.
+    mutating func observeData(in state: PinsetState) {
+        let unreadable = offlineHolders
+        roots = state.survey(offline: unreadable)
+        drafts = DraftSurvey(roots, in: state)
+        unreadableCompressedData = CompressedData(in: state)
+        guard !unreadable.isEmpty else { return }
+        canDrainOffline = state.canDrain(unreadable)
+        drained = unreadable.filter { id in
+            state.peer(id).map { state.summary(of: $0).isDraining && state.isSpare(id) } == true
+        }
+    }
+}
+
+extension HealthObservations.PlacementFailure {
+    init?(placing byteCount: Int, with policy: AllocationPolicy, in state: PinsetState) {
+        let small = state.planner.refusal(of: policy)
+        guard let refusal = small ?? state.refusal(ofShardOf: byteCount, policy: policy) else {
+            return nil
+        }
+        self.init(text: refusal.description, sparesSmallUploads: small == nil)
+        if case .tooFewPeersWithRoom(let shortfall) = refusal {
+            lacksSpace = shortfall.counts.noRoom > 0
+        }
     }
 }

@@ -23,7 +23,7 @@ struct ClaimEditor: Sendable {
     let recorder: RootRecorder
     let facts: FactRecorder
     let owners: Owners
-    /// Applies to tokens with a quota, which does not count removed data.
+    /// Applies to tokens with a quota.
     let undoLimit: Duration?
     let log: Logger
 

@@ -76,7 +76,7 @@ struct DatasetRoutes: Sendable {
             index: index.rawValue, time: WallTime(milliseconds: time.millisecondsSinceEpoch),
             firstIndex: try await views.history.firstKnownIndex().rawValue,
             peers: try await view.peerDocuments(liveness), totals: Self.totals(current))
-        overview.distinctShards = try await visible?.distinctShardCount() ?? shardCount
+        overview.distinctShards = visible == nil ? shardCount : current.shards.total
         var survey = current
         if !view.failed.isEmpty {
             survey = try await loadSurvey(offline: view.unreadable)
@@ -103,20 +103,20 @@ struct DatasetRoutes: Sendable {
     private func documents(of roots: [CID], in view: StateView, selectedBy query: ListQuery? = nil)
         async throws -> [DatasetDocument]
     {
-        let (offline, token) = (view.unreadable, view.token)
-        return try await view.describe(roots) { cid, state -> DatasetDocument? in
+        let token = view.token
+        return try await view.assess(roots) { cid, assessor, state -> DatasetDocument? in
             if let named = state.liveClaim(view.claim, on: cid, seenBy: token) {
-                return DatasetDocument(named, in: state, offline: offline)
+                return DatasetDocument(named, in: state, with: &assessor)
             }
             guard let root = state.root(cid, seenBy: token) else { return nil }
             let claim = state.displayedClaim(
                 on: root.root, named: query?.name, owner: query?.owner, seenBy: token)
             if state.hasClaims, claim == nil { return nil }
             if let claim, query?.name != nil {
-                return DatasetDocument(claim, in: state, offline: offline)
+                return DatasetDocument(claim, in: state, with: &assessor)
             }
             let record = claim.flatMap { state.record(of: $0) } ?? root
-            return DatasetDocument(record, describing: claim, in: state, offline: offline)
+            return DatasetDocument(record, describing: claim, in: state, with: &assessor)
         }
     }
 }

@@ -8,14 +8,25 @@ extension GlobalPinInfo {
     ///
     /// - Parameter claim: A version whose own policy decides the health.
     init(_ pin: PinRecord, as claim: ClaimID? = nil, in state: PinsetState, offline: Set<PeerID>) {
+        var assessor = RootAssessor(offline: offline)
+        self.init(pin, as: claim, in: state, with: &assessor)
+    }
+
+    init(
+        _ pin: PinRecord, as claim: ClaimID? = nil, in state: PinsetState,
+        with assessor: inout RootAssessor
+    ) {
+        let offline = assessor.offline
         let root = state.root(pin.root, as: claim, seenBy: nil)
         var census = ShardCensus()
         // Shards by peer, and files by holder.
         var (held, stored): ([PeerID: Int], [PeerID: HeldFiles]) = ([:], [:])
         switch (pin.type, root) {
         case (.meta, let root?), (.pin, let root?):
-            census = state.census(of: root, offline: offline)
-            (held, stored) = (state.shardCountsByPeer(of: root), state.holders(of: root))
+            let condition = assessor.condition(of: root, in: state)
+            (census, held, stored) = (
+                condition.census, condition.shardCountsByPeer, condition.filesByHolder
+            )
         case (.shard, let root?):
             guard let shard = state.shard(pin.cid) else { break }
             census = state.census(ofShard: shard, in: root, offline: offline)

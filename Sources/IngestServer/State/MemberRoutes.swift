@@ -94,7 +94,7 @@ struct MemberRoutes: Sendable {
                 .conflict,
                 """
                 peer \(member) \(loss); \
-                \(isUp ? "drain it" : "start it again or drain it,") and run `ingest-cli status --wait 1h`, or \
+                \(isUp ? "drain it" : "start it again or drain it,") and run `ingest-cli status --wait 48h`, or \
                 discard its replicas with `ingest-cli peers rm --accept-loss` (accept-loss=true)
                 """)
         }

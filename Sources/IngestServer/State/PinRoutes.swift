@@ -64,10 +64,17 @@ struct PinRoutes: Sendable {
         reader.token = call.token
         let selection = reader
         guard !selection.isRemoved else {
-            let pins = try await driver.read {
-                $0.removedPins(named: selection.name, owner: selection.owner, seenBy: call.token)
+            let pins = try await driver.read { state in
+                state.removedPins(named: selection.name, owner: selection.owner, seenBy: call.token)
+                    .map { pin in
+                        var document = PinDocument(pin)
+                        document.size = state.storedRoot(pin.cid).map {
+                            UInt64(clamping: $0.contentByteCount)
+                        }
+                        return document
+                    }
             }
-            return try .lines(pins.map { PinDocument($0) })
+            return try .lines(pins)
         }
         let listing = PinListing<PinDocument>(driver: driver, query: selection) { pin, _ in
             PinDocument(pin)

@@ -44,9 +44,9 @@ struct PinStatusRoutes: Sendable {
         }
         let (types, errors) = (reader.types, Self.errorStates(in: query))
         if !errors.isEmpty { reader.types.insert(.meta) }
-        let offline = try await monitor.offlinePeers()
+        let assessor = SharedAssessor(offline: try await monitor.offlinePeers())
         let listing = PinListing<GlobalPinInfo>(driver: driver, query: reader) { pin, state in
-            let info = GlobalPinInfo(pin, in: state, offline: offline)
+            let info = assessor.use { GlobalPinInfo(pin, in: state, with: &$0) }
             let hasError = info.peerMap.values.contains { errors.contains($0.status) }
             return types.contains(pin.type) || hasError ? info : nil
         }

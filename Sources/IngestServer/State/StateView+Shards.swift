@@ -63,12 +63,13 @@ extension ShardTable {
             root: root.root.description, clusterDAG: root.clusterDAG.description,
             name: root.options.name, replicationFactorMin: policy.replicationMin,
             replicationFactorMax: policy.replicationMax, shards: shards)
-        health = state.census(of: root, offline: offline).health.rawValue
+        let condition = state.condition(of: root, offline: offline)
+        health = condition.census.health.rawValue
         requiredReplicas = healthy.lowerBound
         erasure = policy.erasure?.description
         shardCount = root.shardCount
         if state.hasSeparateLayouts(root.root) { hasOtherLayouts = true }
-        toleratedFailures = state.toleratedFailures(of: root, offline: offline).map {
+        toleratedFailures = condition.toleratedFailures.map {
             ToleratedFailures($0)
         }
     }

@@ -78,6 +78,15 @@ struct StateView: Sendable {
         return documents
     }
 
+    /// Like `describe`, for documents that need the condition of roots. They share one assessor.
+    func assess<Item: Sendable, Document: Sendable>(
+        _ items: [Item], with assessor: SharedAssessor? = nil,
+        _ body: @Sendable (Item, inout RootAssessor, PinsetState) -> Document?
+    ) async throws -> [Document] {
+        let shared = assessor ?? SharedAssessor(offline: unreadable)
+        return try await describe(items) { item, state in shared.use { body(item, &$0, state) } }
+    }
+
     func peerDocuments(_ liveness: LivenessMonitor) async throws -> [PeerDocument] {
         let signs = past == nil ? liveness.lifeSigns : [:]
         return try await read { state in

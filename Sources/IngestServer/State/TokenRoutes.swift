@@ -163,9 +163,9 @@ struct TokenRoutes: Sendable {
             expireAt: token.end.map { WallTime(milliseconds: $0.millisecondsSinceEpoch) },
             quotaBytes: state.quota(ofOwner: owner).map { UInt64($0) })
         document.owner = owner
-        if document.quotaBytes != nil {
-            document.quotaUsedBytes = UInt64(clamping: state.charge(ofOwner: owner).byteCount)
-        }
+        document.usedBytes = UInt64(clamping: state.charge(ofOwner: owner).byteCount)
+        document.removedBytes = UInt64(clamping: state.removedCharge(ofOwner: owner).byteCount)
+        if document.quotaBytes != nil { document.quotaUsedBytes = document.usedBytes }
         if !token.label.isEmpty { document.label = token.label }
         if token.isRestricted { document.datasets = token.datasets.map(\.text) }
         if !token.sources.isEmpty { document.sources = token.sources }

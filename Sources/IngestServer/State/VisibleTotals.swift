@@ -14,26 +14,32 @@ struct VisibleTotals {
 
     /// The root and shard counts of `PinsetState.survey`, for the visible roots only.
     func survey(offline: Set<PeerID>) async throws -> RootSurvey {
-        let visible = try await view.describe(roots) { [token = view.token] cid, state in
+        let assessor = SharedAssessor(offline: offline)
+        let visible = try await view.assess(roots, with: assessor) {
+            [token = view.token] cid, assessor, state in
             state.root(cid, seenBy: token).map {
                 RootSurvey.Root(
-                    cid: cid, name: $0.options.name, shards: state.census(of: $0, offline: offline))
+                    cid: cid, name: $0.options.name,
+                    shards: assessor.condition(of: $0, in: state).census)
             }
         }
         var survey = RootSurvey()
         survey.rootCount = visible.count
         survey.unhealthy = visible.filter { $0.shards.health != .healthy }
-        for root in visible { survey.shards.add(root.shards) }
+        let shards = try await distinctShards()
+        survey.shards = try await view.read { state in
+            assessor.use { $0.census(ofDistinct: shards, in: state) }
+        }
         return survey
     }
 
-    func distinctShardCount() async throws -> Int {
+    private func distinctShards() async throws -> Set<CID> {
         let layers = try await view.describe(roots) { [token = view.token] cid, state in
             state.root(cid, seenBy: token).map { state.layers(of: $0.upload) }
         }
         let shards = try await view.describe(Array(Set(layers.joined()))) {
             $1.shardCIDs(ofUpload: $0)
         }
-        return Set(shards.joined()).count
+        return Set(shards.joined())
     }
 }

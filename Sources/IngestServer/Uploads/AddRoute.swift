@@ -1,3 +1,5 @@
+import ClusterCore
+import EditService
 import HTTPTypes
 import Hummingbird
 import ImportPipeline
@@ -6,6 +8,7 @@ import IngestAPI
 import Logging
 import Multiformats
 import NIOCore
+import PeerRuntime
 import Pinset
 import ShardPlanner
 import Telemetry
@@ -30,7 +33,14 @@ struct AddRoute: Sendable {
             ? AddParameters(parsingKubo: items, now: .now)
             : AddParameters(parsing: items, now: .now)
         var form = try form(of: call, parameters, followsKubo: dialect == .kubo)
-        let (id, slot) = try await admit(call)
+        var keyed: UploadID?
+        // Kubo's route can commit several roots.
+        if dialect == .cluster, let key = try IdempotencyKey(request)?.addKey(for: call) {
+            let id = try await maker.editor.nextUpload(for: .applyOnce(key))
+            if let earlier = try await earlierResponse(of: id, parameters, call) { return earlier }
+            (keyed, form.needsRecord) = (id, true)
+        }
+        let (id, slot) = try await admit(call, as: keyed)
         let spool = ResponseSpool(scratch: maker.peer.storage.scratch)
         let lines = AnswerLines(
             dialect: dialect, streams: parameters.streamsOutput,
@@ -84,10 +94,35 @@ struct AddRoute: Sendable {
         )
     }
 
-    private func admit(_ call: APICall) async throws -> (UploadID, UploadSlot) {
+    /// The last line of an add that has been committed, without the sizes.
+    private func earlierResponse(of id: UploadID, _ parameters: AddParameters, _ call: APICall)
+        async throws -> Response?
+    {
+        let line = try await maker.peer.driver.read { [token = call.token] state -> [UInt8]? in
+            guard let upload = state.upload(id), case .committed(let root, _) = upload.phase else {
+                return nil
+            }
+            guard token?.admits(name: upload.options.name) != false else {
+                throw Problem(
+                    .forbidden, "this Idempotency-Key belongs to an add that the token may not see")
+            }
+            return AddedOutput.line(
+                ofCompleted: root, dataset: state.addedVersion(of: id),
+                edit: parameters.target == nil ? nil : state.editDocument(of: id), isNamed: true)
+        }
+        guard let line else { return nil }
+        let body = parameters.streamsOutput ? line : Array("[".utf8) + line + Array("]\n".utf8)
+        return Response(
+            status: .ok, headers: [.contentType: "application/json", .uploadID: id.description],
+            body: ResponseBody(byteBuffer: ByteBuffer(bytes: body)))
+    }
+
+    private func admit(_ call: APICall, as given: UploadID? = nil) async throws -> (
+        UploadID, UploadSlot
+    ) {
         try await maker.checkLog()
         try await maker.checkRoom()
-        let id = UploadID.random()
+        let id = given ?? .random()
         let owner = try await maker.owners.shareHolder(call.token?.owner, author: call.token?.id)
         return (id, try slots.take(for: id, owner: owner))
     }

@@ -6,7 +6,7 @@ import Pinset
 import ShardPlanner
 import UploadService
 
-/// The `Idempotency-Key` of a request that opens an upload or edits a dataset. Each owner has its own keys.
+/// The `Idempotency-Key` of a request that adds, opens an upload or edits a dataset. Each owner has its own keys.
 struct IdempotencyKey {
     private let text: String
 
@@ -31,6 +31,11 @@ struct IdempotencyKey {
             return unowned
         }
         return try UploadID(hashing: "owner \(owner) upload \(text)")
+    }
+
+    /// The same key with another query means another add.
+    func addKey(for call: APICall) -> EditKey {
+        EditKey("\(call.token?.owner ?? "") add \(call.target.query) \(text)")
     }
 
     /// The same key with other parameters means another edit.

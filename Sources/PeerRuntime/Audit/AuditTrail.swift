@@ -32,7 +32,8 @@ package struct AuditQuery: Sendable {
     /// The keys of datasets whose entries match `owners`, regardless of their owner at the time.
     package var ownedKeys: [String] = []
     package var action: String?
-    package var isIncluded: @Sendable (AuditEntry) -> Bool = { _ in true }
+    /// Unless empty, selects the entries whose dataset had a matching name at the time.
+    package var patterns: [NamePattern] = []
 
     package init(after: AuditPosition? = nil) { self.after = after }
 }

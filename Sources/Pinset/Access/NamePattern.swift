@@ -7,6 +7,9 @@ package struct NamePattern: Equatable, Sendable {
 
     package init(_ text: String) { self.text = text }
 
+    /// The bytes that every matching name begins with.
+    package var prefix: String { String(text.prefix { $0 != "*" && $0 != "?" && $0.isASCII }) }
+
     /// Takes time proportional to the product of both lengths at worst.
     package func matches(_ name: String) -> Bool {
         let (pattern, name) = (Array(text), Array(name))

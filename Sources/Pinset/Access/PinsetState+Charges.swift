@@ -17,6 +17,17 @@ extension PinsetState {
         return total
     }
 
+    /// The shards that only an owner's removed pins keep. If several owners have removed a root, it
+    /// counts for the one with the newest claim.
+    package func removedCharge(ofOwner owner: String) -> Charge {
+        placements.totals.removed[owner].map { Charge($0) } ?? Charge()
+    }
+
+    /// The IDs of the owners that have pins, drafts or removed data.
+    package var ownersWithData: Set<String> {
+        Set(placements.totals.charged.keys).union(placements.totals.removed.keys)
+    }
+
     /// What an open upload adds to its owner's pins: its record, sealed shards and index.
     package func charge(ofUpload id: UploadID) -> Charge {
         guard let options = uploads[id]?.options, let owner = options.owner else { return Charge() }

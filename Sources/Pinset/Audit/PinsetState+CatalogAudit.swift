@@ -16,7 +16,7 @@ struct CatalogBaseline: Sendable {
     }
 
     mutating func note(_ draft: Draft?, as id: DraftID) {
-        guard !id.isInternal, drafts.index(forKey: id) == nil else { return }
+        guard !id.isInternal || id.isImport, drafts.index(forKey: id) == nil else { return }
         drafts.updateValue(draft?.sequences, forKey: id)
     }
 }
@@ -33,7 +33,8 @@ extension PinsetState {
             changes += claimChanges(from: previous, to: claim(id), by: command, find: find)
         }
         for (id, previous) in baseline.drafts.sorted(by: { $0.key < $1.key }) {
-            guard let action = draftAction(from: previous, to: draft(id)?.sequences, by: command)
+            guard let action = draftAction(from: previous, to: draft(id)?.sequences, by: command),
+                !id.isImport || discardsKeptData(command)
             else { continue }
             let dataset = find(id.dataset)
             changes.append(
@@ -42,6 +43,14 @@ extension PinsetState {
                     details: ["draft": .text(id.name)]))
         }
         return changes
+    }
+
+    /// The start and the end of an import stand for the other changes to its draft.
+    private func discardsKeptData(_ command: Command) -> Bool {
+        switch command {
+        case .catalog(.importing(.cancel)), .catalog(.discardDraft): clusterVersion >= 5
+        default: false
+        }
     }
 
     private func datasetChanges(from old: Dataset?, to new: Dataset?) -> [AuditedChange] {

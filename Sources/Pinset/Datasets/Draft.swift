@@ -14,7 +14,7 @@ package struct DraftID: Hashable, Comparable, Sendable {
     /// An internal draft is never committed or listed, and is deleted with its dataset.
     package var isInternal: Bool { name.hasPrefix(".") }
     /// A table is an internal draft that describes the versions of its dataset.
-    var isTable: Bool { name.hasPrefix(".table") }
+    package var isTable: Bool { name.hasPrefix(".table") }
 
     package static func < (left: Self, right: Self) -> Bool {
         (left.dataset, left.name) < (right.dataset, right.name)

@@ -52,7 +52,7 @@ extension PinsetState {
         if plan.isNew {
             plan.claim.version?.attributes = attributes
         } else {
-            plan.claim.version?.amendedAttributes = attributes
+            plan.claim.version?.amendedAttributes = dated(attributes)
         }
         plan.attributeUploads = change.layer.map { [$0] } ?? []
     }
@@ -70,7 +70,7 @@ extension PinsetState {
         guard var claim = claim(id), claim.isLive, isNewest(claim) else {
             throw .catalog(.claimChanged)
         }
-        claim.version?.amendedAttributes = try resolve(change)
+        claim.version?.amendedAttributes = dated(try resolve(change))
         complete(change.layer.map { [$0] } ?? [], withAttributesOf: claim)
         saveWithAttributes(claim)
     }
@@ -94,6 +94,13 @@ extension PinsetState {
             claim.updateAttributes { lostShards(ofLayout: $0.id).isEmpty ? $0 : nil }
             if claim != original { saveWithAttributes(claim) }
         }
+    }
+
+    /// The copy of an amendment keeps the time of its original.
+    private func dated(_ amendment: VersionAttributes?) -> VersionAttributes? {
+        var dated = amendment
+        dated?.amendedAt = clusterVersion >= 5 ? amendment?.amendedAt ?? logTime : nil
+        return dated
     }
 
     private func resolve(_ change: AttributeChange) throws(Refusal) -> VersionAttributes? {
@@ -141,7 +148,7 @@ extension PinsetState {
         return claim.attributeTrees.map { id, tree in
             let terms = StackTerms(
                 kind: claim.isLive ? .draft : .restorable, policies: [claim.options.policy],
-                chargedOwners: claim.isLive ? claim.owner.map { [$0] } ?? [] : [])
+                chargedOwners: claim.owner.map { [$0] } ?? [])
             let stack = LayerStack(
                 layers: tree.layers, root: tree.root,
                 draft: DraftID(dataset: dataset, name: DraftID.attributes), attributesOf: claim.id,

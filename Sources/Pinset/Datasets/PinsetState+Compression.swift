@@ -64,10 +64,13 @@ extension PinsetState {
     }
 
     /// The shards of a claim's layout that compaction has yet to compress or decompress.
-    package func pendingCompressionCount(of claim: Claim, inLayout id: UploadID) -> Int {
+    ///
+    /// - Parameter condition: That of the claim's root.
+    package func pendingCompressionCount(
+        of claim: Claim, inLayout id: UploadID, given condition: RootCondition
+    ) -> Int {
         let wanted = wantsCompression(claim)
-        guard samples(ofUpload: id).contains(where: { $0.differs(fromCompressed: wanted) })
-        else { return 0 }
+        guard condition.compressedCount != (wanted ? condition.census.total : 0) else { return 0 }
         let others = shards(ofUpload: id).filter { $0.description.isCompressed != wanted }
         return Dictionary(grouping: others) { $0.uses.map(\.upload) }.reduce(0) { count, group in
             // Drafts and open uploads only delay a conversion.

@@ -35,6 +35,8 @@ package struct VersionAttributes: Equatable, Sendable {
     package var tree: Tree?
     /// The version is a copy from another cluster, whose attributes may still replace these.
     package var isProvisional = false
+    /// When an edit that changed only attributes produced them. Needs cluster version 5.
+    package var amendedAt: LogTime?
 
     package init(id: UploadID) { self.id = id }
 }

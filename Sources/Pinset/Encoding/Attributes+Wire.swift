@@ -9,6 +9,7 @@ extension VersionAttributes: WireValue {
         fields.put("recent", bytes: recent)
         fields.put("tree", optional: tree)
         fields.put("provisional", flag: isProvisional)
+        fields.put("amended", optional: amendedAt)
         return fields.wire
     }
 
@@ -19,6 +20,7 @@ extension VersionAttributes: WireValue {
         recent = try fields.takeBytes("recent")
         tree = try fields.takeOptional("tree")
         isProvisional = try fields.takeOptional("provisional") ?? false
+        amendedAt = try fields.takeOptional("amended")
         try fields.finish()
     }
 }

@@ -13,6 +13,12 @@ package enum Health: String, CaseIterable, Comparable, Sendable {
     }
 }
 
+/// The condition of a shard under the policy of one of its users. The greatest one counts for the
+/// cluster, so a replica is surplus only if it is for all users.
+enum ShardCondition: Comparable, Sendable {
+    case overReplicated, healthy, misplaced, underReplicated, offline, lost
+}
+
 /// The condition of a set of shards. A shard falls into at most one of the problem counts.
 package struct ShardCensus: Equatable, Sendable {
     package var total = 0
@@ -28,18 +34,15 @@ package struct ShardCensus: Equatable, Sendable {
 
     package init() {}
 
-    /// Counts shards by their strength on the online peers and on all peers.
-    mutating func add(
-        _ count: Int, online: Int, stored: Int, healthy: ClosedRange<Int>, isMisplaced: () -> Bool
-    ) {
+    mutating func add(_ count: Int, _ condition: ShardCondition) {
         total += count
-        switch online {
-        case 0 where stored > 0: offline += count
-        case 0: lost += count
-        case ..<healthy.lowerBound: underReplicated += count
-        case _ where isMisplaced(): misplaced += count
-        case healthy: break
-        default: overReplicated += count
+        switch condition {
+        case .lost: lost += count
+        case .offline: offline += count
+        case .underReplicated: underReplicated += count
+        case .misplaced: misplaced += count
+        case .healthy: break
+        case .overReplicated: overReplicated += count
         }
     }
 
@@ -71,51 +74,43 @@ extension PinsetState {
         root(cid).map { census(of: $0, offline: offline ?? downPeers).health }
     }
 
-    /// Classifies a root's shards by that root's policy.
+    /// Classifies a root's shards by that root's policy. For many roots, use a `RootAssessor`.
     package func census(of root: RootRecord, offline: Set<PeerID>) -> ShardCensus {
-        census(samples(of: root), of: root, offline: offline)
+        condition(of: root, offline: offline).census
+    }
+
+    package func condition(of root: RootRecord, offline: Set<PeerID>) -> RootCondition {
+        var assessor = RootAssessor(offline: offline)
+        return assessor.condition(of: root, in: self)
     }
 
     package func census(
         ofShard shard: ShardRecord, in root: RootRecord, offline: Set<PeerID>
     ) -> ShardCensus {
-        census([ShardSample(shard)], of: root, offline: offline)
+        var census = ShardCensus()
+        census.add(1, condition(of: shard, under: RootAssessor.Terms(root), offline: offline))
+        return census
     }
 
     /// Classifies the shards of each write by that write's policy.
     package func census(of draft: Draft, offline: Set<PeerID>) -> ShardCensus {
-        draft.writes.reduce(into: ShardCensus()) { total, write in
-            total.add(
-                census(
-                    samples(ofUpload: write.id), by: [write.policy], combined: write.policy,
-                    offline: offline))
-        }
+        var assessor = RootAssessor(offline: offline)
+        return assessor.census(of: draft, in: self)
     }
 
-    private func census(
-        _ samples: [ShardSample], of root: RootRecord, offline: Set<PeerID>
-    ) -> ShardCensus {
-        let policies = root.claimPolicies.isEmpty ? [root.options.policy] : root.claimPolicies
-        return census(samples, by: policies, combined: root.options.policy, offline: offline)
-    }
-
-    private func census(
-        _ samples: [ShardSample], by policies: [AllocationPolicy], combined: AllocationPolicy,
-        offline: Set<PeerID>
-    ) -> ShardCensus {
-        let healthy = replicaRange(of: combined)
-        return samples.reduce(into: ShardCensus()) { census, sample in
-            census.add(
-                sample.count, online: strength(of: sample.shard, offline: offline),
-                stored: strength(of: sample.shard), healthy: healthy
-            ) {
-                policies.contains { policy in
-                    isMisplaced(
-                        sample.shard, for: PlacementDemand(policy), minimum: healthy.lowerBound,
-                        offline: offline)
-                }
-            }
+    func condition(of shard: ShardRecord, under terms: RootAssessor.Terms, offline: Set<PeerID>)
+        -> ShardCondition
+    {
+        let (healthy, online) = (
+            replicaRange(of: terms.combined), strength(of: shard, offline: offline)
+        )
+        guard online > 0 else { return strength(of: shard) > 0 ? .offline : .lost }
+        guard online >= healthy.lowerBound else { return .underReplicated }
+        let violatesPolicy = terms.policies.contains {
+            isMisplaced(
+                shard, for: PlacementDemand($0), minimum: healthy.lowerBound, offline: offline)
         }
+        return violatesPolicy ? .misplaced : healthy.contains(online) ? .healthy : .overReplicated
     }
 
     /// A root's replication factors, with "everywhere" resolved to the peers that may hold it.

@@ -28,18 +28,10 @@ extension PinsetState {
             fragments: fragments(of: coding).count { $0.hasGoodCopy(outside: offline) })
     }
 
-    /// The tolerance of a root's weakest shard; `nil` if the root is unreadable or has no shards.
-    package func toleratedFailures(of root: RootRecord, offline: Set<PeerID>) -> FailureTolerance? {
-        tolerance(of: samples(of: root).map(\.shard), offline: offline)
-    }
-
+    /// `nil` if the shard is unreadable.
     package func toleratedFailures(of shard: ShardRecord, offline: Set<PeerID>) -> FailureTolerance?
     {
-        tolerance(of: [shard], offline: offline)
-    }
-
-    func tolerance(of records: [ShardRecord], offline: Set<PeerID>) -> FailureTolerance? {
-        tolerance(of: records.map { protection(of: $0, offline: offline) })
+        tolerance(of: [protection(of: shard, offline: offline)])
     }
 
     func tolerance(of protections: [Protection]) -> FailureTolerance? {

@@ -9,27 +9,7 @@ package struct FileCounts: Equatable, Sendable {
     package var indexByteCount = 0
 }
 
-/// A root's replicas and fragments on one peer.
-package struct HeldFiles: Equatable, Sendable {
-    package var intact = 0
-    package var corrupt = 0
-
-    package init() {}
-}
-
-/// The block bytes of a root, without redundancy.
-package struct RootSizes: Equatable, Sendable {
-    /// What an upload without a base would store.
-    package var logicalByteCount: Int
-    /// All of its shards, including dead blocks.
-    package var referencedByteCount = 0
-    /// The shards that no other pinned or restorable root has.
-    package var uniqueByteCount = 0
-    /// What `referencedByteCount` would be without compression; `nil` if no shard is compressed.
-    package var uncompressedByteCount: Int?
-}
-
-/// Space accounting per peer and root.
+/// Space accounting per peer.
 extension PinsetState {
     package func fileCounts(on peer: PeerID) -> FileCounts {
         placements.groups(on: peer).reduce(into: FileCounts()) { counts, group in
@@ -46,42 +26,5 @@ extension PinsetState {
                 counts.indexByteCount += total.fileByteCount
             }
         }
-    }
-
-    package func holders(of root: RootRecord) -> [PeerID: HeldFiles] {
-        var held: [PeerID: HeldFiles] = [:]
-        for sample in samples(of: root) {
-            for copy in files(of: sample.shard).flatMap(\.copies) {
-                if copy.isGood {
-                    held[copy.peer, default: HeldFiles()].intact += sample.count
-                } else {
-                    held[copy.peer, default: HeldFiles()].corrupt += sample.count
-                }
-            }
-        }
-        return held
-    }
-
-    /// How many of a root's shards have a file on each peer, on whichever of its disks.
-    package func shardCountsByPeer(of root: RootRecord) -> [PeerID: Int] {
-        samples(of: root).reduce(into: [:]) { counts, sample in
-            for peer in owners(of: files(of: sample.shard).flatMap(\.copies).map(\.peer)) {
-                counts[peer, default: 0] += sample.count
-            }
-        }
-    }
-
-    package func sizes(of root: RootRecord) -> RootSizes {
-        var sizes = RootSizes(logicalByteCount: root.liveByteCount ?? root.payloadByteCount)
-        var (payloadByteCount, isCompressed) = (0, false)
-        for sample in samples(of: root) {
-            sizes.referencedByteCount.addClamping(sample.storedByteCount)
-            payloadByteCount.addClamping(sample.payloadByteCount)
-            if sample.compressedCount > 0 { isCompressed = true }
-            guard !placement(of: sample.shard).isShared else { continue }
-            sizes.uniqueByteCount.addClamping(sample.storedByteCount)
-        }
-        if isCompressed { sizes.uncompressedByteCount = payloadByteCount }
-        return sizes
     }
 }

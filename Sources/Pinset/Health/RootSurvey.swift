@@ -17,7 +17,7 @@ package struct RootSurvey: Equatable, Sendable {
     package var rootCount = 0
     /// Roots whose policy allows only one replica.
     package var singleReplicaCount = 0
-    /// A shard that several roots or draft writes share counts once for each.
+    /// Those of all roots and drafts, each once.
     package var shards = ShardCensus()
     /// That of the weakest readable shard.
     package var toleratedFailures: FailureTolerance?
@@ -47,18 +47,21 @@ extension PinsetState {
             return !healthy.contains(strength(of: shard, offline: offline)) || shard.isConverting
                 || demands.contains { isMisplaced(shard, for: $0, offline: offline) }
         }
+        var assessor = RootAssessor(offline: offline)
         for cid in roots(in: deviating).sorted() {
             guard let root = roots[cid] else { continue }
-            let counts = census(of: root, offline: offline)
-            survey.shards.add(counts)
+            let counts = assessor.condition(of: root, in: self).census
             guard counts.health != .healthy else { continue }
-            survey.unhealthy.append(.init(cid: cid, name: root.options.name, shards: counts))
+            let name = name(ofUnhealthy: root, with: &assessor)
+            survey.unhealthy.append(.init(cid: cid, name: name, shards: counts))
         }
         for id in drafts(in: deviating) {
             guard let draft = draft(id) ?? attributeDraft(of: id.dataset) else { continue }
-            let counts = census(of: draft, offline: offline)
-            survey.shards.add(counts)
+            let counts = assessor.census(of: draft, in: self)
             if counts.health != .healthy { survey.unhealthyDrafts[draft.id] = counts }
+        }
+        for group in deviating {
+            survey.shards.add(group.total.count, assessor.worst[group.id] ?? .healthy)
         }
         // The index has the totals of the other pinned groups.
         let pinned = groupsNeedingAttention(lost: offline).filter(\.placement.isPinned)
@@ -74,13 +77,25 @@ extension PinsetState {
         countLimitedShards(in: pinned, regular: regular, into: &survey)
         survey.rootCount = roots.count
         survey.singleReplicaCount = rootIndex.singleReplicaCount
-        survey.shards.total = rootIndex.shardCount + draftShardCount
+        survey.shards.total = placements.totals.pinnedDataCount
         for group in groups where group.placement.isPinned {
             for file in group.placement.files where !file.isGood {
                 survey.corrupt[file.peer, default: []].formUnion(cids(in: group))
             }
         }
         return survey
+    }
+
+    /// The name of a version whose own policy is not met. The newest version on a root may need
+    /// fewer replicas than an older one, and be healthy.
+    private func name(ofUnhealthy root: RootRecord, with assessor: inout RootAssessor) -> String {
+        let live = representativeClaims(on: root.root).filter(\.isLive)
+        guard live.count > 1 else { return root.options.name }
+        let affected = live.filter { claim in
+            guard let own = record(of: claim, withOwnPolicy: true) else { return false }
+            return assessor.condition(of: own, in: self).census.health != .healthy
+        }
+        return (Claim.displayed(among: affected)?.options ?? root.options).name
     }
 
     /// Counts the shards whose tolerance is limited by the labels or allocations of the peers.

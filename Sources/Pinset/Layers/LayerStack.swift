@@ -16,8 +16,6 @@ struct LayerStack: Sendable {
     var repeated: [UploadID: Set<Int>] = [:]
     /// The cluster DAG leaves of a layout that have the maximum number of links.
     var fullLeaves: [CID] = []
-    /// The shards of a draft write's layers; 0 for a layout.
-    var draftShardCount = 0
 
     /// The pinned or restorable root whose content this is.
     var storedRoot: CID? { draft == nil ? root : nil }
@@ -29,6 +27,7 @@ struct StackTerms: Equatable, Sendable {
 
     var kind: Kind
     var policies: [AllocationPolicy]
+    /// Their quotas count the shards, or their allowances for removed data if `kind` is `restorable`.
     var chargedOwners: [String]
 }
 
@@ -40,7 +39,8 @@ struct StackUses: Equatable, Sendable {
     private var counts: [(terms: StackTerms, count: Int)] = []
 
     var isEmpty: Bool { ids.isEmpty }
-    var chargedOwners: Set<String> { Set(counts.flatMap(\.terms.chargedOwners)) }
+    var chargedOwners: Set<String> { owners { $0 != .restorable } }
+    var removedOwners: Set<String> { owners { $0 == .restorable } }
 
     static func == (left: Self, right: Self) -> Bool {
         left.ids == right.ids && left.counts.count == right.counts.count
@@ -57,6 +57,10 @@ struct StackUses: Equatable, Sendable {
     mutating func remove(_ id: UploadID, _ terms: StackTerms) {
         ids.remove(id)
         count(terms, times: -1)
+    }
+
+    private func owners(where isIncluded: (StackTerms.Kind) -> Bool) -> Set<String> {
+        Set(counts.filter { isIncluded($0.terms.kind) }.flatMap(\.terms.chargedOwners))
     }
 
     private mutating func count(_ terms: StackTerms, times: Int) {

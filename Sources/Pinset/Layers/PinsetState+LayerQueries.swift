@@ -62,7 +62,10 @@ extension PinsetState {
     ///
     /// - Parameter offline: Defaults to `downPeers`.
     package func unusableShards(ofLayout id: UploadID, offline: Set<PeerID>? = nil) -> Set<CID> {
-        let (offline, layers) = (offline ?? downPeers, Set(layers(of: id)))
+        unusableShards(inLayers: Set(layers(of: id)), offline: offline ?? downPeers)
+    }
+
+    private func unusableShards(inLayers layers: Set<UploadID>, offline: Set<PeerID>) -> Set<CID> {
         let groups = placements.irregularGroups(orOn: offline).filter { group in
             layers.contains { group.uses[$0] != nil }
                 && !isReusable(sample(of: group), offline: offline)
@@ -74,7 +77,15 @@ extension PinsetState {
 
     /// The shards of a layout that have no intact file, even on a peer that is down.
     package func lostShards(ofLayout id: UploadID) -> Set<CID> {
-        unusableShards(ofLayout: id, offline: []).filter { cid in
+        lostShards(inLayers: layers(of: id))
+    }
+
+    package func lostShards(of draft: Draft) -> Set<CID> {
+        lostShards(inLayers: draft.writes.flatMap(\.layers))
+    }
+
+    private func lostShards(inLayers layers: [UploadID]) -> Set<CID> {
+        unusableShards(inLayers: Set(layers), offline: []).filter { cid in
             shard(cid).map { strength(of: $0) } == 0
         }
     }

@@ -47,8 +47,6 @@ extension PinsetState {
             described.fullLeaves = clusterLeaves(
                 of: layers, skipping: repeated, after: known.fullLeaves,
                 shardCount: shardCount - shardCount % ListNode.maximumLinks)
-        } else if stack.terms.kind == .draft {
-            described.draftShardCount = layers.reduce(0) { $0 + (manifests[$1]?.sealedCount ?? 0) }
         }
         return described
     }

@@ -8,6 +8,7 @@ extension PinsetState {
         var policies: [AllocationPolicy]
         var isPinned: Bool
         var chargedOwners: Set<String>
+        var removedOwners: Set<String>
         /// `nil` if the layer has several.
         var roots: [CID]?
     }
@@ -57,11 +58,9 @@ extension PinsetState {
         let new = stack.map(describingShards)
         if let old = stacks.removeValue(forKey: id) {
             for layer in old.layers { manifests[layer]?.stacks.remove(id, old.terms) }
-            draftShardCount -= old.draftShardCount
         }
         guard let new else { return }
         for layer in new.layers { manifests[layer]?.stacks.insert(id, new.terms) }
-        draftShardCount += new.draftShardCount
         stacks[id] = new
     }
 
@@ -87,6 +86,7 @@ extension PinsetState {
         return LayerState(
             policies: manifest?.policies ?? [], isPinned: manifest?.isPinned ?? false,
             chargedOwners: manifest?.chargedOwners ?? [],
+            removedOwners: manifest?.removedOwners ?? [],
             roots: roots.count > 1 ? nil : Array(roots))
     }
 }
@@ -98,7 +98,7 @@ extension RootRecord {
         let terms = StackTerms(
             kind: isPinned ? .pinned : .restorable,
             policies: claimPolicies.isEmpty ? [options.policy] : claimPolicies,
-            chargedOwners: isPinned ? layout.claims?.owners ?? [] : [])
+            chargedOwners: isPinned ? layout.claims?.owners ?? [] : owner.map { [$0] } ?? [])
         return LayerStack(layers: layout.layers, root: root, terms: terms)
     }
 }

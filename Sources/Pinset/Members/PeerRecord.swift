@@ -90,6 +90,11 @@ package struct PeerRecord: Equatable, Sendable {
         max(0, capacityByteCount - usedByteCount - reservedByteCount)
     }
 
+    /// The free bytes that leave it a tenth of its capacity. Negative if it is nearly full.
+    package var spareByteCount: Int {
+        capacityByteCount - capacityByteCount / 10 - usedByteCount - reservedByteCount
+    }
+
     /// The peer as placement sees it.
     package var capacity: PeerCapacity {
         let state: PeerCapacity.State =

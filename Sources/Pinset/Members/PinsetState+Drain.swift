@@ -6,7 +6,7 @@ package struct DrainStall: Equatable, Sendable {
     package enum Cause: CaseIterable, Sendable {
         /// The pins' allocations exclude every peer that could store the shards.
         case allocations
-        /// Every other peer is full, down, draining or already a holder.
+        /// Every other peer is nearly full, down, draining or already a holder.
         case noTarget
     }
 
@@ -30,6 +30,35 @@ extension PinsetState {
     /// Drains that repair cannot complete, ordered by peer and cause.
     package var drainStalls: [DrainStall] {
         holders.filter(\.isDraining).flatMap { drainStalls(of: $0.peer) }
+    }
+
+    /// How much more space the drains need in order to finish.
+    package var drainShortfallByteCount: Int {
+        let draining = holders.filter { $0.isDraining && $0.copyCount > 0 }
+        guard !draining.isEmpty else { return 0 }
+        let isYielding = draining.contains(where: yieldsToUploads)
+        var available = 0
+        for target in holders where target.isReliable {
+            available.addClamping(isYielding ? max(0, target.spareByteCount) : target.freeByteCount)
+        }
+        return max(0, missingFiles(lost: []).byteCount - available)
+    }
+
+    /// Whether the files of these peers and disks have enough targets and space elsewhere.
+    package func canDrain(_ ids: Set<PeerID>) -> Bool {
+        var state = self
+        for id in withDisks(ids) where peers[id] != nil {
+            state.updatePeer(id) { $0.isDraining = true }
+        }
+        return state.drainShortfallByteCount == 0 && state.drainStalls.isEmpty
+    }
+
+    /// Whether moving a holder's files must leave its targets space for uploads. The drain of a
+    /// failed disk is a repair, which may use all of it. Commits of edits depend on the targets of
+    /// repair, so the rule begins with a cluster version.
+    func yieldsToUploads(_ holder: PeerRecord) -> Bool {
+        clusterVersion >= 5 && holder.isDraining
+            && (holder.isUp || peers[holder.owner]?.isUp == false)
     }
 
     /// The names of pinned or restorable roots; empty for an unnamed root.

@@ -83,7 +83,7 @@ extension PinsetState {
     }
 
     mutating func addToIndexes(_ root: RootRecord) {
-        rootIndex.insert(root, shardCount: distinctShardCount(of: root))
+        rootIndex.insert(root)
         let others = rootsOfClusterDAG[root.clusterDAG] ?? []
         rootsOfClusterDAG[root.clusterDAG] = (others + [root.root]).sorted()
         indexLeaves(ofClusterDAG: root.clusterDAG)
@@ -91,17 +91,8 @@ extension PinsetState {
         for upload in root.uploads { updateIndexNeed(of: upload, root: root.root) }
     }
 
-    private func distinctShardCount(of root: RootRecord) -> Int {
-        let layouts = root.permanentLayouts
-        if layouts.count == 1 {
-            return root.layers.isEmpty
-                ? manifests[root.upload]?.entries.count ?? 0 : root.shardCount
-        }
-        return Set(layouts.flatMap { shardCIDs(ofUpload: $0.upload) }).count
-    }
-
     private mutating func removeFromIndexes(_ root: RootRecord) {
-        rootIndex.remove(root, shardCount: distinctShardCount(of: root))
+        rootIndex.remove(root)
         updateOverheads(ofRoot: root.root)
         for upload in root.uploads { updateIndexNeed(of: upload, root: nil) }
         let others = (rootsOfClusterDAG[root.clusterDAG] ?? []).filter { $0 != root.root }

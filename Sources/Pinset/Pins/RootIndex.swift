@@ -12,16 +12,13 @@ struct RootIndex: Sendable {
     private(set) var expiries = SortedSet<Deadline<CID>>()
     private(set) var withReplaceableLayouts: Set<CID> = []
     private(set) var singleReplicaCount = 0
-    /// A shard counts once for each pinned root that has it.
-    private(set) var shardCount = 0
-
     /// The restorable pins of each root.
     private(set) var removals: [CID: SortedSet<Deadline<UploadID>>] = [:]
     private(set) var removalEnds = SortedSet<Deadline<UploadID>>()
     /// Includes the layouts of restorable roots.
     private(set) var layoutsWithDeadBlocks: Set<UploadID> = []
 
-    mutating func insert(_ pin: RootRecord, shardCount count: Int) {
+    mutating func insert(_ pin: RootRecord) {
         all.insert(pin.root)
         if pin.summary == nil {
             let (key, name) = (VersionKey(pin), pin.options.name)
@@ -37,11 +34,10 @@ struct RootIndex: Sendable {
             withReplaceableLayouts.insert(pin.root)
         }
         if pin.options.policy.replicationMax == 1 { singleReplicaCount += 1 }
-        shardCount += count
         insertLayouts(of: pin)
     }
 
-    mutating func remove(_ pin: RootRecord, shardCount count: Int) {
+    mutating func remove(_ pin: RootRecord) {
         all.remove(pin.root)
         byName.remove(VersionKey(pin), under: pin.options.name)
         byOwner.remove(VersionKey(pin), under: pin.owner ?? PinsetState.noOwner)
@@ -50,7 +46,6 @@ struct RootIndex: Sendable {
         if let time = pin.options.expireAt { expiries.remove(Deadline(time: time, key: pin.root)) }
         withReplaceableLayouts.remove(pin.root)
         if pin.options.policy.replicationMax == 1 { singleReplicaCount -= 1 }
-        shardCount -= count
         for upload in pin.uploads { layoutsWithDeadBlocks.remove(upload) }
     }
 

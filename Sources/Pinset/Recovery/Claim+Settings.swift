@@ -37,7 +37,7 @@ extension Claim: MergeableRecord {
             copy: { $1.setRedundancy($0.options.policy.redundancy) },
             resolve: { $0.raiseRedundancy(to: $1, on: $2) }),
         .init(
-            name: "allocations", whenLate: .ignored,
+            name: "allocations", whenLate: .reportedIfNoted,
             differs: { $0.options.policy.userAllocations != $1.options.policy.userAllocations },
             copy: { source, target in
                 let own = target.options.policy

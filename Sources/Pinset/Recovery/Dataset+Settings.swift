@@ -12,7 +12,7 @@ extension Dataset: MergeableRecord {
                 later.policy.redundancy = spread.stronger(later.policy.redundancy ?? other, other)
             }),
         // A recovery replaces the IDs of lost peers.
-        .init("allocations", \.policy.allocations, whenLate: .ignored),
+        .init("allocations", \.policy.allocations, whenLate: .reportedIfNoted),
         .init("shard size", \.policy.shardLimitByteCount), .init("metadata", \.policy.metadata),
         .init("retention", \.policy.retention) { _, _, _ in Retention() },
         .init("automatic commit", \.policy.autoCommitDelay),

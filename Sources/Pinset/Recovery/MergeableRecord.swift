@@ -14,6 +14,8 @@ package struct MergeableSetting<Record>: Sendable {
         case repeated
         /// It asks for another recovery.
         case reported
+        /// The same, but only for a change by a command, because a recovery changes the value too.
+        case reportedIfNoted
         /// Two copies can differ although no user has changed either.
         case ignored
     }

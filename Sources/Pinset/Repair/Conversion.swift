@@ -32,10 +32,6 @@ extension PinsetState {
         search.distribute(pendingConversions(lost: search.lost, ignoring: search.ignores))
     }
 
-    package func convertingShardCount(of root: RootRecord) -> Int {
-        samples(of: root).filter(\.shard.isConverting).reduce(0) { $0 + $1.count }
-    }
-
     /// Retirements come first, so that few shards occupy space in two forms.
     func pendingConversions(
         lost: Set<PeerID>, ignoring ignores: @escaping (RepairLine) -> Bool = { _ in false }

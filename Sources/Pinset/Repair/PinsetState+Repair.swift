@@ -249,13 +249,26 @@ extension PinsetState {
 
     /// The peers that could store another copy of a file, regardless of allocations and zones.
     func peersWithSpace(for file: ShardRecord) -> [PeerRecord] {
-        let taken = siblingDomains(of: file)
+        let (taken, isDrained) = (siblingDomains(of: file), isDrained(file))
         return holders.filter {
             // Replacing a corrupt fragment adds none to a host that a changed label has crowded.
             let keepsSpread = !taken.contains(domain(of: $0.peer)) || file.copy(on: $0.peer) != nil
             return $0.isReliable && !file.hasGoodCopy(on: $0.peer) && keepsSpread
-                && $0.freeByteCount >= file.description.fileByteCount
+                && (isDrained ? $0.spareByteCount : $0.freeByteCount)
+                    >= file.description.fileByteCount
         }
+    }
+
+    /// Whether a drain would take the space that uploads need by giving a holder this file.
+    package func crowdsOutUploads(_ file: ShardRecord, on holder: PeerID) -> Bool {
+        isDrained(file) && peers[holder]?.spareByteCount ?? 0 < file.description.fileByteCount
+    }
+
+    /// Whether only a drain makes the file need another copy.
+    private func isDrained(_ file: ShardRecord) -> Bool {
+        let intact = file.copies.filter(\.isGood).compactMap { peers[$0.peer] }
+        return intact.contains(where: yieldsToUploads)
+            && intact.count { $0.isReliable || yieldsToUploads($0) } >= file.replicationMin
     }
 
     /// Whether every shard on a peer has all the copies it wants on others that are up, or as many as those can hold

@@ -120,11 +120,13 @@ extension PinsetState {
                 result.isPinned = true
                 result.chargedTokens.formUnion(manifest.chargedOwners)
             }
+            result.removedOwners.formUnion(manifest.removedOwners)
             for root in roots(ofLayer: use.upload, limit: 2) {
                 if let previousRoot, previousRoot != root { result.isShared = true }
                 previousRoot = root
             }
         }
+        if result.isPinned { result.removedOwners = [] }
     }
 
     // MARK: - Samples
@@ -151,14 +153,6 @@ extension PinsetState {
         return placements.groups { _ in true }.compactMap { group in
             group.uses[id].map { ShardSample(sample(of: group), for: $0) }
         }
-    }
-
-    /// The distinct shards of a root's permanent layouts.
-    func samples(of root: RootRecord) -> [ShardSample] {
-        let layouts = root.permanentLayouts
-        if layouts.count == 1 { return samples(ofUpload: root.upload) }
-        let cids = Set(layouts.flatMap { shardCIDs(ofUpload: $0.upload) })
-        return cids.compactMap { shards[$0] }.map { ShardSample($0) }
     }
 
     /// The files of a group's sample, resized to the group's smallest and to its largest shard.

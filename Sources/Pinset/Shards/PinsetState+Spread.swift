@@ -4,17 +4,6 @@ import ShardPlanner
 /// From cluster version 4, sharing or converting a shard never lowers the host and zone failures
 /// that one of its users survives (RFC 0030).
 extension PinsetState {
-    /// The forms of a root's shards that differ from its own policy, because others use them too.
-    package func sharedRedundancies(of root: RootRecord) -> [Redundancy] {
-        let own = root.options.policy.redundancy
-        let others = samples(of: root).map(\.shard).filter {
-            let form = own.forShard(fileByteCount: $0.description.fileByteCount)
-            return ($0.redundancy.scheme, $0.redundancy.maximumFactor)
-                != (form.scheme, form.maximumFactor)
-        }
-        return Set(others.map(\.redundancy)).sorted { $0.description < $1.description }
-    }
-
     /// Removes data fragments from the strictest code of some policies until it suits all of them.
     func narrowing(_ strictest: Redundancy, for policies: [AllocationPolicy]) -> Redundancy {
         guard clusterVersion >= 4, let count = strictest.scheme?.dataCount else { return strictest }

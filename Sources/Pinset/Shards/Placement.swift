@@ -52,6 +52,8 @@ struct Placement: Hashable, Sendable {
     /// More than one root has the shard.
     var isShared = false
     var chargedTokens: Set<String> = []
+    /// The owners whose removed pins keep a shard that is not pinned.
+    var removedOwners: Set<String> = []
 
     var files: [File] { replicas + codings.flatMap { $0.fragments.joined() } }
     var holders: [PeerID] { files.map(\.peer) }

@@ -11,7 +11,7 @@ struct PlacementGroup: Sendable {
         private(set) var fileByteCount = 0
         private(set) var compressedCount = 0
 
-        fileprivate mutating func add(_ shard: ShardDescription, times: Int) {
+        mutating func add(_ shard: ShardDescription, times: Int) {
             count += times
             payloadByteCount &+= times * shard.payloadByteCount
             storedByteCount &+= times * shard.storedByteCount
@@ -39,6 +39,7 @@ struct PlacementGroup: Sendable {
         }
     }
 
+    let id: PlacementIndex.GroupID
     let placement: Placement
     /// That of each member while its holders are reliable; `nil` for an irregular placement.
     fileprivate(set) var protection: Protection?
@@ -64,20 +65,26 @@ struct PlacementGroup: Sendable {
 /// Sums over all groups, so that frequent queries visit none.
 struct PlacementTotals: Equatable, Sendable {
     fileprivate(set) var dataCount = 0
+    /// The data shards that a pin or a draft has.
+    fileprivate(set) var pinnedDataCount = 0
     fileprivate(set) var codedCount = 0
     /// Includes the fragments that no peer holds.
     fileprivate(set) var fragmentCount = 0
     /// The shards that count against each owner's quota.
     fileprivate(set) var charged: [String: PlacementGroup.Tally] = [:]
+    /// The shards that only each owner's removed pins keep.
+    fileprivate(set) var removed: [String: PlacementGroup.Tally] = [:]
     /// The number of pinned shards in regular groups.
     fileprivate(set) var pinned: [Protection: Int] = [:]
 
     fileprivate mutating func count(_ shard: ShardDescription, at placement: Placement, times: Int)
     {
         if placement.kind == .data { dataCount += times }
+        if placement.kind == .data, placement.isPinned { pinnedDataCount += times }
         if !placement.codings.isEmpty { codedCount += times }
         for coding in placement.codings { fragmentCount += times * coding.scheme.fragmentCount }
         for owner in placement.chargedTokens { charged.add(shard, times: times, under: owner) }
+        for owner in placement.removedOwners { removed.add(shard, times: times, under: owner) }
     }
 
     fileprivate mutating func countPinned(_ count: Int, in group: PlacementGroup) {
@@ -130,6 +137,8 @@ struct PlacementIndex: Sendable {
 
     var groupCount: Int { byID.count }
 
+    subscript(id: GroupID) -> PlacementGroup? { byID[id] }
+
     /// `nil` for a fragment, and while a command changes the shard.
     func placement(of shard: ShardRecord) -> Placement? {
         shard.group.flatMap { byID[$0]?.placement }
@@ -163,7 +172,7 @@ struct PlacementIndex: Sendable {
         ids[placement] = nextID
         let protection = placement.regularProtection(among: sites, in: failureDomain)
         byID[nextID] = PlacementGroup(
-            placement: placement, protection: protection, sizes: size...size)
+            id: nextID, placement: placement, protection: protection, sizes: size...size)
         if protection == nil { irregular.insert(nextID) }
         if !placement.isPinned { unpinned.insert(nextID) }
         for peer in placement.holders { byHolder[peer, default: []].insert(nextID) }

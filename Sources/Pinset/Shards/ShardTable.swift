@@ -102,6 +102,10 @@ struct ShardTable: Sendable, Sequence {
 
     func uses(of number: Number) -> [ShardUse] { self[number].uses.all }
 
+    func group(of number: Number) -> PlacementIndex.GroupID? {
+        self[number].group == Slot.noGroup ? nil : self[number].group
+    }
+
     /// The table must be packed.
     mutating func setGroup(_ group: PlacementIndex.GroupID, of number: Number) {
         self[number].group = group

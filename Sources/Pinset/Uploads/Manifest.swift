@@ -17,7 +17,7 @@ struct Manifest: Equatable, Sendable {
     enum Owner: Equatable, Sendable {
         case upload(wantsRepair: Bool)
         case pin(CID, chargedOwners: [String])
-        case removedPin(CID)
+        case removedPin(CID, owner: String?)
         /// The manifest is the index of this layout or open upload.
         case layout(UploadID)
         /// Only stacks or open uploads do.
@@ -66,7 +66,7 @@ struct Manifest: Equatable, Sendable {
     /// The pinned or restorable root whose content this is.
     var root: CID? {
         switch owner {
-        case .pin(let root, _), .removedPin(let root): root
+        case .pin(let root, _), .removedPin(let root, _): root
         case .upload, .layout, .base, .releasing: nil
         }
     }
@@ -89,6 +89,13 @@ struct Manifest: Equatable, Sendable {
     var ownChargedOwners: [String] { if case .pin(_, let owners) = owner { owners } else { [] } }
 
     var chargedOwners: Set<String> { stacks.chargedOwners.union(ownChargedOwners) }
+
+    /// The owners whose removed pins keep the shards; empty while a pin or a draft has them.
+    var removedOwners: Set<String> {
+        guard !isPinned else { return [] }
+        guard case .removedPin(_, let own?) = owner else { return stacks.removedOwners }
+        return stacks.removedOwners.union([own])
+    }
 
     var sealedCount: Int { entries.count - reservedNumbers.count }
 
@@ -123,7 +130,7 @@ struct Manifest: Equatable, Sendable {
 
 extension RootRecord {
     func manifestOwner(of layout: ShardLayout, isPinned: Bool) -> Manifest.Owner {
-        guard isPinned else { return .removedPin(root) }
+        guard isPinned else { return .removedPin(root, owner: owner) }
         if let claims = layout.claims { return .pin(root, chargedOwners: claims.owners) }
         let isPermanent = layout.upload == upload || !layout.hasOnlyReachableBlocks
         let token = isPermanent ? layout.chargedToken ?? owner : nil

@@ -36,6 +36,16 @@ extension PinsetState {
         }
     }
 
+    /// Why a shard of the usual size could not be placed. A store that is small for that size is
+    /// tried with a quarter of its disks.
+    package func refusal(ofShardOf byteCount: Int, policy: AllocationPolicy) -> AllocationError? {
+        let needed = max(1, policy.erasure?.fragmentCount ?? policy.replicationMax)
+        let capacity = holders.map(\.capacityByteCount).sorted(by: >).prefix(needed).last ?? 0
+        let dataCount = policy.erasure?.dataCount ?? 1
+        let fitting = min(byteCount / dataCount, capacity / 4) * dataCount
+        return planner.refusal(of: policy, fileByteCount: max(1 << 20, fitting))
+    }
+
     private func planner(without stopped: Set<PeerID>) -> ShardPlacementPlan {
         var state = self
         for peer in stopped {
@@ -47,12 +57,14 @@ extension PinsetState {
 }
 
 extension ShardPlacementPlan {
-    /// Why a small upload with this policy could not be placed.
-    package func refusal(of policy: AllocationPolicy) -> AllocationError? {
+    /// Why a shard with this policy could not be placed.
+    package func refusal(of policy: AllocationPolicy, fileByteCount: Int = 1 << 20)
+        -> AllocationError?
+    {
         var plan = self
         do {
             _ = try plan.place(
-                UploadID(high: 0, low: 0), number: 0, fileByteCount: 1 << 20, policy: policy)
+                UploadID(high: 0, low: 0), number: 0, fileByteCount: fileByteCount, policy: policy)
             return nil
         } catch {
             return error

@@ -3,12 +3,13 @@ import ShardPlanner
 
 /// Uploads that reuse the shards of a base (RFC 0020).
 extension PinsetState {
-    /// Whether a client's open upload holds this layout, draft write or layer.
+    /// Whether a client's open upload builds on this layout, draft write or layer. A read keeps
+    /// only the shards, so it does not prevent their replacement.
     package func isBase(_ id: UploadID) -> Bool {
         openUploads.contains { open in
-            guard let upload = uploads[open], upload.options.purpose == .content else {
-                return false
-            }
+            guard let upload = uploads[open], upload.options.purpose == .content,
+                clusterVersion < 5 || !upload.options.isForReading
+            else { return false }
             return upload.options.base == id || upload.options.sources.contains(id)
                 || upload.holds(id)
         }
@@ -102,4 +103,18 @@ extension PinsetState {
             throw .shardInUpload(cid, number: use.number)
         }
     }
+}
+
+extension UploadOptions {
+    /// For an upload that stores nothing, and keeps the shards of a layout or a draft write while
+    /// they are read. Like that of a batch, it is not listed and soon forgotten.
+    package init(reading source: UploadID, on peer: PeerID) throws {
+        self.init(
+            name: "", policy: try AllocationPolicy(), shardLimitByteCount: nil, coordinator: peer)
+        sources = [source]
+        request = ClaimRequest()
+        request?.isBatch = true
+    }
+
+    fileprivate var isForReading: Bool { name.isEmpty && request?.isBatch == true }
 }

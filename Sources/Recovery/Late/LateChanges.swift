@@ -256,7 +256,11 @@ extension PinsetState {
 
 extension MergeableRecord {
     fileprivate func differs(from other: Self) -> Bool {
-        Self.settings.contains { $0.whenLate != .ignored && $0.differs(self, other) }
+        Self.settings.enumerated().contains { index, setting in
+            guard setting.whenLate != .ignored, setting.differs(self, other) else { return false }
+            return setting.whenLate != .reportedIfNoted
+                || changes.positions(of: index) != other.changes.positions(of: index)
+        }
     }
 }
 

@@ -78,7 +78,7 @@ extension S3Call {
     {
         try await readUpload(of: dataset) { upload, snapshot in
             let stored = try await MultipartUpload.parts(
-                in: snapshot.view, limit: S3Limits.partNumbers.count)
+                in: snapshot, limit: S3Limits.partNumbers.count)
             let byNumber = Dictionary(stored.map { ($0.number, $0) }) { first, _ in first }
             let listed = completion.parts.map { byNumber[$0.number] }
             var selected = SelectedParts(

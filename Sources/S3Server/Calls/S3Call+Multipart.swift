@@ -55,7 +55,8 @@ extension S3Call {
 
     func abortMultipartUpload() async throws -> Response {
         let dataset = try await writableDataset()
-        try await readUpload(of: dataset) { _, _ in }
+        try await MultipartUpload.checkExists(
+            request.uploadID, key: request.key, of: dataset, in: store)
         try await store.maker.checkRoom()
         try await discardParts(of: dataset)
         return Response(status: .noContent)
@@ -67,7 +68,7 @@ extension S3Call {
         let dataset = try await datasetWithUploads()
         return try await readUpload(of: dataset) { upload, snapshot in
             let parts = try await MultipartUpload.parts(
-                in: snapshot.view, after: marker, limit: limit + 1)
+                in: snapshot, after: marker, limit: limit + 1)
             return .xml("ListPartsResult") { xml in
                 add(upload, to: &xml)
                 add(detailsOf: dataset, upload.checksum, to: &xml)

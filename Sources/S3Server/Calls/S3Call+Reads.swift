@@ -6,6 +6,7 @@ import IngestServer
 import Multiformats
 import NIOCore
 import S3Protocol
+import ShardReading
 
 extension S3Call {
     /// `GetObject` and `HeadObject`.
@@ -90,7 +91,7 @@ extension S3Call {
         -> ResponseBody
     {
         let unheld = try await store.services.body(ofFile: cid, in: view.content, range: range)
-        guard range.count > DraftReader.unheldByteCount,
+        guard range.count > BlockReader.unheldByteCount,
             let write = try await view.write(ofObjectAt: request.key)
         else { return unheld }
         return ResponseBody(contentLength: range.count) { [store] writer in

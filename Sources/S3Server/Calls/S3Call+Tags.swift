@@ -24,9 +24,11 @@ extension S3Call {
         let done = Response(status: request.operation == .putObjectTagging ? .ok : .noContent)
         guard object.attributes.tags != tags
         else { return done }
-        let changes = retagging(object, with: tags)
+        // Earlier versions cannot read an amendment, so they get the whole object again.
+        let amends = try await store.driver.read { $0.clusterVersion >= 5 }
+        let changes = retagging(object, with: tags, amends: amends)
         let importer = try await importer(for: dataset)
-        if object.file == nil {
+        if amends || object.file == nil {
             try await store.drafts.writer.write(DraftRequest(changes), to: importer.destination)
         } else {
             _ = try await borrow(object, at: request.key, in: request.bucket, view, importer) { _ in
@@ -61,7 +63,7 @@ extension S3Call {
     }
 
     /// Reads the object again within the write, so that it cannot undo a concurrent one.
-    private func retagging(_ object: StoredObject, with tags: TagSet)
+    private func retagging(_ object: StoredObject, with tags: TagSet, amends: Bool)
         -> DraftRequest.Changes
     {
         .planned { [key = request.key] view in
@@ -69,18 +71,21 @@ extension S3Call {
             guard let current, current.file?.cid == object.file?.cid else {
                 throw Self.objectChanged
             }
-            var attributes = current.attributes
-            attributes.tags = tags
-            // A directory is an object only while it has attributes.
-            if current.file == nil { attributes.etag = current.etag }
-            let time = current.modified
-            return [
-                PathChange(
-                    try EditPath.of(key: key).path,
-                    current.file.map { .put($0) } ?? .directory(nil),
-                    time: time.seconds * 1000 + Int64(time.nanoseconds / 1_000_000),
-                    attributes: attributes.stored)
-            ]
+            let path = try EditPath.of(key: key).path
+            guard let entry = try await view.entry(at: path) else { throw Self.objectChanged }
+            // The record also has what S3 does not show, such as the stamp of an import.
+            var record = try await view.record(of: entry)
+            record.attributes[PathRecord.tagsKey] = tags.stored
+            if current.file == nil {
+                // A directory is an object only while it has attributes.
+                var marker = ObjectAttributes()
+                marker.etag = current.etag
+                record.attributes.merge(marker.stored) { own, _ in own }
+            }
+            let action: PathChange.Action =
+                amends
+                ? .amend(current.file?.cid) : current.file.map { .put($0) } ?? .directory(nil)
+            return [PathChange(path, action, time: record.time, attributes: record.attributes)]
         }
     }
 }

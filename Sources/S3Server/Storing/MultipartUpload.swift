@@ -29,7 +29,7 @@ struct MultipartUpload: Sendable {
 
     /// Open uploads of one bucket. Each is a row of the replicated state.
     static let limit = 10_000
-    private static let draftPrefix = ".s3-"
+    private static let draftPrefix = DraftAddress.multipartPrefix
     private static let descriptionName = "upload"
 
     /// Hexadecimal. IDs sort by the time at which their uploads began.
@@ -90,6 +90,17 @@ struct MultipartUpload: Sendable {
         }
     }
 
+    /// An upload whose description is lost exists for any key, so that it can be aborted.
+    static func checkExists(_ id: String, key: [UInt8], of dataset: Dataset, in store: BucketStore)
+        async throws
+    {
+        try await store.read(draft: draft(ofUpload: id), of: dataset) { snapshot in
+            guard snapshot.draft != nil,
+                try await MultipartUpload(id: id, in: snapshot.view)?.key ?? key == key
+            else { throw missing }
+        }
+    }
+
     /// The first change of the draft.
     func description() throws -> PathChange {
         var stored = attributes.stored
@@ -120,8 +131,25 @@ struct MultipartUpload: Sendable {
         }
     }
 
-    /// The parts above a number, ascending.
-    static func parts(in view: DraftView, after number: Int = 0, limit: Int) async throws -> [Part]
+    /// The parts above a number, ascending. Those that are lost must be sent again.
+    static func parts(in snapshot: DraftSnapshot, after number: Int = 0, limit: Int) async throws
+        -> [Part]
+    {
+        var (intact, last) = ([Part](), number)
+        while intact.count < limit {
+            let wanted = limit - intact.count
+            let page = try await parts(in: snapshot.view, after: last, limit: wanted)
+            for part in page where try await !snapshot.lostParts.affect(part.file.cid) {
+                intact.append(part)
+            }
+            guard page.count == wanted, let next = page.last?.number else { break }
+            last = next
+        }
+        return intact
+    }
+
+    private static func parts(in view: DraftView, after number: Int, limit: Int) async throws
+        -> [Part]
     {
         let after = try path(ofPart: min(number, S3Limits.partNumbers.upperBound)).joined
         return try await view.list(prefix: [], delimiter: [], after: after, limit: limit).items

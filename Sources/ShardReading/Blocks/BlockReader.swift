@@ -12,7 +12,11 @@ import ShardStorage
 package struct BlockReader: Sendable {
     /// A stalled connection keeps up to three writes in memory after its batch is evicted.
     static let smallestWriteByteCount = 32 << 10
+    /// A download fetches this much when it begins, so it need not hold the rest.
+    package static let unheldByteCount = 8 << 20
 
+    /// Keeps the shards of a layout on all peers for as long as the result is referenced.
+    package var holdLayout: (@Sendable (UploadID) -> any Sendable)?
     package private(set) var shards: ShardReader
     package let indexes: IndexCatalog
     let budget = ReadBudget(.current)

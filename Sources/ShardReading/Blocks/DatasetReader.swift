@@ -101,6 +101,27 @@ package final class DatasetReader: Sendable {
         return try await PeerSearch(cid, reader.environment).block(from: source)
     }
 
+    /// Keeps the shards of the root through its deletion, for as long as the result is referenced.
+    /// The leases suffice for local replicas.
+    ///
+    /// - Parameter byteCount: Of the download; `nil` if it is unknown.
+    package func hold(forDownloadOf byteCount: Int?) async throws -> (any Sendable)? {
+        let environment = reader.environment
+        guard let hold = reader.holdLayout, byteCount ?? .max > BlockReader.unheldByteCount,
+            environment.driver.isLogReachable
+        else { return nil }
+        let layout = try await environment.driver.read(.applied) {
+            [root = hints.roots.first ?? root] state -> UploadID? in
+            // Before cluster version 5, the hold would prevent compaction.
+            guard state.clusterVersion >= 5, !state.modes.contains(.readOnly),
+                environment.network != nil || state.codedShardCount > 0,
+                let pin = state.root(root), pin.payloadByteCount > BlockReader.unheldByteCount
+            else { return nil }
+            return pin.upload
+        }
+        return layout.map(hold)
+    }
+
     /// Follows a path of directory entries.
     package func resolve(_ path: [[UInt8]], below start: CID) async throws
         -> PathResolver.Resolution

@@ -7,7 +7,7 @@ extension CommitError: CodedError {
         case .aborted: .uploadGone
         case .notReserved: .internalError
         case .contentChanged: .contentChanged
-        case .quotaExceeded: .quotaExceeded
+        case .quotaExceeded, .removedDataExceeded: .quotaExceeded
         case .holdersLost, .belowRedundancy: .unavailable
         case .expiryPassed, .tooManyShards: .badParameter
         case .pinnedLonger: .pinnedLonger

@@ -30,7 +30,8 @@ paths:
       description: >-
         The response starts when the upload completes. Without a reverse proxy it may start earlier if the request is
         chunked or sets `progress`; a later error is then reported in the last line. A multipart/mixed part without a
-        file name is expanded into the files it contains.
+        file name is expanded into the files it contains. An owner's request with the same Idempotency-Key header and query
+        is applied at most once, and a repetition returns only the last line, without sizes.
       security: [{token: [ingest]}]
       parameters: &import
         - {name: format, in: query, description: 'tar unpacks a plain, gzip, zstd, xz or bzip2 archive, which is the body or the only file of the form', schema: {enum: [unixfs, car, tar], default: unixfs}}
@@ -947,6 +948,7 @@ paths:
       security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
       parameters:
         - &attributeBase {name: base, in: query, description: 'A version that has the same attributes on both sides. Only the differences from it are transferred', schema: {type: string}}
+        - {name: amended, in: query, description: Include later edits that changed only attributes, schema: {type: boolean}}
       responses:
         "200":
           description: The stream that RFC 0033 describes.
@@ -959,9 +961,11 @@ paths:
       summary: Replace the provisional attributes of a mirrored version with those of its original.
       description: >-
         Requires cluster version 4. It succeeds once for a version that was added with a version number.
+        With amended-at and cluster version 5, it amends the attributes of the newest version instead.
       security: [{token: [ingest]}]
       parameters:
         - *attributeBase
+        - {name: amended-at, in: query, description: When the original was amended, schema: {type: string, format: date-time}}
       requestBody:
         required: true
         content: {application/octet-stream: {schema: {type: string, format: binary}}}
@@ -1545,6 +1549,16 @@ paths:
                         details: {type: object, additionalProperties: {type: string}}
         4XX: *failure
         5XX: *unable
+  /usage:
+    get:
+      tags: [service]
+      operationId: usage
+      summary: List the space that each owner uses, the largest first.
+      description: >-
+        Each line has owner, name, used_bytes, removed_bytes and quota_bytes. The sizes exclude replicas and parity.
+        A token without the admin scope gets only its own owner.
+      security: [{token: [read]}, {token: [ingest]}, {token: [manage]}]
+      responses: {"200": *lines, 4XX: *failure, 5XX: *unable}
   /tokens:
     get:
       tags: [service]
@@ -1993,7 +2007,9 @@ components:
         roots: {type: object, required: [healthy, degraded, unavailable]}
         drafts: {type: object, required: [healthy, degraded, unavailable]}
         shards: {type: object, required: [total, unavailable, under_replicated, over_replicated], description: Also has misplaced if any shard is.}
-        distinct_shards: {type: integer, description: Counts a shared shard once and includes uploads and restorable roots.}
+        distinct_shards: {type: integer, description: 'Unlike shards, includes uploads and restorable roots.'}
+        summary: {type: object, required: [causes, data, uploads], description: 'The issues grouped by cause, each with advice and at most one command, and the state of the data and of uploads.'}
+        rebalancing: {type: boolean, description: Present while rebalancing is enabled.}
         erasure_coded_shards: {type: integer}
         disks: {type: object, required: [up, draining, failed, down], description: The number of disks by state. Absent if peers have only data directories.}
         repair:
@@ -2215,6 +2231,7 @@ components:
             retention: {type: object, required: [keep_last, keep_daily, keep_weekly, keep_monthly]}
         versions: {type: integer, description: The number of live versions.}
         last_version: {type: integer, description: The highest number that a version has had.}
+        draft_bytes: {type: integer, description: 'The size of the files in its drafts, multipart uploads and imports.'}
         skipped_versions: {type: array, items: {type: array, items: {type: integer}}, description: 'Lower numbers that no version has had, as pairs of inclusive bounds.'}
         tags: {type: object, additionalProperties: {type: integer}, description: The version of each tag.}
         latest: {$ref: '#/components/schemas/CatalogVersion'}
@@ -2229,6 +2246,9 @@ components:
         batch: {type: string, description: Versions with the same value come from one add.}
         cid_options: {type: string, description: 'The options that determined the CIDs, as a query string.'}
         attributes: {type: string, description: A digest of the attributes and change times of its files. Absent if it has none.}
+        amended_attributes: {type: string, description: The digest after edits that changed only attributes.}
+        amended_at: {type: string, description: The time of the last such edit.}
+        author_name: {type: string, description: The name of the owner of the author's token.}
         attributes_provisional: {type: boolean, description: Present while mirror may replace the attributes with those of the original.}
         removed_until: {type: string, description: The end of the undo window of a removed version.}
         removed_at: {type: string, description: "In a list of removed versions, while the audit trail has the removal."}

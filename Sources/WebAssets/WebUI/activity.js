@@ -2,7 +2,7 @@
 import { get, list } from "./api.js";
 import { columnTable } from "./columns.js";
 import { element, link, make, note, renderLoaded } from "./dom.js";
-import { bytes, number, peerName, short } from "./format.js";
+import { bytes, counted, number, peerName, short } from "./format.js";
 import { showImports } from "./imports.js";
 import { showRepair } from "./repair.js";
 import { use } from "./resources.js";
@@ -64,6 +64,8 @@ const WORKER_COLUMNS = {
   errors: { title: "Errors", isNumber: true, content: (worker) => number(worker.errors) },
 };
 
+const isIdle = (worker) => !["busy", "failing"].includes(worker.state) && !worker.backlog;
+
 export function showActivity(peers) {
   showImports(peers);
   showRepair("repair", peers, true);
@@ -77,7 +79,14 @@ export function showActivity(peers) {
   const workers = use("workers", () => list("/workers"));
   // A token that is restricted to datasets may not list them.
   element("workers").parentElement.hidden = workers.error?.status === 403;
-  renderLoaded("workers", workers, (all) => columnTable(WORKER_COLUMNS, all));
+  renderLoaded("workers", workers, (all) => {
+    const [active, idle] = [all.filter((worker) => !isIdle(worker)), all.filter(isIdle)];
+    return [
+      active.length > 0 && columnTable(WORKER_COLUMNS, active),
+      make("details", { "data-key": "idle workers" },
+        make("summary", { class: "note", "data-key": "show idle workers" }, counted(idle.length, "idle worker")), columnTable(WORKER_COLUMNS, idle)),
+    ];
+  });
 }
 
 async function loadUploads() {

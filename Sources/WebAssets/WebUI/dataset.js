@@ -115,7 +115,7 @@ function figures({ entry, version, pin, missing }) {
       "Changing compression": pin.pending_compression_shards && counted(pin.pending_compression_shards, "shard"),
       "Survives": pin.tolerated_failures && tolerance(pin.tolerated_failures),
       "Owner": pin.owner_name || pin.owner,
-      "Author": version?.author && `token ${version.author}`,
+      "Author": version?.author && (version.author_name ? `${version.author_name} (${version.author})` : `token ${version.author}`),
       "Added": date(pin.created),
       "Locked until": version?.locked_until && date(version.locked_until),
       "Expires": pin.expire_at && date(pin.expire_at),

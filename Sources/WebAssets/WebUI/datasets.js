@@ -2,8 +2,9 @@
 import { catalogPath, get, getPage } from "./api.js";
 import { by, columnTable, pageLinks, pinColumns, sorted, sortOrder } from "./columns.js";
 import { element, empty, link, make, note, renderLoaded, tag } from "./dom.js";
-import { compareText, counted, number } from "./format.js";
+import { bytes, compareText, counted, number } from "./format.js";
 import { use } from "./resources.js";
+import { showUsage } from "./usage.js";
 import { address, datasetFields, isDotSegment, setView, view } from "./view.js";
 
 const PAGE_SIZE = 100;
@@ -18,7 +19,7 @@ const COLUMNS = {
     content: (entry) => [
       link(address(isDotSegment(entry.name) ? { root: entry.latest?.pin.root } : datasetFields(entry)), entry.name, { class: "name" }),
       entry.owner && [" ", make("span", { class: "note" }, entry.owner_name || entry.owner)],
-      entry.drafts && [" ", tag(counted(entry.drafts.length, "draft"))],
+      entry.drafts && [" ", tag(`${counted(entry.drafts.length, "draft")}, ${bytes(entry.draft_bytes ?? 0)}`)],
     ],
   },
   versions: {
@@ -28,7 +29,8 @@ const COLUMNS = {
   size, files, redundancy, health, date: { ...date, title: "Updated" },
 };
 
-export function showDatasets() {
+export function showDatasets(peers) {
+  showUsage(peers);
   if (element("dataset-query").value !== view.find) element("dataset-query").value = view.find;
   const text = view.find.trim();
   const catalog = use(`catalog ${view.removed} ${view.after}`,

@@ -1,15 +1,12 @@
-// The header's summary, and the health report as short alerts that link to their subjects.
+// The header's summary, and the health report: causes, the state of the data and of uploads, and the next step.
 import { get } from "./api.js";
 import { element, joined, link, make, render } from "./dom.js";
 import { counted, number, short } from "./format.js";
 import { use } from "./resources.js";
 import { address } from "./view.js";
 
-/** Further alerts are collapsed, and further subjects of an alert are counted. */
-const ALERT_LIMIT = 3;
+/** Further subjects of an alert are counted. */
 const SUBJECT_LIMIT = 3;
-/** Stands for the peers in the text of an alert. */
-const PEERS = "\0";
 
 /** The report also works without quorum, when it may be all that explains a failure. */
 export const useHealth = () => use("health", (signal) => get("/health/report", {}, { signal }));
@@ -26,50 +23,41 @@ export function showHealth(resource, peers) {
   const health = report?.health ?? "unknown";
   Object.assign(element("health"), { className: `badge ${health}`, hidden: isRefused(resource) });
   render("health", health, () => health);
-  render("issues", [report?.issues, report?.notes, error?.message, peers.map((peer) => peer.name)], () => {
+  render("issues", [report?.summary, report?.issues, report?.notes, error?.message, peers.map((peer) => peer.name)], () => {
     if (error) return make("div", { class: "alert unavailable" }, `Cannot load the health report: ${error.message}`);
-    const alerts = merge(report?.issues ?? [], peers).map((issue) => alert(issue, peers));
-    const [others, notes] = [alerts.slice(ALERT_LIMIT), report?.notes ?? []];
-    const label = [others.length && counted(others.length, "more alert"), notes.length && counted(notes.length, "note")];
+    const notes = report?.notes ?? [];
     return [
-      alerts.slice(0, ALERT_LIMIT),
-      label.some(Boolean) && make("details", { "data-key": "others" },
-        make("summary", { class: "note", "data-key": "show others" }, label.filter(Boolean).join(", ")),
-        others, notes.map(riskNote)),
+      report?.summary.causes.map((cause, index) => alert(cause, report, peers, index === 0)),
+      notes.length > 0 && make("details", { "data-key": "notes" },
+        make("summary", { class: "note", "data-key": "show notes" }, counted(notes.length, "note")), notes.map(riskNote)),
     ];
   });
 }
 
-/** Removes identifiers from the messages, and merges those that say the same about different peers. */
-function merge(issues, peers) {
-  const merged = new Map();
-  for (const issue of issues) {
-    const peer = peers.find((candidate) => candidate.id === issue.peers[0]);
-    let text = issue.message;
-    if (issue.roots.length > 0 || issue.drafts) text = text.replace(/ in [\d,]+ (root|draft)s?: .*/s, "");
-    if (peer) text = text.replace(peer.peername ? `${peer.peername} (…${peer.id.slice(-8)})` : peer.id, PEERS);
-    text = text.replace(/ \(…\w{8}\)/g, "");
-    const key = text.startsWith(`peer ${PEERS} is `) ? text : issue.message;
-    merged.set(key, { ...issue, text, peers: [...merged.get(key)?.peers ?? [], ...issue.peers] });
-  }
-  return [...merged.values()];
-}
+const sentence = (text) => text.replace(/^./, (first) => first.toUpperCase());
 
-function alert({ code, severity, text, remedy, peers: ids, roots, drafts = [] }, peers) {
-  const peerLinks = peers.filter((peer) => ids.includes(peer.id))
+/** The first alert also has the state of the data and of uploads. Nothing in an alert is collapsed. */
+function alert(cause, { issues: all, summary }, peers, isFirst) {
+  const issues = cause.issues.map((position) => all[position]);
+  const roots = [...new Map(issues.flatMap((issue) => issue.roots).map((root) => [root.cid, root])).values()];
+  const drafts = [...new Set(issues.flatMap((issue) => issue.drafts ?? []))].filter((label) => !label.startsWith("."));
+  const peerLinks = peers.filter((peer) => issues.some((issue) => issue.peers.includes(peer.id)))
     .map((peer) => link(address({ page: "peers", peer: peer.id }), peer.name));
-  const [before, after] = (ids.length > 1 ? text.replace(`peer ${PEERS} is `, `peers ${PEERS} are `) : text).split(PEERS);
   const subjects = [
-    after == null && firstOf(peerLinks, { page: "peers" }),
+    firstOf(peerLinks, { page: "peers" }),
     firstOf(rootLinks(roots), { page: "pins" }, roots.length >= 100),
     firstOf(drafts.map(draftLink), { page: "datasets" }, drafts.length >= 100),
   ].filter((links) => links.length > 0);
-  return make("div", { class: `alert ${severity}` },
-    make("span", {}, make("strong", {}, `${severity}: `), before,
-      after != null && [firstOf(peerLinks, { page: "peers" }), after],
-      subjects.length > 0 && [": ", joined(subjects)]),
-    make("details", { "data-key": `${code} ${ids[0]}` },
-      make("summary", { class: "note", "data-key": `remedy ${code} ${ids[0]}` }, "What to do"), withCode(remedy)));
+  const row = (name, ...content) => make("div", {}, make("dt", { class: "note" }, name), make("dd", {}, content));
+  const finding = (name, { message, critical }) => row(name, make(critical ? "strong" : "span", { class: critical && "alarm" }, sentence(message)));
+  const isCritical = isFirst && (summary.data.critical || summary.uploads.critical);
+  return make("div", { class: `alert ${isCritical ? "unavailable" : cause.severity}` },
+    make("strong", { class: "cause" }, sentence(cause.message)),
+    cause.effects.length > 0 && make("ul", {}, cause.effects.map((effect) => make("li", {}, sentence(effect)))),
+    make("dl", {},
+      isFirst && [finding("Data", summary.data), finding("Uploads", summary.uploads)],
+      row("Next", withCode(sentence(cause.advice)), cause.command && make("code", { class: "command" }, cause.command)),
+      subjects.length > 0 && row("Details", joined(subjects))));
 }
 
 /** @param isPartial The report lists only some of the subjects, so their number is unknown. */
@@ -91,16 +79,16 @@ function rootLinks(roots) {
 const draftLink = (label) =>
   link(address({ dataset: label.slice(label.indexOf(" of ") + 4), tab: "drafts" }), `draft ${label}`);
 
-const riskNote = (text) => make("div", { class: "alert note" }, make("span", {}, withCode(text),
-  text.includes("with one replica") && [". ", link(address({ page: "pins", sort: "redundancy" }), "List pins by redundancy")]));
+const riskNote = (text) => make("div", { class: "alert note" }, withCode(text),
+  text.includes("with one replica") && [". ", link(address({ page: "pins", sort: "redundancy" }), "List pins by redundancy")]);
 
-export function showSummary({ peers, distinct_shards: distinctShards, totals: { roots } }, health) {
+export function showSummary({ peers, totals: { roots, shards } }, health) {
   const down = peers.filter((peer) => peer.storage.state === "down").length;
   const failedDisks = peers.reduce((sum, peer) => sum + (peer.storage.failed_disks ?? 0), 0);
   const sizes = [
     counted(peers.length, "peer"),
     health.value && counted(roots.healthy + roots.degraded + roots.unavailable, "pin"),
-    health.value && counted(distinctShards, "shard"),
+    health.value && counted(shards.total, "shard"),
   ].filter(Boolean).join(", ");
   const faults = [
     health.value && roots.unavailable && `${counted(roots.unavailable, "pin")} unavailable`,

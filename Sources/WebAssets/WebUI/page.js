@@ -18,7 +18,7 @@ import { showWhy } from "./why.js";
 
 /** The pages in the navigation. */
 const PAGES = {
-  datasets: { title: "Datasets", show: showDatasets },
+  datasets: { title: "Datasets", show: showDatasets, hasDisks: true },
   pins: { title: "Pins", show: showPins, hasScenario: true },
   peers: { title: "Servers", show: showPeers, hasScenario: true, hasDisks: true },
   activity: { title: "Activity", show: showActivity, hasDisks: true },

@@ -38,14 +38,16 @@ extension DatasetCommand {
         static func table(_ entries: [CatalogEntry]) -> TextTable {
             var table = TextTable([
                 "NAME", "OWNER", "VERSIONS", "LATEST", "UPDATED", "SIZE", "REDUNDANCY", "HEALTH",
+                "DRAFTS",
             ])
-            table.rightAligned = [2, 3, 5]
+            table.rightAligned = [2, 3, 5, 8]
             for entry in entries {
                 let pin = entry.latest?.pin
                 let cells: [String?] = [
                     entry.name, entry.ownerName ?? entry.owner, "\(entry.versions)",
                     entry.latest?.version.description, pin?.created.description, pin?.sizeText,
                     pin?.redundancy.description, pin?.health,
+                    entry.draftBytes.map { ByteCountText.text($0) },
                 ]
                 table.add(cells.map { $0 ?? "-" })
             }

@@ -70,6 +70,7 @@ struct DisksCommand: AsyncParsableCommand {
             let timeout = try wait.map { try FlagValue.duration($0, flag: "--wait") }
             try await target.perform(timeout == nil ? "draining" : "drained") { client, disk in
                 try await client.setDraining(disk: disk.id, true)
+                try await client.warnOfStalledDrain(on: disk.peer)
                 if let timeout { try await awaitDrain(of: disk, timeout: timeout, client) }
             }
         }

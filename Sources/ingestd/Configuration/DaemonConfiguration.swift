@@ -80,6 +80,7 @@ struct DaemonConfiguration: Sendable {
     var scrubPeriod: Duration
     var lockLimit: Duration
     var undoLimit: Duration?
+    var removedDataFactor: Int
     private static let century = Duration.seconds(3_153_600_000)
     var auditRetention: Duration
     /// About settings that are valid, but probably mistaken.
@@ -139,6 +140,7 @@ struct DaemonConfiguration: Sendable {
         undoLimit =
             values.text(.undoLimit).isEmpty
             ? nil : try values.duration(.undoLimit, in: .seconds(86_400)...(.seconds(315_360_000)))
+        removedDataFactor = try values.integer(.removedDataFactor, in: 0...1_000_000)
         let name = values.text(.peerName)
         peerName = name.isEmpty ? machineName : name
         capacityByteCount = try values.byteCount(.capacity)

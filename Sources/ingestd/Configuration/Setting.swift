@@ -70,7 +70,13 @@ struct Setting: Sendable {
         name: "api.max-keep-for", defaultValue: "",
         help: """
             Longest undo window (--keep-for) that a token with a quota may request, at least 24h.
-            Quotas do not count removed data. Empty: unlimited.
+            Empty: unlimited.
+            """)
+    static let removedDataFactor = Setting(
+        name: "api.removed-data-factor", defaultValue: "2",
+        help: """
+            How many times its quota an owner's removed, restorable data may hold. Beyond that, its
+            writes are refused. 0: unlimited.
             """)
     static let peerName = Setting(
         name: "peer.name", defaultValue: "",
@@ -260,7 +266,7 @@ struct Setting: Sendable {
 
     private static let general = [
         listen, tlsCertificate, tlsKey, tokenFile, apiNames, idleTimeout, uploadLease, maxUploads,
-        requestRate, undoLimit, compatibilityListen, corsOrigins, peerName,
+        requestRate, undoLimit, removedDataFactor, compatibilityListen, corsOrigins, peerName,
         zone, hostTag,
         clusterSecret, etcd, etcdAuthority, etcdCertificate, etcdKey, etcdUser, etcdPasswordFile,
         etcdCompact, etcdClientListen,

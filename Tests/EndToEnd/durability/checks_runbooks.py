@@ -27,7 +27,7 @@ class Runbook:
     def follow(self, number, peer=None, replacing=None):
         """Runs a block with `peer` as DIR and as the API, and returns its output. The check starts daemons itself."""
         script, starts = re.subn(r'(?m)^ingestd --data DIR$', '', self._steps[number])
-        for old, new in {'DIR': peer and peer.directory, '--wait 1h': '--wait 90s', **(replacing or {})}.items():
+        for old, new in {'DIR': peer and peer.directory, '--wait 48h': '--wait 90s', **(replacing or {})}.items():
             script = script.replace(old, str(new))
         variables = peer.environment | ({'INGEST_API': peer.api.url} if peer.api else {}) if peer else {}
         lines = [*(f'export {name}={shlex.quote(value)}' for name, value in variables.items()), script]

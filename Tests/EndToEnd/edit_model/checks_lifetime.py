@@ -10,6 +10,7 @@ from catalog import mark
 from daemon import CheckSkipped, Daemon, expect
 from dataset_model import REDUNDANCIES, WIDE_CODE
 from edit_model.access import Access
+from edit_model.advice import Advice
 from edit_model.disks import Disks
 from edit_model.hardware import Hardware
 from edit_model.inputs import CompressibleInputs
@@ -24,16 +25,12 @@ from imports.sources import Source
 from releases.checks_release import released_daemon, released_version
 from standing import CORRUPTION, DISK_FAULTS, expects_errors
 
-# {name of a step or judge: the known fault that makes it fail}. LIFETIME_ENABLE=NAME,NAME runs them anyway.
-KNOWN_FAULTS = {
-    'advice_for_lost_ssd': 'health advises a drain instead of an adoption',
-    'tag_committed_object': 'tagging copies the object into the draft, whose commit undoes later writes',
-}
 # The reduced form. With its fixed seed, each of these steps applies.
 SHORT_SEED = 1
 SHORT_STEPS = [
     'put_objects', 'import_directory', 'commit', 'add_team', 'change_during_write', 'lock_version',
-    'server_misses_the_log', 'set_compression', 'import_bucket', 'tag_object', 'replace_token', 'prune', 'adopt_disks',
+    'server_misses_the_log', 'set_compression', 'import_bucket', 'tag_committed_object',
+    'replace_token', 'prune', 'adopt_disks',
     'change_during_write', 'recover_in_place', 'commit_during_writes']
 # The steps that run on the previous release before its upgrade.
 RELEASE_STEP_COUNT = 15
@@ -42,19 +39,19 @@ RELEASE_STEP_COUNT = 15
 class Lifetime:
     def __init__(self, bench, installation, bucket, generator):
         self._installation, self._random = installation, generator
-        self._switched_off = KNOWN_FAULTS.keys() - os.environ.get('LIFETIME_ENABLE', '').split(',')
         self.sequence = sequence = Sequence(
             bench, installation, installation.endpoints, CompressibleInputs(generator, [*REDUNDANCIES, WIDE_CODE]),
             Disks(lambda: [disk.path for disk in installation.disks]))
-        hardware, access, runbooks = Hardware(sequence, installation), Access(sequence), Runbooks(bench, installation)
-        self._judges = judges = Judges(sequence, installation, hardware, access, self._switched_off)
+        advice, access, runbooks = Advice(bench, installation), Access(sequence), Runbooks(bench, installation)
+        hardware = Hardware(sequence, installation, advice)
+        self._judges = judges = Judges(sequence, installation, hardware, access)
         self._maintenance = Maintenance(sequence, installation, runbooks, hardware, judges)
         self._recoveries = Recoveries(sequence, installation, runbooks, hardware, access, judges)
         self._teams = Teams(sequence, installation, bucket)
         added = [sequence.management.set_compression, *self._teams.steps, *access.steps]
-        self._ordinary = self._enabled(sequence.weights | dict.fromkeys(added, 3))
+        self._ordinary = sequence.weights | dict.fromkeys(added, 3)
         disruptive = hardware.steps + self._maintenance.steps + self._recoveries.steps + judges.steps
-        self._weights = self._ordinary | self._enabled(dict.fromkeys(map(self._healed, disruptive), 1))
+        self._weights = self._ordinary | dict.fromkeys(map(self._healed, disruptive), 1)
 
     def begin(self):
         for name, endpoint in zip(['alpha', 'beta'], self._installation.endpoints.values()):
@@ -62,9 +59,11 @@ class Lifetime:
         self.sequence.perform(self._recoveries.back_up)
 
     def upgrade(self):
-        """Ages the release without imports, after which its servers cannot load a snapshot."""
-        imports = self._teams.import_directory, self._teams.import_bucket
-        steps = [step for step in self._ordinary if step not in imports]
+        """Ages the release, but avoids its faults: an import breaks its snapshots, a tag undoes later writes, and
+        a mirror omits committed tags."""
+        teams = self._teams
+        faulty = teams.import_directory, teams.import_bucket, teams.tag_committed_object, teams.mirror_and_back
+        steps = [step for step in self._ordinary if step not in faulty]
         for step in self._random.choices(steps, [self._ordinary[step] for step in steps], k=RELEASE_STEP_COUNT):
             self.sequence.perform(step)
         self.sequence.perform(self._healed(self._maintenance.upgrade))
@@ -72,7 +71,7 @@ class Lifetime:
     def take_named_steps(self, names):
         steps = {step.__name__: step for step in self._weights}
         for name in names:
-            expect(name in steps, 'there is no enabled step %s', name)
+            expect(name in steps, 'there is no step %s', name)
             applied = any(self.sequence.perform(steps[name], dataset) for dataset in self.sequence.datasets)
             expect(applied, '%s does not apply; select another seed', name)
 
@@ -102,10 +101,7 @@ class Lifetime:
         counts = self.sequence.counts
         unused = [step.__name__ for step in self._weights if not counts[step.__name__]]
         return (f'{counts.total()} steps: {", ".join(f"{name} {count}" for name, count in sorted(counts.items()))}; '
-                f'{len(unused)} kinds did not run; switched off: {", ".join(sorted(self._switched_off))}')
-
-    def _enabled(self, weights):
-        return {step: weight for step, weight in weights.items() if step.__name__ not in self._switched_off}
+                f'{len(unused)} kinds did not run')
 
     def _healed(self, step):
         @functools.wraps(step)

@@ -12,8 +12,8 @@ SNAPSHOT_MESSAGE = 'installed a state snapshot'
 
 
 class Hardware:
-    def __init__(self, sequence, installation):
-        self._sequence, self._installation = sequence, installation
+    def __init__(self, sequence, installation, advice):
+        self._sequence, self._installation, self.advice = sequence, installation, advice
         self._service, self._random = sequence.comparison.service, sequence.inputs.random
 
     @property
@@ -54,7 +54,7 @@ class Hardware:
         def installs_snapshot():
             self._random.choice([server.stop, server.kill])()
             self.write(dataset)
-            self._installation.await_issue('peer_down')
+            self.advice.expect_cause('peer_down')
             with self.degraded():
                 for method in ['POST', 'DELETE'] * KEPT_COMMANDS:
                     self._service.change(method, '/modes/read-only')
@@ -69,7 +69,13 @@ class Hardware:
         self._installation.fail_disk(disk)
         self.write(dataset)
         description = self._sequence.management.prune(dataset)
+        command = self.advice.expect_cause('disk_failed')['command']
+        # The operator may take it for lost.
+        if is_drained := self._sequence.inputs.chance(0.5):
+            self.advice.run(command)
         disk.mount()
+        if is_drained:
+            self._service.cli('disks', 'undrain', disk.id)
         return f'{disk.path.name} misses writes and: {description}'
 
     def disk_is_an_old_copy(self, dataset):

@@ -16,9 +16,9 @@ QUIET_SECONDS = 0.6
 
 
 class Judges:
-    def __init__(self, sequence, installation, hardware, access, switched_off):
+    def __init__(self, sequence, installation, hardware, access):
         self._sequence, self._installation, self._hardware, self._access = sequence, installation, hardware, access
-        self._comparison, self._random, self._switched_off = sequence.comparison, sequence.inputs.random, switched_off
+        self._comparison, self._random = sequence.comparison, sequence.inputs.random
 
     @property
     def steps(self):
@@ -79,11 +79,6 @@ class Judges:
             found = server.api.get_json('/catalog/probe')['policy'].get('redundancy')
             expect(found == WIDE_CODE.description, 'the default of %s is %s', server.name, found)
             self._comparison.service.change('DELETE', '/catalog/probe')
-
-    def advice_for_lost_ssd(self):
-        if 'advice_for_lost_ssd' not in self._switched_off:
-            remedy = self._installation.await_issue('peer_down')['remedy']
-            expect('--adopt' in remedy, 'for a server whose disks may be intact, health advises: %s', remedy)
 
     def claimed_disks_may_fail(self, dataset):
         """The disks are holders of one shard, so that a claim that is too high shows."""

@@ -1,6 +1,7 @@
 """Steps of the lifetime test in which the operator does planned work or replaces hardware. Quorum is never lost."""
 import contextlib
 import os
+import re
 import shutil
 import subprocess
 
@@ -18,8 +19,8 @@ REMOVED_STATUS = 7
 class Maintenance:
     def __init__(self, sequence, installation, runbooks, hardware, judges):
         self._sequence, self._installation, self._hardware, self._judges = sequence, installation, hardware, judges
-        self._service, self._random, self._runbooks = sequence.comparison.service, sequence.inputs.random, runbooks
-        self._follow = runbooks.follow
+        self._service, self._random = sequence.comparison.service, sequence.inputs.random
+        self._follow, self._advice = runbooks.follow, hardware.advice
 
     @property
     def steps(self):
@@ -47,7 +48,7 @@ class Maintenance:
         for endpoint in self._installation.endpoints.values():
             added = add(endpoint.api, [Entry('file', b'refused')], name=dataset.name, target='f0')
             expect(not added.root and 'read-only' in str(added), 'a write in read-only mode returned %s', added)
-        self._service.cli('read-only', 'off')
+        self._advice.follow('read_only')
         return 'block writes'
 
     def upgrade(self, dataset):
@@ -89,7 +90,7 @@ class Maintenance:
 
     def follow_advice_for_disk(self, dataset):
         disk, server = self._lose_disk(dataset)
-        commands = self._runbooks.follow_advice(self._installation.await_issue('disk_failed'))
+        commands = self._advice.follow('disk_failed')
         self._sequence.writes.put(dataset)
         server.add_disks(disk)
         return f'lose {disk.path.name}, and follow the advice {commands}'
@@ -108,7 +109,8 @@ class Maintenance:
 
     def follow_advice_for_server(self, dataset):
         old = self._lose_server(dataset)
-        commands = self._runbooks.follow_advice(self._installation.await_issue('peer_down'), old.name)
+        self._advice.run(re.search('`(.+?)`', self._advice.expect_cause('peer_down')['advice'])[1])
+        commands = self._advice.follow('peer_down')
         self._hardware.write(dataset)
         self._installation.admit(new := self._installation.new_server().start())
         return f'lose {old.name}, follow the advice {commands}, and join {new.name}'
@@ -167,6 +169,7 @@ class Maintenance:
         while (added := put(f'2019/{count}')).root:
             count += 1
         expect('no-space' in str(added.answer.body), 'the write failed for another reason: %s', added)
+        self._advice.run(self._advice.expect_cause('no_capacity')['command'])
         if count:
             # Other datasets have drafts, whose shards compaction skips.
             partial = {'compact --all': f'compact --all || [ $? = {PARTIAL} ]'}
@@ -201,7 +204,7 @@ class Maintenance:
         path, = holder.path.glob(f'shards/{shard["cid"]}.*')
         flip(path, 50_000)
         call(self._installation.owner_of(holder).api, 'POST', '/scrub')
-        self._installation.await_issue('shards_lost')
+        self._advice.run(self._advice.expect_cause('shards_lost')['command'])
         expect(add_source() == root, 'the source has another root')
         server.expect_reads(root, content)
         self._judges.await_health()

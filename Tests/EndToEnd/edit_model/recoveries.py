@@ -69,7 +69,8 @@ class Recoveries:
         self._installation.lose_ssd(server)
         before = [disk.shard_stamps() for disk in server.disks]
         self._hardware.write(dataset)
-        self._judges.advice_for_lost_ssd()
+        command = self._hardware.advice.expect_cause('peer_down')['command']
+        expect('--adopt --join ' + self._installation.running[0].address in command, 'health advises %s', command)
         self._follow(ADOPT, 0, server)
         start_all(self._installation)
         self._judges.await_health()

@@ -12,7 +12,7 @@ from dataset_model import DEFAULT, WIDE_CODE
 from datasets.checks_edits import put
 from edit_model.comparison import expect_equal
 from edit_model.inputs import DIRECTORIES, is_bulk
-from edit_model.model import Attributes, Change, Dataset, applied, without_attributes
+from edit_model.model import Attributes, Change, Dataset, applied, attributes_of, without_attributes
 from s3_requests import S3Client, etag_of
 from trees import read_tree, synchronize
 
@@ -82,14 +82,26 @@ class Teams:
         drafted = applied(dataset.drafts.get('s3', []), {})
         if not (keys := sorted(key for key in dataset.view('s3') if not is_bulk(key) and key not in drafted)):
             return None
-        change = Change(self._random.choice(keys), self._inputs.new_content())
-        self._service.s3_write(S3Client.put_tags, f'{dataset.name}/{change.path}', {'stage': 'replaced'})
-        put(self._service.endpoint().api, {'file': change.content}, name=dataset.name, target=change.path)
-        self._comparison.record_edit(dataset, None, [change])
-        self._service.change('POST', '/drafts/commit', name=dataset.name, draft='s3')
+        key, tags = self._random.choice(keys), {'stage': self._inputs.new_name('stage')}
+        self._service.s3_write(S3Client.put_tags, f'{dataset.name}/{key}', tags)
+        outcome = self._random.choice(['replace', 'remove'] + ['keep'] * 2 * bool(attributes_of(dataset.view()[key])))
         dataset.drafts.setdefault('s3', [])
+        if outcome == 'keep':
+            content = dataset.view()[key]
+            attributes = dataclasses.replace(attributes_of(content), tags=tags)
+            self._comparison.record_edit(dataset, 's3', [Change(key, bytes(content), attributes)])
+        elif outcome == 'remove':
+            self._service.cli('rm', f'{dataset.name}/{key}')
+            self._comparison.record_edit(dataset, None, [Change(key)])
+        else:
+            change = Change(key, self._inputs.new_content())
+            put(self._service.endpoint().api, {'file': change.content}, name=dataset.name, target=key)
+            self._comparison.record_edit(dataset, None, [change])
+        self._comparison.expect_bucket(dataset, [key] * (outcome != 'remove'))
+        self._service.change('POST', '/drafts/commit', name=dataset.name, draft='s3')
         self._comparison.record_commit(dataset, 's3')
-        return f'tag and then replace {dataset.name}/{change.path}'
+        self._comparison.expect_bucket(dataset, [key] * (outcome != 'remove'))
+        return f'tag and then {outcome} {dataset.name}/{key}'
 
     # Locks and retention
 
@@ -131,7 +143,7 @@ class Teams:
 
     def mirror_and_back(self, dataset):
         """A standby gets the newest version and a write, which returns with a failback."""
-        if dataset.live[-1] != dataset.last_number or dataset.newest.amended:
+        if dataset.live[-1] != dataset.last_number:
             return None
         main, change = self._service.endpoint().api, Change(self._inputs.file_path(), self._inputs.new_content())
         client, token = Client(self._bench, main), self._installation.token_file
@@ -146,7 +158,8 @@ class Teams:
                 'mirror', '--latest', '--from', standby.api.url, '--to', main.url, '--to-token-file', token,
                 dataset.name)
         self._comparison.record_edit(dataset, None, [change])
-        self._comparison.expect_bucket(dataset, number=dataset.last_number)
+        keys = [key for key, content in dataset.newest.tree.items() if attributes_of(content) and not is_bulk(key)]
+        self._comparison.expect_bucket(dataset, keys, dataset.last_number)
         return f'mirror {dataset.name}, write {change.path} there, and mirror back'
 
 

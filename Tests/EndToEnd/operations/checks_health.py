@@ -14,7 +14,8 @@ ALERTS = pathlib.Path(__file__).resolve().parents[3] / 'packaging/monitoring/ale
 
 
 def expect_words(text, *words):
-    expect(all(word in text for word in words), 'expected %s in: %s', words, text)
+    unwrapped = re.sub(r'\n  +', ' ', text)
+    expect(all(word in text or word in unwrapped for word in words), 'expected %s in: %s', words, text)
 
 
 def an_unreadable_root_is_reported_everywhere(bench):
@@ -46,8 +47,8 @@ def a_stalled_drain_names_its_roots(bench):
     with Cluster(bench, peers=2) as cluster:
         client, leaving = Client(bench, cluster.peers[0].api), cluster.ids[1]
         root = cluster.add(dataset('confined', 1000), name='conf', **{'user-allocations': leaving})
-        client.run('peers', 'drain', leaving)
-        expect_words(client.run('health', status=PARTIAL)[0], 'stalled', f'{root} (conf)', '--no-allocations')
+        expect_words(client.run('peers', 'drain', leaving)[1], 'warning', 'stalled')
+        expect_words(client.run('health', status=PARTIAL)[0], 'stalled', ' conf\n', '--no-allocations')
         expect_words(client.run('status', '--wait', '1s', status=PARTIAL)[1], f'{root} (conf)')
         client.run('pin', 'update', 'conf', '--no-allocations')
         client.run('status', '--wait', '1m')

@@ -144,7 +144,7 @@ struct ClaimTests {
         }
         #expect(cluster.state.charge(ofOwner: "alice") == before)
         let own = try #require(cluster.state.record(of: cluster.claim("set")))
-        #expect(cluster.state.sizes(of: own).referencedByteCount == 80)
+        #expect(cluster.state.condition(of: own, offline: []).referencedByteCount == 80)
         #expect(cluster.state.charge(ofOwner: "bob").blockByteCount == 3 * 80)
     }
 

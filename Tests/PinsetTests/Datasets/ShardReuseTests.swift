@@ -74,12 +74,8 @@ struct ShardReuseTests {
         var cluster = DatasetCluster(peers: "a")
         let base = try cluster.add("v1", ["s", "t"])
         let id = try cluster.add("v2", ["u"], base: base, reusing: ["s"], live: 150_000)
-        let sizes = cluster.state.sizes(of: try cluster.log.record("v2"))
-        #expect(
-            sizes
-                == RootSizes(
-                    logicalByteCount: 150_000, referencedByteCount: 200_000,
-                    uniqueByteCount: 100_000))
+        let sizes = cluster.state.condition(of: try cluster.log.record("v2"), offline: [])
+        #expect(sizes.referencedByteCount == 200_000 && sizes.uniqueByteCount == 100_000)
         #expect(cluster.state.charge(ofOwner: "alice", besides: id).blockByteCount == 300_000)
         try cluster.run(.removeRoot(Names.cid("v1"), until: .zero))
         #expect(cluster.state.charge(ofOwner: "alice", besides: id).blockByteCount == 200_000)

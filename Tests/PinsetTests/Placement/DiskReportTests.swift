@@ -15,7 +15,10 @@ struct DiskReportTests {
         var cluster = try DatasetCluster(servers: "abc", disks: 4)
         try cluster.add("r", ["s", "t"], as: "4+2")
         let record = try #require(cluster.state.root(root))
-        #expect(cluster.state.shardCountsByPeer(of: record) == [a: 2, b: 2, c: 2])
+        #expect(
+            cluster.state.condition(of: record, offline: []).shardCountsByPeer == [
+                a: 2, b: 2, c: 2,
+            ])
         let pin = cluster.state.pins(for: Names.cid("s")).first
         #expect(pin?.allocations == [a, b, c].sorted())
     }

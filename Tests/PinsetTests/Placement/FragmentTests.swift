@@ -44,7 +44,8 @@ struct FragmentTests {
             try cluster.run(.joinPeer(Names.join("\(name)", zone: "\(zone)", capacity: 1 << 30)))
         }
         try cluster.add("r", ["s", "t", "u"], as: "4+2")
-        let tolerance = cluster.state.toleratedFailures(of: try cluster.log.record(), offline: [])
+        let tolerance = cluster.state.condition(of: try cluster.log.record(), offline: [])
+            .toleratedFailures
         #expect(tolerance == FailureTolerance(hosts: 2, zones: 1))
     }
 

@@ -51,7 +51,10 @@ struct SharedCodeTests {
         #expect(try cluster.tolerance("r")?.hosts == hosts)
         let claim = try #require(cluster.state.version(.latest, of: cluster.dataset))
         let record = try #require(cluster.state.record(of: claim, withOwnPolicy: true))
-        #expect(cluster.state.sharedRedundancies(of: record) == [shard.redundancy])
+        #expect(
+            cluster.state.condition(of: record, offline: []).sharedRedundancies == [
+                shard.redundancy
+            ])
     }
 
     @Test func theCodeOfASharedShardFollowsTheServers() throws {

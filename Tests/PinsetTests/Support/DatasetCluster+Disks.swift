@@ -8,13 +8,13 @@ import Testing
 extension DatasetCluster {
     /// - Parameter capacity: Takes a disk's number.
     init(
-        servers: String, disks: Int, domain: FailureDomain? = .disk,
+        servers: String, disks: Int, domain: FailureDomain? = .disk, version: Int = 4,
         capacity: (Int) -> Int = { _ in 1 << 40 }
     ) throws {
         self.init(peers: "", version: 1)
         let names = servers.map(String.init)
         for name in names { try run(.joinPeer(Names.join(name, capacity: 0))) }
-        try run(.activateVersion(4, members: state.sortedPeers))
+        try run(.activateVersion(version, members: state.sortedPeers))
         for name in names {
             try run(.disk(.configure(Names.peer(name), storesShards: false, failureDomain: domain)))
             for number in 1...disks {

@@ -34,7 +34,7 @@ extension DatasetCluster {
     func health(_ root: String) -> Health? { state.health(ofRoot: Names.cid(root)) }
 
     func tolerance(_ root: String) throws -> FailureTolerance? {
-        state.toleratedFailures(of: try log.record(root), offline: [])
+        state.condition(of: try log.record(root), offline: []).toleratedFailures
     }
 
     /// Adds a root while only the peers in `available` are up.

@@ -150,6 +150,50 @@ import Testing
         }
     }
 
+    @Test(arguments: [2, 0])
+    func removedDataHasAnAllowanceOfItsOwn(factor: Int) async throws {
+        try await InProcessAPI.run(settings: "api:\n  removed-data-factor: \(factor)\n") { api in
+            let team = try await Team(api, scopes: "ingest,manage", quota: "100KiB")
+            _ = try await team.add(["a": "1", "b": "2"], "name=kept")
+            for seed in UInt64(0)..<3 {
+                _ = try await team.store(Team.content(90_000, seed: seed), "name=d\(seed)")
+                #expect(
+                    try await team.send(.delete, "/catalog/d\(seed)?keep-for=24h").status == 200)
+            }
+            let usage = try await team.send(.get, "/usage").json(UsageDocument.self)
+            #expect((270_000..<280_000).contains(usage.removedBytes) && usage.usedBytes < 1000)
+            let refused = try await team.upload([1], "name=more")
+            #expect(refused.isOverQuota == (factor > 0))
+            #expect(refused.text.contains("pin rm --now") == (factor > 0))
+            #expect(try await team.send(.post, "/edits/remove?name=kept&path=a").status == 200)
+            #expect(try await team.send(.delete, "/catalog/d0").status == 200)
+            #expect(try await team.upload([2], "name=more").status == 200)
+        }
+    }
+
+    @Test func usageIsShownWithoutAQuotaAndOnlyToItsOwner() async throws {
+        try await InProcessAPI.run { api in
+            let (lab, other) = (
+                try await Team(api, query: "scopes=ingest&name=lab"), try await Team(api)
+            )
+            _ = try await lab.store(Team.content(50_000), "name=d&target=f&draft=night")
+            let all = try await api.send(.get, "/usage").lines(UsageDocument.self)
+            #expect(
+                all.map(\.name) == ["lab"] && all[0].usedBytes >= 50_000 && all[0].quotaBytes == nil
+            )
+            #expect(
+                try await other.send(.get, "/usage").lines(UsageDocument.self).map(\.usedBytes) == [
+                    0
+                ])
+            let listed = try await api.send(.get, "/tokens").lines(TokenDocument.self).first {
+                $0.name == "lab"
+            }
+            #expect(listed?.usedBytes == UInt64(all[0].usedBytes) && listed?.quotaUsedBytes == nil)
+            #expect(
+                try await api.send(.get, "/catalog").json(CatalogEntry.self).draftBytes == 50_000)
+        }
+    }
+
     @Test func theUndoLimitAppliesToTokensWithAQuota() async throws {
         try await InProcessAPI.run(settings: "api:\n  max-keep-for: 2d\n") { api in
             let team = try await Team(api, scopes: "ingest,manage", quota: "100KiB")

@@ -23,6 +23,37 @@ extension Team {
 }
 
 struct AuditRouteTests {
+    @Test func onlyTheOwnerLearnsWhoRemovedAVersion() async throws {
+        try await InProcessAPI.run { api in
+            let lab = try await Team(api, query: "scopes=ingest,manage&name=lab&label=alice")
+            for text in ["1", "2"] { _ = try await lab.add(["f": text], "name=d") }
+            #expect(try await lab.send(.delete, "/catalog/d/versions/1?keep-for=1h").status == 200)
+            let path = "/catalog/d/versions?removed=true"
+            #expect(
+                try await lab.send(.get, path).json(CatalogVersion.self).removedBy?.label == "alice"
+            )
+            let foreign = try await api.send(.get, path, as: "read").json(CatalogVersion.self)
+            #expect(foreign.removedBy == nil && foreign.removedAt != nil)
+        }
+    }
+
+    @Test(arguments: [("a*", ["a", "ab"]), ("?b", ["ab", "bb"]), ("none", [])])
+    func aRestrictedTokenGetsTheEntriesOfMatchingNames(pattern: String, names: [String])
+        async throws
+    {
+        try await InProcessAPI.run { api in
+            let lab = try await Team(api, query: "scopes=ingest&name=lab")
+            for name in ["a", "ab", "b", "bb"] {
+                _ = try await lab.add(["f": name], "name=\(name)")
+            }
+            let encoded = pattern.replacing("?", with: "%3F")
+            let reader = try await Team(api, query: "scopes=read&name=lab&dataset=\(encoded)")
+            #expect(
+                try await reader.audit().filter { $0.action == "version.add" }.map(\.dataset)
+                    == names)
+        }
+    }
+
     @Test func aPruneNamesItsActorAndEachVersionWithItsRoot() async throws {
         try await InProcessAPI.run { api in
             let alice = try await Team(api, query: "scopes=ingest&name=lab&label=alice")

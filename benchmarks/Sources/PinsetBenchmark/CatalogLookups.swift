@@ -60,9 +60,10 @@ enum CatalogLookups {
 
     /// Reads what a listing shows of each version, and counts the healthy ones.
     private static func described(_ claims: [Claim], _ state: PinsetState) -> Int {
-        claims.compactMap { state.record(of: $0, withOwnPolicy: true) }.count {
-            state.sizes(of: $0).referencedByteCount > 0
-                && state.census(of: $0, offline: []).health == .healthy
+        var assessor = RootAssessor(offline: [])
+        return claims.compactMap { state.record(of: $0, withOwnPolicy: true) }.count {
+            let condition = assessor.condition(of: $0, in: state)
+            return condition.referencedByteCount > 0 && condition.census.health == .healthy
         }
     }
 

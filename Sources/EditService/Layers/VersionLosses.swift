@@ -1,15 +1,19 @@
-import EditService
 import Multiformats
 import ShardReading
 
-/// Finds the files of a version that an import must fetch again, although they have not changed.
-struct VersionLosses {
-    /// The version's shards that have no intact file, even on a peer that is down.
+/// Finds the files of a version or a draft that have lost data, and must be sent again.
+package struct VersionLosses {
+    /// The shards that have no intact file, even on a peer that is down.
     let shards: Set<CID>
     let content: DatasetReader
 
+    package init(shards: Set<CID>, content: DatasetReader) {
+        self.shards = shards
+        self.content = content
+    }
+
     /// Reads no file data.
-    func affect(_ file: CID) async throws -> Bool {
+    package func affect(_ file: CID) async throws -> Bool {
         guard !shards.isEmpty else { return false }
         var isLost = false
         do {
