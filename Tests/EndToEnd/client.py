@@ -1,5 +1,6 @@
 """The command line client, run as a program."""
 import os
+import re
 import subprocess
 
 from daemon import CheckSkipped, end_of, expect
@@ -36,6 +37,10 @@ class Client:
     def environment(self):
         others = {name: value for name, value in os.environ.items() if not name.startswith('INGEST_')}
         return {**others, 'INGEST_API': self.address, **self._variables}
+
+    def health(self, status=PARTIAL):
+        """The report and the notes, without the line breaks that fit them to a terminal."""
+        return re.sub(r'\n  +', ' ', ''.join(self.run('health', status=status)))
 
     def add(self, *arguments):
         return self.run('add', '-Q', *arguments)[0].split()[-1]

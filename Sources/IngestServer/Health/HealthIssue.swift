@@ -47,7 +47,7 @@ struct HealthIssue {
             return switch self {
             case .noQuorum, .tooFewVoters: peers
             case .shardsOffline, .noCapacity: peers + [.diskFailed]
-            case .underReplicated, .misplaced: peers + [.diskFailed, .corruptReplicas]
+            case .underReplicated, .misplaced: peers + [.diskFailed, .corruptReplicas, .noCapacity]
             case .rootRecordsMissing: [.diskFailed]
             case .corruptReplicas: [.shardsLost]
             case .nearlyFull: [.noCapacity]

@@ -99,7 +99,7 @@ def damage_on_disk_is_found_by_verify(bench):
         daemon.start()
         client = Client(bench, daemon.api)
         client.run('get', root, '-o', bench.directory / 'copy', status=(REFUSED, VERIFICATION_FAILED))
-        eventually(lambda: root in client.run('health', status=(DONE, PARTIAL))[0], 'nobody is told of a file that is gone')
+        eventually(lambda: root in client.run('health', '--enc', 'json', status=(DONE, PARTIAL))[0], 'nobody is told of a file that is gone')
 
 
 @mark('ci')
@@ -316,7 +316,7 @@ def what_the_client_lists_is_what_the_service_says(bench):
         client.run('peers', 'drain', own)
         told = client.run('shards', 'why', shard)[0]
         expect('chosen for replica 1' in told and 'draining' not in told, 'it says: %s', told)
-        told = client.run('health', status=PARTIAL)[0]
+        told = client.health()
         expect('no eligible peer for %d shards' % (len(table) + 1) in told, 'it says: %s', told)
         client.run('peers', 'undrain', own)
         found = json.loads(client.run('verify', '--enc', 'json', root)[0])

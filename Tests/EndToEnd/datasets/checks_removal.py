@@ -7,6 +7,7 @@ import time
 from catalog import mark
 from client import Client
 from cluster import Cluster, copies, dataset
+from cluster_version import expect_newest_version
 from daemon import CheckFailed, eventually, expect
 from forms import Entry, add, random_bytes
 from wire import Exchange, WireError
@@ -16,6 +17,10 @@ MIB = 1 << 20
 
 def shards_of(daemon, root):
     return [row['cid'] for row in daemon.api.get_json('/shards/' + root)['shards']]
+
+
+def applied_index(daemon):
+    return int(daemon.api.get_json('/state/digest')['applied_index'])
 
 
 def files_of(daemon):
@@ -109,6 +114,28 @@ def an_open_read_of_a_removed_root_goes_on_and_then_frees_the_space(bench):
             got = b''.join(exchange.answer_pieces(head))
         expect(got == content, 'a read that was open got %d of %d bytes', len(got), len(content))
         daemon.expect_empty()
+
+
+@mark('ci')
+def a_download_through_another_peer_survives_the_deletion_of_its_root(bench):
+    content = random_bytes('remote read', 96 * MIB)
+    with Cluster(bench, peers=2, capacities=['1GiB'] * 2, environment={'INGESTD_DATA_MEMORY': '128MiB'}) as cluster:
+        holder, reader = cluster.peers
+        for peer in cluster.peers:
+            expect_newest_version(peer)
+        root = add(holder.api, [Entry('f', content)], user_allocations=holder.id, shard_size=8 * MIB).root
+        eventually(lambda: root in reader.pins(), 'the reader lacks the pin')
+        cluster.expect_agreement()
+        before = applied_index(holder)
+        with Exchange(reader.api, 'GET', '/ipfs/' + root) as exchange:
+            head = exchange.answer_head()
+            eventually(lambda: applied_index(holder) > before, 'the download does not hold its layout')
+            holder.unpin(root)
+            eventually(lambda: not reader.pins(), 'the reader keeps the pin')
+            expect(holder.shard_paths, 'the files were deleted during the download')
+            got = b''.join(exchange.answer_pieces(head))
+        expect(got == content, 'the download has %d of %d bytes', len(got), len(content))
+        cluster.expect_empty()
 
 
 @mark('ci')
@@ -281,5 +308,6 @@ CHECKS = [
     removing_a_root_frees_its_shards_but_not_shared_ones,
     an_upload_that_ends_does_not_end_what_is_pinned_for_longer, what_comes_back_after_its_removal_stays_for_as_long_as_before, pins_expire_at_their_time_and_others_stay,
     an_open_read_of_a_removed_root_goes_on_and_then_frees_the_space, who_reads_something_else_keeps_no_removed_root,
+    a_download_through_another_peer_survives_the_deletion_of_its_root,
     a_client_that_stops_reading_holds_nothing_for_long,
     adding_removing_and_reading_at_once_loses_and_leaks_nothing]

@@ -49,7 +49,7 @@ def a_missing_disk_is_named(bench):
         client = Client(bench, daemon.api)
         root = daemon.add(dataset(2, LARGE))
         first, second, _ = daemon.disks
-        _, notes = client.run('health')
+        notes = client.health(status=0)
         expect('share a file system' in notes, 'the notes are %s', notes)
         client.run('status', root, '--files', '--without', first.path)
         client.run('status', root, '--files', '--without', first.path, '--without', second.id, status=PARTIAL)
@@ -62,7 +62,7 @@ def a_missing_disk_is_named(bench):
         missing = first.id
         first.unmount()
         daemon.expect_disks('failed', [missing])
-        report, _ = client.run('health', status=PARTIAL)
+        report = client.health()
         expect(f'disk {first.path} of peer server' in report and 'is missing' in report, 'the report is %s', report)
         expect('failed (missing)' in client.run('disks', 'ls')[0], 'the table does not show the fault')
         series = f'ingestd_disk_failed{{disk="{missing}",path="{first.path}"}} 1'

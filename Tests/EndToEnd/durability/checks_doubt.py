@@ -54,7 +54,7 @@ def a_start_with_a_slow_clock_loses_no_date(bench):
     before = versions(daemon)
     client = Client(bench, boot(daemon, 1).api)
     eventually(lambda: '2 versions had a date ahead' in notes(daemon), 'the cluster time is not reset')
-    expect_report(client.run('health', status=PARTIAL)[0], 'has jumped back by 47 hours')
+    expect_report(client.health(), 'has jumped back by 47 hours')
     client.run('prune', 'set')
     expect(len(versions(daemon)) == 3, 'versions were removed: %s', versions(daemon))
     boot(daemon, 48)
@@ -129,7 +129,7 @@ def a_recovered_cluster_names_newer_versions_and_deletes_only_on_request(bench):
         recover(cluster, backup)
 
         client = Client(bench, second.api)
-        expect_report(client.run('health', status=PARTIAL)[0], 'recovered state lacks', 'set@2')
+        expect_report(client.health(), 'recovered state lacks', 'set@2')
         expect_report(client.run('recovery', 'finish', status=REFUSED)[1], 'set@2', '--force')
         brief = add_version(first, 'brief', name='', replication=2, expire_in='1s')
         first.unpin(unwanted)

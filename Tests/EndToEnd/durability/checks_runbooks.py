@@ -124,7 +124,7 @@ def one_backup_restores_a_cluster_that_lost_all_state(bench):
         runbook = Runbook(shell, 'Recover in place')
         first.start()
         runbook.follow(3, second, {'one:9096': first.address})
-        eventually(lambda: 'later@1' in Client(bench, first.api).run('health', status=(0, 3, 4))[0],
+        eventually(lambda: 'later@1' in Client(bench, first.api).health(status=(0, 3, 4)),
                    'health does not list the later root')
         for peer in cluster.peers:
             peer.stop()
@@ -183,7 +183,7 @@ def a_start_sets_aside_the_shards_that_a_restored_state_does_not_know(bench):
     run(daemon, 'restore', backup)
     shutil.copytree(old / 'shards', daemon.directory / 'shards', dirs_exist_ok=True)
     client = Client(bench, daemon.start().api)
-    eventually(lambda: 'has set aside 1 shard file' in client.run('health')[1], 'health does not mention the file')
+    eventually(lambda: 'has set aside 1 shard file' in client.health(status=0), 'health does not mention the file')
     daemon.stop()
     shutil.copytree(daemon.directory / 'unknown', daemon.directory / 'collected/unknown')
     shutil.copytree(old / 'roots', daemon.directory / 'collected/old/roots')

@@ -36,7 +36,7 @@ def an_unreadable_root_is_reported_everywhere(bench):
         failing = {pin['cid'] for pin in survivor.api.get_lines('/pins?filter=error&limit=2')}
         expect(failing == {lost, pair}, 'filter=error lists %s', failing)
         for command in 'health', 'doctor':
-            expect_words(client.run(command, status=PARTIAL)[0], f'{lost} (photos)', f'{pair} (pair)')
+            expect_words(client.run(command, status=PARTIAL)[0], 'unreadable in photos', 'under-replicated in pair')
         expect_words(client.run('health', 'metrics')[0], 'ingestd_roots_by_health{state="unavailable"} 1\n')
         expect_words(client.run('peers', 'safe-to-stop', survivor.id, status=PARTIAL)[0], f'{pair} (pair)')
         cluster.start()
@@ -86,7 +86,7 @@ def diagnostics_work_without_quorum(bench):
             peer.kill()
         report = client.run('health', status=PARTIAL)[0]
         expect('cluster.advertise' not in report, 'stopped peers are reported as misconfigured: %s', report)
-        expect_words(report, 'no quorum', 'start or reconnect', root)
+        expect_words(report, 'no quorum', 'start or reconnect', 'unreadable in 1 unnamed pin')
         client.run('status', root, status=PARTIAL)
         expect(len(re.findall(r' yes$', table, re.MULTILINE)) == 3, 'the voters are not listed: %s', table)
         cluster.start()

@@ -168,7 +168,7 @@ def the_page_says_where_each_shard_is_and_why(bench):
 
         others[1].kill()
         page.expect_text('#summary', '1 peer down')
-        page.expect_text('#issues', 'peer p2 is down', 'under-replicated: two copies')
+        page.expect_text('#issues', 'Peer p2 is down', 'under-replicated in two copies', 'Uploads')
         expect(root not in page.text('#issues'), 'an alert has a complete CID: %s', page.text('#issues'))
         expect_the_apis_figures(page, first)
         page.click('#issues a[href*="peer="]')

@@ -46,7 +46,7 @@ def a_dataset_page_shows_versions_changes_drafts_and_policy(bench):
         plain = add(api, [Entry('f', b'plain')]).root
 
         page.open(api.url + '/ui/')
-        expect_value(lambda: [row[:4] for row in rows(page, '#datasets')], [['climate', '1', 'draft', '2']])
+        expect_value(lambda: [row[:6] for row in rows(page, '#datasets')], [['climate', '1', 'draft,', '1', 'B', '2']])
         page.expect_fit('datasets')
         page.press('#datasets td a', 'ENTER')
         page.expect_text('#dataset-state', 'Version 2', 'latest')
@@ -92,7 +92,7 @@ def a_dataset_page_shows_versions_changes_drafts_and_policy(bench):
         page.click(f'[data-key="{plain}"]')
         expect_value(lambda: page.texts('#tabs a'), ['Files', 'Read', 'Placement'])
         page.click('[data-key="activity"]')
-        page.expect_text('#activity-page', 'No uploads', 'root-records')
+        page.expect_text('#activity-page', 'No uploads', 'idle workers')
         page.expect_fit('activity')
         page.expect_no_complaints('/versions/9')
 
@@ -161,7 +161,7 @@ def a_restricted_token_browses_its_datasets_and_cannot_upload_into_others(bench)
         page.expect_text('#upload-effect', 'newest')
         page.click('#upload-start')
         expect_value(lambda: page.texts('#files .path a'), ['a', 'extra'])
-        page.expect_no_complaints('/overview', '/health/report', '/s3/credentials', 'own=true')
+        page.expect_no_complaints('/overview', '/health/report', '/s3/credentials', '/usage', 'own=true')
 
 
 @mark('ci')

@@ -1056,7 +1056,7 @@ def a_peer_that_others_cannot_call_is_named(bench):
         eventually(lambda: apart.id in cluster.peers[0].states(), 'it does not join')
         errors = {member['peername']: member['error'] for member in cluster.peers[0].api.get_lines('/peers')}
         expect(errors['apart'] and not errors['p0'], 'the peers are listed with %s', errors)
-        told = client.run('health', status=PARTIAL)[0]
+        told = client.health()
         expect(re.search(r'peer apart .* is unreachable from', told), 'health says: %s', told)
         expect(re.search(r'apart.* unreachable ', client.run('peers')[0]), 'the list does not tell')
         # The other one can.

@@ -94,7 +94,7 @@ def the_last_voter_restarts_without_quorum(bench):
         start_without_quorum(last)
         cluster.expect_reads(root, files)
         expect_reads_only(last, root)
-        report, _ = Client(bench, last.api).run('health', status=PARTIAL)
+        report = Client(bench, last.api).health()
         expect('has no quorum' in report, 'health reports: %s', report)
         cluster.start()
         eventually(lambda: last.api.get('/readyz').status == 200, 'not ready with quorum')

@@ -78,7 +78,7 @@ def maintenance_postpones_repair_until_it_expires(bench):
         client.run('peers', 'maintenance', absent.id, '--for', '1h')
         expect('is in maintenance until' in client.run('peers')[0], 'the listing does not show the maintenance')
         absent.stop()
-        eventually(lambda: 'down for maintenance' in client.run('health', status=PARTIAL)[0], 'the peer is not down')
+        eventually(lambda: 'down for maintenance' in client.health(), 'the peer is not down')
         client.run('status', root, '--wait', '4s', status=PARTIAL)
         expect(not spare.names('shards'), 'the shard was repaired during the maintenance')
 

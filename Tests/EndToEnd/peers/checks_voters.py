@@ -713,7 +713,7 @@ def health_names_a_voter_whose_etcd_cannot_run(bench):
         client, broken = Client(bench, cluster.peers[0].api), cluster.peers[1]
 
         def told():
-            return client.run('health', status=(DONE, PARTIAL))[0]
+            return client.health(status=(DONE, PARTIAL))
         broken.kill()
         with open(broken.directory / 'etcd' / 'data' / 'member' / 'snap' / 'db', 'r+b') as file:
             file.write(bytes(1 << 16))
