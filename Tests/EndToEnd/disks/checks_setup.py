@@ -35,10 +35,10 @@ def the_manual_on_disks_works_on_one_server(bench):
         lines = [line for line in script.splitlines() if not line.startswith(('chown', 'systemctl'))]
         return shell.run('\n'.join([f'export INGEST_API={daemon.api.url}' if daemon.api else '', *lines]))
 
-    run('Set up one server', 0)
+    run('One server', 0, page='three-servers')
     expect('shard-size: 1GiB' in (daemon.directory / 'ingestd.yaml').read_text(), 'the shard size is not 1 GiB')
     daemon.start()
-    run('Set up one server', 1)
+    shell.run(f'export INGEST_API={daemon.api.url}; ingest-cli disks; ingest-cli add --name photos dataset')
     expect(sum(bool(disk.shard_paths) for disk in daemon.disks) >= 10, 'fewer than ten disks have a fragment')
     expect(not daemon.names('shards'), 'the data directory stores shards')
 

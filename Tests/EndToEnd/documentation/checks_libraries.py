@@ -1,4 +1,4 @@
-"""Builds the examples of docs/guides/libraries.md in a package outside the checkout."""
+"""Builds the examples of LIBRARIES.md in a package outside the checkout."""
 import shutil
 import subprocess
 
@@ -31,7 +31,7 @@ def an_outside_package_hashes_uploads_edits_and_downloads_a_directory(bench):
     repository, package, tree = (bench.directory / name for name in ('ingestd', 'example', 'dataset'))
     commit_sources(repository)
     make_tree(tree)
-    manifest, *snippets = examples('docs/guides/libraries.md', languages=['swift'])
+    manifest, *snippets = examples('LIBRARIES.md', languages=['swift'])
     (package / 'Sources/example').mkdir(parents=True)
     (package / 'Package.swift').write_text(manifest.replace('file:///path/to/ingestd', repository.as_uri()))
     (package / 'Sources/example/main.swift').write_text(

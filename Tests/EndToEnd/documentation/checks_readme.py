@@ -99,13 +99,13 @@ def the_python_examples_upload_their_input(bench):
 def the_manual_sets_up_a_tls_cluster_and_replaces_a_dead_peer(bench):
     shell = Shell(bench)
     shell.write_sample_files()
-    *_, check_cluster, add = examples('docs/operations/cluster.md', 'Set up three peers with TLS')
+    [check_cluster] = examples('docs/operations/three-servers.md', 'Check the cluster')
     list_peers, _, drain, remove, verify = (
         step.replace('three', 'peer3') for step in examples('docs/operations/recovery.md', 'Replace a dead peer'))
     steps = [
         WAIT_FOR, "trap 'kill $(jobs -pr); wait' EXIT",
         *examples('docs/tutorial.md', 'Start three peers')[:-1],
-        'wait_for "ingest-cli health"', check_cluster, add,
+        'wait_for "ingest-cli health"', check_cluster, 'ingest-cli add --name photos dataset',
         *examples('docs/guides/pins.md', 'Change a pin'),
         *examples('docs/operations/security.md', 'Cluster-wide tokens'),
         'kill -9 $(cat peer3.pid)', 'wait_for "ingest-cli peers | grep -w down"', list_peers,

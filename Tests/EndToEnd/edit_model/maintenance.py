@@ -97,10 +97,7 @@ class Maintenance:
 
     def replace_server(self, dataset):
         old, new, title = self._lose_server(dataset), self._installation.new_server(), 'recovery: Replace a dead peer'
-        self._follow(title, 1, new, {
-            'scp -p one:data/cluster.secret .': '', 'rm cluster.secret': '',
-            'ingestd --data ./data --advertise four:9096': '', './data': new.directory,
-            '--tls four': ' '.join(new.init_flags + new.disk_flags())})
+        self._follow(title, 1, new, {'--tls four --host four': ' '.join(new.init_flags)})
         self._installation.admit(new.start())
         new.expect_disks()
         for number in 2, 3:
