@@ -3,16 +3,19 @@ import Synchronization
 /// A result that arrives once and is awaited by one task at a time. The first resolution wins.
 ///
 /// It uses a lock because cancellation handlers and worker threads resolve it synchronously.
+/// It is inlinable because unspecialized calls spend most of their time looking up metadata.
+@usableFromInline
 package final class OneShot<Value: Sendable, Failure: Error>: Sendable {
-    private typealias Waiter = CheckedContinuation<Result<Value, Failure>, Never>
+    @usableFromInline typealias Waiter = CheckedContinuation<Result<Value, Failure>, Never>
 
-    private let state = Mutex<(result: Result<Value, Failure>?, waiter: Waiter?)>((nil, nil))
+    @usableFromInline let state = Mutex<(result: Result<Value, Failure>?, waiter: Waiter?)>(
+        (nil, nil))
 
-    package init() {}
+    @inlinable package init() {}
 
-    package var isDone: Bool { state.withLock { $0.result != nil } }
+    @inlinable package var isDone: Bool { state.withLock { $0.result != nil } }
 
-    package func resolve(_ result: Result<Value, Failure>) {
+    @inlinable package func resolve(_ result: Result<Value, Failure>) {
         let waiter = state.withLock { state -> Waiter? in
             guard state.result == nil else { return nil }
             defer { state = (result, nil) }
@@ -22,12 +25,12 @@ package final class OneShot<Value: Sendable, Failure: Error>: Sendable {
     }
 
     /// Waits for the result even if the task is cancelled, e.g. while a worker uses its buffers.
-    package func value() async throws(Failure) -> Value {
+    @inlinable package func value() async throws(Failure) -> Value {
         try await result().get()
     }
 
     /// Waits for the result. Cancelling the task resolves it with `failure`.
-    package func value(ifCancelled failure: Failure) async throws(Failure) -> Value {
+    @inlinable package func value(ifCancelled failure: Failure) async throws(Failure) -> Value {
         let result = await withTaskCancellationHandler {
             await self.result()
         } onCancel: {
@@ -36,7 +39,7 @@ package final class OneShot<Value: Sendable, Failure: Error>: Sendable {
         return try result.get()
     }
 
-    private func result() async -> Result<Value, Failure> {
+    @inlinable func result() async -> Result<Value, Failure> {
         await withCheckedContinuation { waiter in
             let result = state.withLock { state in
                 precondition(state.waiter == nil, "two tasks await the same result")

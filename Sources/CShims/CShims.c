@@ -31,7 +31,15 @@ int cshims_o_tmpfile(void) { return O_TMPFILE; }
 const void *cshims_memmem(
     const void *haystack, size_t haystack_count, const void *needle, size_t needle_count)
 {
-    return memmem(haystack, haystack_count, needle, needle_count);
+    // memchr is vectorized and memmem is not. It pays while the needle's first byte is rare.
+    const char *start = haystack, *next = start, *end = start + haystack_count;
+    for (size_t misses = 0; needle_count > 1 && misses <= 16 + (size_t)(next - start) / 32; misses++) {
+        next = memchr(next, *(const char *)needle, (size_t)(end - next));
+        if (next == NULL || (size_t)(end - next) < needle_count) return NULL;
+        if (next[1] == ((const char *)needle)[1] && memcmp(next, needle, needle_count) == 0) return next;
+        next++;
+    }
+    return memmem(next, (size_t)(end - next), needle, needle_count);
 }
 
 int cshims_fallocate(int descriptor, off_t offset, off_t count)

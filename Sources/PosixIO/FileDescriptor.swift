@@ -65,6 +65,20 @@ package final class FileDescriptor: Sendable {
         if isDirect { setDirect(true) }
     }
 
+    /// Creates a file, after removing one that has its name.
+    package static func replacing(
+        _ path: String, isDirect: Bool = false, file: DebugText = #fileID, line: DebugNumber = #line
+    ) throws(IOError) -> FileDescriptor {
+        do throws(IOError) {
+            return try FileDescriptor(
+                path, for: .create, isDirect: isDirect, file: file, line: line)
+        } catch {
+            guard error.code == EEXIST else { throw error }
+        }
+        try FileSystem.removeFile(path, file: file, line: line)
+        return try FileDescriptor(path, for: .create, isDirect: isDirect, file: file, line: line)
+    }
+
     /// Takes over an open descriptor.
     package init(owning number: Int32, path: String) {
         self.number = number

@@ -4,6 +4,7 @@
 /// holds a buffer waits for nothing else, and there are only so many buffers.
 ///
 /// A pool starts with one thread and adds one whenever all are busy. Idle threads never wake up.
+@usableFromInline
 package final class WorkerPool: Sendable {
     /// The maximum number of threads.
     package let threadCount: Int

@@ -9,13 +9,17 @@ import Synchronization
 /// Owns a peer's copy of the state and applies the log to it, a batch at a time.
 ///
 /// An actor on a queue of its own, so that its blocking transactions stay off the cooperative pool.
-/// Plain reads run on it between batches. Look-ups on the data path use the `PublishedState`.
+/// Plain reads run between batches: on the caller's thread if the driver is idle, and otherwise on
+/// that queue. Look-ups on the data path use the `PublishedState` at any time.
 package actor PinsetDriver: ReplicatedState {
     /// The largest command any engine takes, in encoded bytes; wider work is split.
     package static let commandByteLimit = 512 << 10
 
     /// The longest time for which only a durable log has an applied command.
     private static let syncDelay = Duration.seconds(DiskSeam.limit(5, "STATE_SYNC_SECONDS"))
+
+    /// After a longer read, the task lets others have its thread.
+    private static let shortReadLimit = Duration.microseconds(500)
 
     private static let commitLatency = CoreMetrics.Timer(
         label: "ingestd_log_commit_duration_seconds")
@@ -38,7 +42,7 @@ package actor PinsetDriver: ReplicatedState {
     /// Uploads that ended since this process began, by coordinator.
     private var endings: [PeerID: [UploadRecord.Ending: Int]] = [:]
 
-    private var state: PinsetState { published.contents.state }
+    private var state: PinsetState { _read { yield published.contents.state } }
     private var closed: LogError? { published.contents.closed }
 
     package nonisolated var unownedExecutor: UnownedSerialExecutor {
@@ -98,9 +102,10 @@ package actor PinsetDriver: ReplicatedState {
                     log.expect(last, at: state.appliedIndex)
                 }
                 if let entries = try await nextEntries(orSnapshot: fetchSnapshot != nil) {
-                    try applyAndSave(entries)
+                    try published.takingTurn { try applyAndSave(entries) }
                 } else if let fetchSnapshot {
-                    try adopt(try await fetchSnapshot())
+                    let snapshot = try await fetchSnapshot()
+                    try published.takingTurn { try adopt(snapshot) }
                 }
             }
         } catch {
@@ -136,6 +141,7 @@ package actor PinsetDriver: ReplicatedState {
     private func applyAndSave(_ delivered: [LogEntry]) throws {
         let entries = delivered.filter { $0.index > state.appliedIndex }
         guard let last = entries.last else { return }
+
         var outcomes: [(RequestID, Outcome)] = []
         var effects: [Effect] = []
         var audit: [AuditEntry] = []
@@ -363,14 +369,17 @@ extension PinsetDriver {
         case .plain: break
         case .linearizable: try await waitUntilApplied(log.newestIndex())
         }
-        return try await readSaved(body)
+        let start = ContinuousClock.now
+        guard let result = try published.readIfIdle(body) else { return try await readSaved(body) }
+        if start.duration(to: .now) > Self.shortReadLimit { await Task.yield() }
+        return result
     }
 
     private func readSaved<Result: Sendable>(
         _ body: @Sendable (PinsetState) throws -> Result
     ) throws -> Result {
         if let closed { throw closed }
-        return try body(state)
+        return try published.readInTurn(body)
     }
 
     /// Waits until everything up to and including `index` is applied and saved here.

@@ -2,6 +2,7 @@ import Foundation
 import GRDB
 import PeerRuntime
 import Pinset
+import PosixIO
 import Testing
 
 @testable import LogTestSupport
@@ -50,6 +51,29 @@ import Testing
             return driver
         }
         await #expect(throws: LogError.self) { try await stopped.read(level) { $0.appliedIndex } }
+    }
+
+    @Test(arguments: [LogKind.solo, .simulated])
+    func plainReadsExcludeEachOtherAndBatches(kind: LogKind) async throws {
+        let soleReader = Quota(1)
+        try await LogHarness(kind, isFaulty: false).life { driver in
+            try await withThrowingDiscardingTaskGroup { group in
+                group.addTask {
+                    for number in UInt8(1)...30 { _ = try await driver.append(Sample.join(number)) }
+                }
+                for _ in 0..<4 {
+                    group.addTask {
+                        for _ in 0..<500 {
+                            try await driver.read { state in
+                                #expect(soleReader.acquire())
+                                #expect(state.appliedIndex == driver.position.applied)
+                                soleReader.release()
+                            }
+                        }
+                    }
+                }
+            }
+        }
     }
 
     /// Occupies SQLite's writer until the result is signalled.

@@ -1,4 +1,5 @@
 import PosixIO
+import ShardPlanner
 import Testing
 
 @testable import ShardStorage
@@ -25,8 +26,12 @@ struct DiskJournalTests {
     }
 
     private func installShard() async throws -> ShardCopyID {
-        var staged = try await fixture.stage([try StoreFixture.block("block")])
-        staged.isDurable = false
+        let block = try StoreFixture.block("block")
+        let writer = try await fixture.store.staging.makeBufferedWriter(upload: "u", number: 0)
+        try await fixture.append(block, to: writer)
+        let list = ListNodeBuilder()
+        _ = try list.append(block.cid)
+        let staged = try await writer.seal(listNodes: list.finish().blocks)
         try fixture.store.install(staged, generation: 0)
         return ShardCopyID(shard: staged.cid, generation: 0)
     }

@@ -24,9 +24,9 @@ struct ReceivedShardsTests {
 
     // MARK: Markers
 
-    @Test func aMarkerNamesTheShardFromBeginOn() async throws {
+    @Test func aMarkerNamesTheAnnouncedShard() throws {
         let shard = try Self.shard("shard")
-        _ = try await received.begin(place, shard: shard)
+        try received.announce(upload, number: 3, shard: shard)
         let bytes = try FileSystem.loadFile(
             directory + "/00000000000000010000000000000002.3")
         #expect(String(decoding: bytes, as: UTF8.self) == "\(shard)\n")
@@ -38,7 +38,7 @@ struct ReceivedShardsTests {
             "bafyreicafgywbvlkawnnmrshbspt2vdnxzolzpktjqufprws3zhayugubu\n"
         )
         let copy = try await install("shard")
-        try await received.announce(upload, number: 3, shard: copy.shard)
+        try received.announce(upload, number: 3, shard: copy.shard)
         #expect(try names == [name])
         #expect(try loadMarker() == text)
         try write(text, to: name)
@@ -81,12 +81,6 @@ struct ReceivedShardsTests {
         #expect(try await begin("shard") == false)
     }
 
-    @Test func aRefusedBeginLeavesTheMarkerAlone() async throws {
-        try await begin("first")
-        try await begin("second")
-        #expect(try loadMarker() == "\(Self.shard("first"))\n")
-    }
-
     @Test func aBeginIsAllowedAfterAFailure() async throws {
         try await begin("shard")
         received.failed(place)
@@ -102,14 +96,7 @@ struct ReceivedShardsTests {
     func anotherPlaceMayBeginMeanwhile(low: UInt64, number: Int) async throws {
         try await begin("shard")
         let other = ReceivedShards.Place(upload: UploadID(high: 1, low: low), number: number)
-        #expect(try await received.begin(other, shard: Self.shard("other")))
-    }
-
-    @Test func aBeginThatCouldNotBeNotedMayBeTriedAgain() async throws {
-        try FileSystem.removeDirectory(directory)
-        await #expect(throws: IOError.self) { try await begin("shard") }
-        try FileSystem.makeDirectory(directory)
-        #expect(try await begin("shard"))
+        #expect(received.begin(other))
     }
 
     // MARK: Arrival and end
@@ -218,7 +205,7 @@ struct ReceivedShardsTests {
 
     @Test func anAnnouncedShardIsFoundByAnotherProcess() async throws {
         let copy = try await install("shard")
-        try await received.announce(upload, number: 3, shard: copy.shard)
+        try received.announce(upload, number: 3, shard: copy.shard)
         let restart = try Restart(of: fixture)
         #expect(restart.received.copy(of: upload, number: 3) == copy)
         #expect(restart.store.isClaimed(copy))
@@ -288,8 +275,7 @@ struct ReceivedShardsTests {
 
     @Test func aPlaceThatWasArrivingMayBeginAfterARestart() async throws {
         try await begin("shard")
-        let shard = try Self.shard("shard")
-        #expect(try await Restart(of: fixture).received.begin(place, shard: shard))
+        #expect(try Restart(of: fixture).received.begin(place))
     }
 
     @Test func anUnfinishedMarkerIsRemovedAtAStart() throws {
@@ -367,7 +353,9 @@ struct ReceivedShardsTests {
     /// Begins to take the shard of one block of this text.
     @discardableResult
     private func begin(_ text: String) async throws -> Bool {
-        try await received.begin(place, shard: Self.shard(text))
+        guard received.begin(place) else { return false }
+        try received.announce(place.upload, number: place.number, shard: Self.shard(text))
+        return true
     }
 
     /// Makes and claims the shard of one block of this text.
@@ -384,7 +372,8 @@ struct ReceivedShardsTests {
     ) async throws -> ShardCopyID {
         let place = place ?? self.place
         let copy = try await install(text, generation: generation)
-        #expect(try await received.begin(place, shard: copy.shard))
+        #expect(received.begin(place))
+        try received.announce(place.upload, number: place.number, shard: copy.shard)
         _ = received.arrived(place, copy)
         return copy
     }

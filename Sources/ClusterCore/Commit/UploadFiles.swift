@@ -61,7 +61,10 @@ final class UploadFiles {
         if mode == .replace {
             try await workers.run { try staging.remove(upload: name, number: number) }
         }
-        let writer = try await staging.makeWriter(upload: name, number: number)
+        let writer =
+            isResumable
+            ? try await staging.makeWriter(upload: name, number: number)
+            : try await staging.makeBufferedWriter(upload: name, number: number)
         open = OpenFile(number: number, writer: writer, delivery: delivery)
         hasUnsyncedNames = true
         try await delivery.stream(from: writer)

@@ -358,7 +358,7 @@ package final class Reconciler: BackgroundWorker {
             if store.isClaimed(copy) { return }
             try await notify(.released(copy, lastClaim: lastClaim, others: [:]))
         case .releaseUpload(let upload):
-            try await workers.run { try store.staging.remove(upload: upload.description) }
+
             let copies = try await storage.received.forget(upload)
             try await copies.forEachDespiteFailures { try await release($0) }
         case .publish(let copies): try await publish(copies.filter { store.isUnreadable($0) })

@@ -13,7 +13,7 @@ package final class ShardDelivery: Sendable {
     /// The sealed shard and what is needed to send it.
     private struct Source: Sendable {
         let staged: StagedShard
-        let spool: ShardFile
+        let spool: SpooledShard
         let scheme: ErasureScheme?
         let fragments: [ShardDescription]
     }
@@ -45,7 +45,7 @@ package final class ShardDelivery: Sendable {
     /// not streamed.
     package func stream(from writer: ShardWriter) async throws {
         guard writer.canAttachTap else { return }
-        if !isResumable { writer.deferSync() }
+
         let (opened, scheme, storesShards) = try await environment.driver.read { [self] state in
             (
                 makeStreams(in: state), state.upload(upload)?.options.policy.erasure,
@@ -56,8 +56,6 @@ package final class ShardDelivery: Sendable {
         streams.withLock { $0 = opened }
         // The spool will not become a replica, so it need not be durable.
         if !isResumable, scheme != nil || !storesShards { writer.makeTransient() }
-        // The device of the state would limit all disks, and the log's syncs would wait for the spool.
-        if !isResumable, !storesShards { writer.avoidDisk() }
         guard let scheme else { return writer.attach(ReplicaTap(streams: Array(opened.values))) }
         var numbered: [Int: ShardStream] = [:]
         for (target, stream) in opened {
@@ -84,8 +82,9 @@ package final class ShardDelivery: Sendable {
         defer { cancel() }
         var own = own
         do {
-            try await deliver(open(staged), then: sequel, own: &own)
-            if own == nil { try await removeSpool() }
+            let source = try await open(staged)
+            try await deliver(source, then: sequel, own: &own)
+            if own == nil, case .file = source.spool { try await removeSpool() }
             return own
         } catch {
             if let own { environment.claims.leave(own, of: upload, number: number) }
@@ -115,18 +114,26 @@ package final class ShardDelivery: Sendable {
 
     private func open(_ staged: StagedShard) async throws -> Source {
         let workers = environment.storage.workers
-        // Opened now, because installing the local replica renames the file.
-        let spool = try await workers.run { try staged.open() }
+
         let redundancy = try await environment.driver.read { [upload] in
             $0.upload(upload)?.options.policy.redundancy
         }
         let scheme = redundancy?.forShard(fileByteCount: staged.fileByteCount).scheme
         var fragments = encodedFragments.withLock { $0 }
+        if let buffered = staged.buffered, scheme == nil || !fragments.isEmpty {
+            return Source(
+                staged: staged, spool: .memory(buffered), scheme: scheme, fragments: fragments)
+        }
+        // Opened now, because installing the local replica renames the file.
+        let (saved, spool) = try await workers.run {
+            let saved = try staged.saved()
+            return (saved, try saved.open())
+        }
         if let scheme, fragments.isEmpty {
             fragments = try await SpooledFragment.describeAll(
                 of: spool, shard: staged.shardDescription, scheme: scheme, workers: workers)
         }
-        return Source(staged: staged, spool: spool, scheme: scheme, fragments: fragments)
+        return Source(staged: saved, spool: .file(spool), scheme: scheme, fragments: fragments)
     }
 
     // MARK: Driving the machine
@@ -226,8 +233,9 @@ package final class ShardDelivery: Sendable {
         let generation = try await environment.claims.generation(ofShard: staged.cid)
         let copy = ShardCopyID(shard: staged.cid, generation: generation)
         if isResumable {
-            try await environment.storage.received.announce(
-                upload, number: number, shard: staged.cid)
+            try await environment.storage.workers.run { [self] in
+                try environment.storage.received.announce(upload, number: number, shard: staged.cid)
+            }
         }
         try await environment.capacity.install(staged, as: copy, of: upload, number: number)
         return copy

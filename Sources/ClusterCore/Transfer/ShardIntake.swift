@@ -58,7 +58,7 @@ package struct ShardIntake: Sendable {
             // The reconciler skips an upload that ends while one of its shards is arriving.
             defer { environment.reconciler.wake() }
             do {
-                guard try await storage.received.begin(place, shard: transfer.framing.shard) else {
+                guard storage.received.begin(place) else {
                     throw ShardIntakeError.busy(transfer.upload, number: transfer.number)
                 }
                 do {
@@ -80,11 +80,11 @@ package struct ShardIntake: Sendable {
         _ transfer: ShardTransfer, _ body: Body, on executor: (any TaskExecutor)?,
         reservedByteCount: Int
     ) async throws -> StagedShard where Body.Element == ByteBuffer {
-        try await removeStagedFile(of: transfer)
-        let writer = try await staging.makeWriter(
-            upload: transfer.upload.description, number: transfer.number)
+        // The writer would create its directories below the mount point of a missing disk.
+        let writer = try await staging.makeBufferedWriter(
+            upload: transfer.upload.description, number: transfer.number
+        ) { try environment.watch.check() }
         writer.reservedByteCount = reservedByteCount
-        writer.deferSync()
         let receiver = ShardReceiver(transfer.framing, writer: writer, hashers: hashers) {
             needed in
             let known = try await reservation(of: transfer, .plain)
@@ -107,11 +107,7 @@ package struct ShardIntake: Sendable {
     private func store(
         _ staged: StagedShard, of transfer: ShardTransfer, at place: ReceivedShards.Place
     ) async throws -> SignedReceipt {
-        if transfer.framing == .stream {
-            try await storage.received.announce(
-                transfer.upload, number: transfer.number, shard: staged.cid)
-        }
-        let copy = try await install(staged)
+        let copy = try await install(staged, of: transfer)
         for previous in storage.received.arrived(place, copy) {
             try await environment.claims.releaseClaim(previous)
         }
@@ -120,12 +116,17 @@ package struct ShardIntake: Sendable {
             number: transfer.number, identity: environment.identity)
     }
 
-    /// Renames and claims the file.
-    private func install(_ staged: StagedShard) async throws -> ShardCopyID {
+    /// Announces, renames and claims the file.
+    private func install(_ staged: StagedShard, of transfer: ShardTransfer) async throws
+        -> ShardCopyID
+    {
         let claims = environment.claims
         let copy = ShardCopyID(
             shard: staged.cid, generation: try await claims.generation(ofShard: staged.cid))
         try await storage.workers.run {
+            try environment.watch.check()
+            try storage.received.announce(
+                transfer.upload, number: transfer.number, shard: staged.cid)
             _ = try storage.store.install(staged, generation: copy.generation)
         }
         do {
@@ -148,7 +149,6 @@ package struct ShardIntake: Sendable {
 
     private func removeStagedFile(of transfer: ShardTransfer) async throws {
         try await storage.workers.run {
-            // The writer would create its directories below the mount point of a missing disk.
             try environment.watch.check()
             try staging.remove(upload: transfer.upload.description, number: transfer.number)
         }

@@ -6,6 +6,27 @@ import Pinset
 import ShardPlanner
 import ShardStorage
 
+/// A sealed shard, for the transfers that are not streamed.
+enum SpooledShard: Sendable {
+    case file(ShardFile)
+    case memory(BufferedFile)
+
+    var byteCount: Int {
+        switch self {
+        case .file(let file): file.byteCount
+        case .memory(let file): file.byteCount
+        }
+    }
+
+    /// Returns a function that reads ranges of the shard. It blocks.
+    func makeReader() -> @Sendable (Range<Int>) throws -> ByteBuffer {
+        switch self {
+        case .file(let file): { [reader = file.makeReader()] in try reader.readBuffer($0) }
+        case .memory(let file): { file.read($0) }
+        }
+    }
+}
+
 /// Performs the transfers of one shard.
 struct ShardSender: Sendable {
     let upload: UploadID
@@ -24,7 +45,7 @@ struct ShardSender: Sendable {
     }
 
     func perform(
-        _ send: DeliveryMachine.Send, stream: ShardStream?, spool: ShardFile,
+        _ send: DeliveryMachine.Send, stream: ShardStream?, spool: SpooledShard,
         scheme: ErasureScheme?
     ) async -> DeliveryMachine.Event {
         let peer = send.target.peer
@@ -63,7 +84,7 @@ struct ShardSender: Sendable {
     }
 
     private func transmit(
-        _ spool: ShardFile, scheme: ErasureScheme?, for send: DeliveryMachine.Send
+        _ spool: SpooledShard, scheme: ErasureScheme?, for send: DeliveryMachine.Send
     ) async throws -> SignedReceipt {
         let workers = environment.storage.workers
         if let fragment = send.target.fragment, let scheme {
@@ -73,17 +94,26 @@ struct ShardSender: Sendable {
                 to: send.target.peer)
         }
         let framing = ShardFraming.archive(shard: send.file.cid, blockCount: send.file.blockCount)
-        return try await transmit(
-            makeTransfer(framing, send.allocationVersion, send.minimumIndex),
-            body: ShardPieces(shard: spool, workers: workers), to: send.target.peer)
+        let transfer = makeTransfer(framing, send.allocationVersion, send.minimumIndex)
+        switch spool {
+        case .file(let file):
+            // These bytes are read back without being hashed.
+            return try await transmit(
+                transfer, body: ShardPieces(shard: file, workers: workers), isHashed: false,
+                to: send.target.peer)
+        case .memory(let file):
+            let body = PieceQueue(capacity: file.byteCount)
+            body.push(ShardStream.pieces(of: file.payload), isLast: true)
+            return try await transmit(transfer, body: body, to: send.target.peer)
+        }
     }
 
     private func transmit<Body: AsyncSequence & Sendable>(
-        _ transfer: ShardTransfer, body: Body, to peer: PeerID
+        _ transfer: ShardTransfer, body: Body, isHashed: Bool = true, to peer: PeerID
     ) async throws -> SignedReceipt where Body.Element == ByteBuffer {
-        // Only an archive is read back from the spool without being hashed.
+
         try await environment.router.send(
-            transfer, body: body, isHashed: transfer.framing == .stream, to: record(of: peer))
+            transfer, body: body, isHashed: isHashed, to: record(of: peer))
     }
 
     private func record(of holder: PeerID) async throws -> PeerRecord {

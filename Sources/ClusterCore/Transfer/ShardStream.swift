@@ -55,15 +55,19 @@ final class ShardStream: Sendable {
     /// Queues the buffers without copying them, and waits while the queue is full. Buffers that are
     /// written together cost one wake-up of the connection.
     func write(contentsOf buffers: [ByteBuffer]) async {
-        var pieces: [ByteBuffer] = []
-        for var rest in buffers {
-            while let piece = rest.readSlice(length: Self.pieceByteCount) { pieces.append(piece) }
-            if rest.readableBytes > 0 { pieces.append(rest) }
-        }
-        queue.push(pieces)
+        queue.push(Self.pieces(of: buffers))
         // A small shard waits for its CID, which may show that the peer already has it.
         if queue.status.queuedByteCount >= Self.startByteCount { start() }
         do { try await queue.waitForSpace() } catch { cancel() }
+    }
+
+    static func pieces(of buffers: [ByteBuffer]) -> [ByteBuffer] {
+        var pieces: [ByteBuffer] = []
+        for var rest in buffers {
+            while let piece = rest.readSlice(length: pieceByteCount) { pieces.append(piece) }
+            if rest.readableBytes > 0 { pieces.append(rest) }
+        }
+        return pieces
     }
 
     /// Sends the final frame and waits for the receipt.

@@ -9,16 +9,20 @@ import ShardStorage
 ///
 /// Each target reads the file by itself, so a stalled peer does not delay the others.
 struct SpooledFragment: AsyncSequence, Sendable {
-    private let file: ShardFile
+    private let spool: SpooledShard
     private let extractor: FragmentExtractor
     private let workers: WorkerPool
 
     init(_ number: Int, of file: ShardFile, scheme: ErasureScheme, workers: WorkerPool) throws {
-        self.file = file
+        try self.init(number, of: .file(file), scheme: scheme, workers: workers)
+    }
+
+    init(_ number: Int, of spool: SpooledShard, scheme: ErasureScheme, workers: WorkerPool) throws {
+        self.spool = spool
         self.workers = workers
         let layout = FragmentLayout(
             dataCount: scheme.dataCount, parityCount: scheme.parityCount,
-            shardByteCount: file.byteCount)
+            shardByteCount: spool.byteCount)
         extractor = try FragmentExtractor(fragment: number, of: layout)
     }
 
@@ -50,11 +54,11 @@ struct SpooledFragment: AsyncSequence, Sendable {
     }
 
     func makeAsyncIterator() -> AsyncIterator {
-        AsyncIterator(reader: file.makeReader(), extractor: extractor, workers: workers)
+        AsyncIterator(read: spool.makeReader(), extractor: extractor, workers: workers)
     }
 
     struct AsyncIterator: AsyncIteratorProtocol {
-        let reader: ShardFileReader
+        let read: @Sendable (Range<Int>) throws -> ByteBuffer
         let extractor: FragmentExtractor
         let workers: WorkerPool
         let framer = FragmentFramer()
@@ -68,8 +72,8 @@ struct SpooledFragment: AsyncSequence, Sendable {
             if position == layout.blockCount {
                 return ByteBuffer(bytes: ShardFraming.finalFrame(shard: framer.finish(layout).cid))
             }
-            let block = try await workers.run { [extractor, reader, position] in
-                try extractor.block(at: position, reading: reader.readBuffer)
+            let block = try await workers.run { [extractor, read, position] in
+                try extractor.block(at: position, reading: read)
             }
             return try framer.frame(block)
         }

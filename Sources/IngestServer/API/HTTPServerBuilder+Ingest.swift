@@ -20,6 +20,7 @@ extension HTTPServerBuilder {
                 handlers.append(SilenceHandler())
                 handlers.append(ReadGateHandler())
             } else {
+                if tls != nil { handlers.append(PlaintextCopyHandler()) }
                 handlers.append(BodyGateHandler())
             }
             return handlers

@@ -8,9 +8,11 @@ package struct SegmentPool: Sendable {
     package static let segmentByteCount = (2 << 20) + 2 * SegmentWriter.alignment
 
     let spares: Quota
+    /// Full segments of spools that stay in memory.
+    let buffered: Quota
 
-    /// - Parameter spareCount: Segments beyond the one that each writer owns.
-    package init(spareCount: Int) { spares = Quota(spareCount) }
+    /// - Parameter spareCount: Segments beyond the one that each writer owns. Spools get as many.
+    package init(spareCount: Int) { (spares, buffered) = (Quota(spareCount), Quota(spareCount)) }
 
     func makeSegment() -> AlignedBuffer { .pooled(byteCount: Self.segmentByteCount) }
 }

@@ -11,6 +11,7 @@ final class SegmentVerifier {
 
     /// Enough for sixteen blocks of 1 MiB.
     private static let batchSegmentLimit = 8
+    private static let inlineByteLimit = 64 << 10
 
     private let spares: Quota
     private let hashers: WorkerPool
@@ -53,6 +54,13 @@ final class SegmentVerifier {
 
     /// Returns when every section so far has matched its CID.
     func finish() async throws {
+        // The hand-off to a worker costs more than hashing this much.
+        if inFlight.isEmpty, spareCount == 0,
+            batch.blocks.reduce(0, { $0 + $1.block.count }) <= Self.inlineByteLimit
+        {
+            defer { (batch, segments) = (Batch(laneCount: laneCount), []) }
+            return try batch.verify()
+        }
         if !batch.isEmpty { try await startBatch() }
         while !inFlight.isEmpty { try await inFlight.removeFirst().value() }
     }

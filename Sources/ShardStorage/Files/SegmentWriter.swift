@@ -9,7 +9,14 @@ import struct NIOCore.ByteBuffer
 /// costly to fill and nobody reads them soon. Only the header and the bytes after the last whole unit
 /// of the alignment go through it: padding them would make the file system read that unit back in
 /// order to cut the padding off.
+///
+/// A writer with a `BufferedFile.Destination` creates its file only when that outgrows its memory.
 final class SegmentWriter {
+    private struct Part: Sendable {
+        let segment: AlignedBuffer
+        let offset: Int
+        let byteCount: Int
+    }
     /// Alignment of addresses, lengths and offsets that direct I/O asks for.
     static let alignment = 4096
     /// Disk space is asked for in runs of this length, so that a file is written into few extents
@@ -18,8 +25,15 @@ final class SegmentWriter {
     /// Writes of one file under way at once.
     private static let inFlightLimit = 3
 
-    /// `nil` while what is in the file is counted.
+    /// The full segments that a spool may keep in memory, which are enough for 16 MiB.
+    private static let bufferedLimit = 8
+
+    /// `nil` while what is in the file is counted, or all of it is in memory.
     private var file: FileDescriptor?
+    /// Set until the file is created.
+    private var destination: BufferedFile.Destination?
+    /// Each has a unit of `pool.buffered`.
+    private var buffered: [Part] = []
     let pool: SegmentPool
     private let workers: WorkerPool
     /// The open segment. Once it is handed to a worker it is shared and never written to again.
@@ -42,14 +56,25 @@ final class SegmentWriter {
     /// Set for a transient file.
     private var stalls: DiskStalls?
 
-    init(file: FileDescriptor?, pool: SegmentPool, workers: WorkerPool) {
+    /// Whether `finish` synchronizes the file.
+    let isDurable: Bool
+
+    init(
+        file: FileDescriptor?, destination: BufferedFile.Destination? = nil, pool: SegmentPool,
+        workers: WorkerPool
+    ) {
         self.file = file
+        self.destination = destination
+        isDurable = destination == nil
         self.pool = pool
         self.workers = workers
         current = pool.makeSegment()
     }
 
-    deinit { pool.spares.release(spareCount) }
+    deinit {
+        pool.spares.release(spareCount)
+        pool.buffered.release(buffered.count)
+    }
 
     private var openFile: FileDescriptor {
         guard let file else { preconditionFailure("what was skipped is not gone on with yet") }
@@ -62,9 +87,6 @@ final class SegmentWriter {
         return Array(
             UnsafeRawBufferPointer(rebasing: filled.suffix(filledByteCount % Self.alignment)))
     }
-
-    /// Whether `finish` synchronizes the file.
-    var isDurable = true
 
     var byteCount: Int { writtenByteCount + filledByteCount }
 
@@ -124,14 +146,8 @@ final class SegmentWriter {
         return (rest, synced)
     }
 
-    /// Omits the final fsync, and continues in the page cache if the disk cannot keep up.
-    func makeTransient() { (isDurable, stalls) = (false, DiskStalls(since: .now)) }
-
-    /// Writes to the page cache and allocates no blocks, so that a short-lived file never reaches the disk.
-    func avoidDisk() {
-        openFile.setDirect(false)
-        preallocatedByteCount = .max
-    }
+    /// Keeps a short file in memory, and continues in the page cache if the disk cannot keep up.
+    func makeTransient() { stalls = DiskStalls(since: .now) }
 
     /// Counts bytes that the file has already. Nothing may be appended before `resume`.
     func skip(_ count: Int) {
@@ -172,14 +188,17 @@ final class SegmentWriter {
     /// and makes it durable.
     ///
     /// - Parameter header: At most `alignment` bytes.
-    func finish(header: [UInt8]) async throws {
+    /// - Returns: The file, if it has stayed in memory.
+    func finish(header: [UInt8], payloadEnd: Int) async throws -> BufferedFile? {
         precondition(header.count <= Self.alignment)
+        if let destination {
+            return try await finishInMemory(header: header, payloadEnd: payloadEnd, destination)
+        }
         let byteCount = byteCount
         let head = head
         (head ?? current).bytes.copyBytes(from: header)
         let rest = unalignedRest
-        // It is read again for the journal, or deleted before it reaches the disk.
-        if !isDurable, byteCount <= DiskJournal.fileByteLimit { openFile.setDirect(false) }
+
         try await writeCurrent()
         try await tap?.finish(header: header)
         try await settleAll()
@@ -190,6 +209,27 @@ final class SegmentWriter {
             if let head { try file.writeAll(UnsafeRawBufferPointer(head.bytes), at: 0) }
             try file.truncate(to: byteCount)
             if isDurable { try file.synchronizeData() }
+        }
+        return nil
+    }
+
+    private func finishInMemory(
+        header: [UInt8], payloadEnd: Int, _ destination: BufferedFile.Destination
+    ) async throws -> BufferedFile {
+        // The tap may share that segment, but it never reads the header from there.
+        (buffered.first?.segment ?? current).bytes.copyBytes(from: header)
+        // A copy is not aligned, which only a file that is too large for the journal needs.
+        let last =
+            byteCount <= DiskJournal.fileByteLimit
+            ? Self.contents(of: current, byteCount: filledByteCount)
+            : ByteBuffer(sharing: current, byteCount: filledByteCount)
+        if filledByteCount > 0 { try await tap?.append(last) }
+        try await tap?.finish(header: header)
+        let full = exchange(&buffered, with: []).map {
+            ByteBuffer(sharing: $0.segment, byteCount: $0.byteCount)
+        }
+        return BufferedFile(full + [last], payloadEnd: payloadEnd, destination: destination) {
+            [pool, count = full.count] in pool.buffered.release(count)
         }
     }
 
@@ -221,23 +261,46 @@ final class SegmentWriter {
     /// Hands the whole units of the open segment to a worker. `current` must be replaced before more is appended.
     private func writeCurrent() async throws {
         guard filledByteCount > 0 else { return }
-        if writtenByteCount == 0 && filledByteCount >= Self.alignment {
+        let part = Part(segment: current, offset: writtenByteCount, byteCount: filledByteCount)
+        if mayBufferSegment, pool.buffered.acquire() {
+            buffered.append(part)
+        } else {
+            try await createFileIfNeeded()
+            startWriting(part)
+        }
+        writtenByteCount += exchange(&filledByteCount, with: 0)
+        try await tap?.append(Self.contents(of: part.segment, byteCount: part.byteCount))
+    }
+
+    /// A spool that is expected to be long goes to its file at once. A reservation has a margin.
+    private var mayBufferSegment: Bool {
+        destination != nil && stalls != nil && buffered.count < Self.bufferedLimit
+            && preallocationLimit <= (Self.bufferedLimit + 2) * SegmentPool.segmentByteCount
+    }
+
+    private func createFileIfNeeded() async throws {
+        guard let create = destination?.create else { return }
+        file = try await workers.run(create)
+        destination = nil
+        for part in buffered { startWriting(part) }
+        try await settleAll()
+        pool.buffered.release(exchange(&buffered, with: []).count)
+    }
+
+    private func startWriting(_ part: Part) {
+        if part.offset == 0 && part.byteCount >= Self.alignment {
             let copy = AlignedBuffer(byteCount: Self.alignment)
-            copy.base.copyMemory(from: current.base, byteCount: Self.alignment)
+            copy.base.copyMemory(from: part.segment.base, byteCount: Self.alignment)
             head = copy
         }
-        let wholeByteCount = filledByteCount / Self.alignment * Self.alignment
-        let (segment, offset, file) = (current, writtenByteCount, openFile)
-        let preallocation = nextPreallocation(upTo: offset + filledByteCount)
-        let completion = workers.start {
+        let wholeByteCount = part.byteCount / Self.alignment * Self.alignment
+        let preallocation = nextPreallocation(upTo: part.offset + part.byteCount)
+        let completion = workers.start { [file = openFile] in
             if let preallocation { try file.preallocate(preallocation) }
-            let bytes = UnsafeRawBufferPointer(start: segment.base, count: wholeByteCount)
-            try file.writeAll(bytes, at: offset)
+            let bytes = UnsafeRawBufferPointer(start: part.segment.base, count: wholeByteCount)
+            try file.writeAll(bytes, at: part.offset)
         }
         inFlight.append(completion)
-        let byteCount = exchange(&filledByteCount, with: 0)
-        writtenByteCount += byteCount
-        try await tap?.append(Self.contents(of: segment, byteCount: byteCount))
     }
 
     /// A mostly empty segment is copied. Queues count bytes, so a run of frequent checkpoints would

@@ -18,10 +18,27 @@ package struct StagedShard: Sendable {
     package var compressedByteCount: Int?
     /// `false` if `ShardStore.install` still has to make the contents durable.
     var isDurable = true
+    /// Set while nothing is at `path`.
+    package internal(set) var buffered: BufferedFile?
+
+    /// The same shard with its contents at `path`. It blocks.
+    ///
+    /// - Parameter isDurable: Also syncs the contents.
+    package func saved(isDurable: Bool = false) throws -> StagedShard {
+        var saved = self
+        let file = try saved.buffered.take()?.save()
+        if isDurable, !self.isDurable {
+            try (file ?? FileDescriptor(path, for: .read)).synchronizeData()
+            saved.isDurable = true
+        }
+        return saved
+    }
 
     /// Opens the file for sending it.
     package func open() throws -> ShardFile {
-        try ShardFile(path: path, copy: ShardCopyID(shard: cid, generation: 0), serial: 0)
+        precondition(buffered == nil, "the file has been saved")
+        return
+            try ShardFile(path: path, copy: ShardCopyID(shard: cid, generation: 0), serial: 0)
     }
 }
 
@@ -61,14 +78,22 @@ package final class ShardWriter {
         didSet { segments.preallocationLimit = reservedByteCount }
     }
 
-    package init(
+    package convenience init(
         path: String, file: FileDescriptor?, pool: SegmentPool, workers: WorkerPool,
         scratch: any ScratchSpace
     ) async throws {
+        try await self.init(
+            path: path, segments: SegmentWriter(file: file, pool: pool, workers: workers),
+            isRepeating: file == nil, scratch: scratch)
+    }
+
+    init(path: String, segments: SegmentWriter, isRepeating: Bool, scratch: any ScratchSpace)
+        async throws
+    {
         self.path = path
-        segments = SegmentWriter(file: file, pool: pool, workers: workers)
+        self.segments = segments
         index = ShardIndexBuilder(scratch: scratch)
-        isRepeating = file == nil
+        self.isRepeating = isRepeating
         if isRepeating {
             segments.skip(ShardFormat.firstSectionOffset)
         } else {
@@ -89,14 +114,8 @@ package final class ShardWriter {
         segments.tap = tap
     }
 
-    /// Leaves the file's sync to `ShardStore.install`, so that a file that is not kept needs none.
-    package func deferSync() { segments.isDurable = false }
-
     /// Declares the file a spool that need not survive a crash.
     package func makeTransient() { segments.makeTransient() }
-
-    /// Keeps a transient spool in the page cache for as long as the kernel allows.
-    package func avoidDisk() { segments.avoidDisk() }
 
     /// Appends a block, given as the runs of bytes it consists of.
     package func append(
@@ -222,11 +241,12 @@ package final class ShardWriter {
             + CARHeader(roots: [root]).encoded
         precondition(header.count == ShardFormat.firstSectionOffset)
         let fileByteCount = segments.byteCount
-        try await segments.finish(header: header)
+        let buffered = try await segments.finish(header: header, payloadEnd: payloadEnd)
         return StagedShard(
             cid: root, path: path, fileByteCount: fileByteCount, blockCount: blockCount,
             payloadByteCount: payloadByteCount, depth: depth,
-            compressedByteCount: compressedByteCount, isDurable: segments.isDurable)
+            compressedByteCount: compressedByteCount, isDurable: segments.isDurable,
+            buffered: buffered)
     }
 
     /// Waits for writes under way; the staging file is left to be removed.

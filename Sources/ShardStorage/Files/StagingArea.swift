@@ -48,6 +48,26 @@ package struct StagingArea: Sendable {
             path: path, file: file, pool: pool, workers: workers, scratch: scratch)
     }
 
+    /// Begins a file that need not survive a crash before it is installed. It is created only when it
+    /// outgrows its memory, and then replaces what an earlier attempt has left. This does not block.
+    ///
+    /// - Parameter check: Runs on a worker before anything is created.
+    package func makeBufferedWriter(
+        upload: String, number: Int, check: @escaping @Sendable () throws -> Void = {}
+    ) async throws -> ShardWriter {
+        let (folder, path) = (folder(upload), path(upload, number))
+        let destination = BufferedFile.Destination(temporaryPath: folder + ".\(number)" + suffix) {
+            try check()
+            try FileSystem.makeDirectory(folder, isDurable: false, createsParents: createsParents)
+            return try FileDescriptor.replacing(path, isDirect: true)
+        }
+        return try await ShardWriter(
+            path: path,
+            segments: SegmentWriter(
+                file: nil, destination: destination, pool: pool, workers: workers),
+            isRepeating: false, scratch: scratch)
+    }
+
     /// A writer that is to go on with the file of one shard, or to find that it need not.
     package func makeRepeatingWriter(upload: String, number: Int) async throws -> ShardWriter {
         try await ShardWriter(

@@ -118,13 +118,15 @@ package final class DiskJournal: Sendable {
         }
     }
 
-    /// Renames a small file that is not synced, and makes it and all earlier entries durable.
+    /// Saves a small shard file, and makes it and all earlier entries durable.
     ///
     /// - Returns: `false` if nothing was changed, because the journal cannot take the file.
-    func install(_ staged: String, as path: String) throws -> Bool {
-        let contents = try FileSystem.loadFile(staged)
+    func install(_ file: BufferedFile, as path: String) throws -> Bool {
+        let contents = file.read(0..<file.byteCount).withUnsafeReadableBytes(Array.init)
         return try changing.withLock(path) {
-            try log(contents, at: path, waits: true) { try FileSystem.rename(staged, to: path) }
+            try files.stage(contents, for: path, at: file.destination.temporaryPath) { staged in
+                try log(contents, at: path, waits: true) { try FileSystem.rename(staged, to: path) }
+            }
         }
     }
 

@@ -20,15 +20,15 @@ struct JournaledFiles: Sendable {
     /// Writes the contents of a file under a temporary name, without a sync.
     ///
     /// - Parameter body: Receives that name, and returns whether it has renamed the file.
-    func stage(_ contents: [UInt8], for path: String, _ body: (String) throws -> Bool) throws
-        -> Bool
-    {
-        let temporary = path + FileSystem.unfinishedSuffix
+    func stage(
+        _ contents: [UInt8], for path: String, at temporary: String? = nil,
+        _ body: (String) throws -> Bool
+    ) throws -> Bool {
+        let temporary = temporary ?? path + FileSystem.unfinishedSuffix
         var isRenamed = false
         // What stays of it is removed by the next attempt.
         defer { if !isRenamed { _ = try? FileSystem.removeFile(temporary) } }
-        try FileSystem.removeFile(temporary)
-        try FileDescriptor(temporary, for: .create).writeAll(contents, at: 0)
+        try FileDescriptor.replacing(temporary).writeAll(contents, at: 0)
         isRenamed = try body(temporary)
         return isRenamed
     }

@@ -368,24 +368,28 @@ package final class RootMirrors: Sendable {
     private func perform(
         on targets: [PeerID: Disk], _ job: @escaping @Sendable (RecordFolder) throws -> Void
     ) async -> Set<PeerID> {
-        await withTaskGroup(of: PeerID?.self) { group in
-            for (id, disk) in targets {
-                group.addTask {
-                    let folder = RecordFolder(in: disk.path, journal: disk.journal)
-                    do {
-                        let done: Void? = try await withTimeout(self.delays.write) {
-                            try await disk.workers.runUnlessCancelled { try job(folder) }
-                        }
-                        guard done != nil else { throw SlowMirror(path: folder.path) }
-                        return id
-                    } catch {
-                        if !Task.isCancelled { self.fail(id, disk, with: error) }
-                        return nil
-                    }
-                }
-            }
-            return await group.reduce(into: []) { if let id = $1 { $0.insert(id) } }
+        if targets.isEmpty || Task.isCancelled { return [] }
+        let jobs = targets.map { id, disk in
+            let folder = RecordFolder(in: disk.path, journal: disk.journal)
+            return (
+                id: id, disk: disk, path: folder.path,
+                result: disk.workers.start { try job(folder) }
+            )
         }
+        // One timer serves all disks. Afterwards each job has a result, which is examined below.
+        _ = try? await withTimeout(delays.write) {
+            for job in jobs { try? await job.result.value(ifCancelled: SlowMirror(path: job.path)) }
+        }
+        var succeeded: Set<PeerID> = []
+        for job in jobs {
+            do {
+                try await job.result.value()
+                succeeded.insert(job.id)
+            } catch {
+                if !Task.isCancelled { fail(job.id, job.disk, with: error) }
+            }
+        }
+        return succeeded
     }
 
     private func fail(_ id: PeerID, _ disk: Disk, with error: any Error) {

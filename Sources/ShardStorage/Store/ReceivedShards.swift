@@ -84,37 +84,24 @@ package final class ReceivedShards: Sendable {
     /// Uploads that brought something here.
     package var uploads: Set<UploadID> { state.withLock { Set($0.places.keys) } }
 
-    /// Notes that a shard is about to arrive. `ShardStore.install` makes that durable.
+    /// Notes that a shard is about to arrive. `announce` it before its file is renamed.
     ///
-    /// - Parameter shard: `nil` if it is not known yet; `announce` it before the file is renamed.
     /// - Returns: `false` while the same one is arriving already.
-    package func begin(_ place: Place, shard: CID?) async throws -> Bool {
-        let isFirst = state.withLock { state in
+    package func begin(_ place: Place) -> Bool {
+        state.withLock { state in
             guard state.arriving.insert(place).inserted else { return false }
             state.places[place.upload, default: []].insert(place)
             return true
         }
-        guard isFirst else { return false }
-        do {
-            if let shard { try await save(shard, at: place) }
-        } catch {
-            failed(place)
-            throw error
-        }
-        return true
-    }
-
-    private func save(_ shard: CID, at place: Place) async throws {
-        try await workers.run { [path = directory + "/" + place.name, store] in
-            try store.journal.save(Array("\(shard)\n".utf8), as: path, isDeferred: true)
-        }
     }
 
     /// Notes that a shard is about to get its name here. `ShardStore.install` makes that durable.
-    package func announce(_ upload: UploadID, number: Int, shard: CID) async throws {
+    /// It blocks.
+    package func announce(_ upload: UploadID, number: Int, shard: CID) throws {
         let place = Place(upload: upload, number: number)
         state.withLock { _ = $0.places[place.upload, default: []].insert(place) }
-        try await save(shard, at: place)
+        try store.journal.save(
+            Array("\(shard)\n".utf8), as: directory + "/" + place.name, isDeferred: true)
     }
 
     /// The newest copy that is here of an upload's shard; it is claimed until the upload has ended.
@@ -154,7 +141,7 @@ package final class ReceivedShards: Sendable {
         state.withLock { _ = $0.arriving.remove(place) }
     }
 
-    /// Forgets an upload that has ended.
+    /// Forgets an upload that has ended, and removes its markers and staging files.
     ///
     /// - Returns: Copies whose claims are to be released.
     package func forget(_ upload: UploadID) async throws -> [ShardCopyID] {
@@ -162,7 +149,10 @@ package final class ReceivedShards: Sendable {
             state.places[upload, default: []].subtracting(state.arriving)
         }
         let paths = places.map { directory + "/" + $0.name }
-        try await workers.run { [store] in for path in paths { try store.journal.remove(path) } }
+        try await workers.run { [store] in
+            try store.staging.remove(upload: upload.description)
+            for path in paths { try store.journal.remove(path) }
+        }
         return state.withLock { state in
             state.places[upload]?.subtract(places)
             if state.places[upload]?.isEmpty == true { state.places[upload] = nil }

@@ -166,14 +166,16 @@ package final class ShardStore: Sendable {
     @discardableResult
     package func install(_ staged: StagedShard, generation: Int) throws -> Bool {
         let copy = ShardCopyID(shard: staged.cid, generation: generation)
-        let fitsJournal = !staged.isDurable && journal.accepts(byteCount: staged.fileByteCount)
-        if !fitsJournal { try prepareRename(of: staged) }
+        let small = staged.buffered.flatMap { journal.accepts(byteCount: $0.byteCount) ? $0 : nil }
+        if small == nil { try prepareRename(of: staged) }
         var isJournaled = false
         let isNew = try naming.withLock(copy.shard) {
             try claim(copy) { path in
-                isJournaled = try fitsJournal && journal.install(staged.path, as: path)
-                if isJournaled { return }
-                if fitsJournal { try prepareRename(of: staged) }
+                if let small {
+                    isJournaled = try journal.install(small, as: path)
+                    if isJournaled { return }
+                    try prepareRename(of: staged)
+                }
                 try journal.release(path)
                 try FileSystem.rename(staged.path, to: path)
             }
@@ -210,7 +212,7 @@ package final class ShardStore: Sendable {
 
     /// Makes the contents of a staged file durable, and the marker that announces it.
     private func prepareRename(of staged: StagedShard) throws {
-        if !staged.isDurable { try FileDescriptor(staged.path, for: .read).synchronizeData() }
+        _ = try staged.saved(isDurable: true)
         try journal.commit()
     }
 
