@@ -10,17 +10,14 @@ from typing import NamedTuple
 from harness import subjects
 from harness.rig import MIB, Rig, Server, http, wait_for
 
-MODES = ("single", "cluster", "erasure")
+MODES = ("single", "erasure")
 # Smaller than a chunk or an erasure cell of any compared system.
 STAMP_INTERVAL = 128 << 10
 
 
 class Setup(NamedTuple):
     node_count: int
-    # The number of nodes that may fail.
-    parity: int
     query: str
-    cli_options: list[str]
 
     def start(self, rig: Rig) -> subjects.Subject:
         servers = rig.cluster(self.node_count) if self.node_count > 1 else [rig.solo()]
@@ -29,6 +26,9 @@ class Setup(NamedTuple):
         if self.node_count > 1:
             wait_for_voters(servers)
         return subjects.ingestd(servers, self.query)
+
+
+SINGLE = Setup(1, "")
 
 
 def wait_for_voters(servers: list[Server]) -> None:
@@ -45,11 +45,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def selected(options: argparse.Namespace) -> Setup:
     data, parity = options.erasure
-    return {
-        "single": Setup(1, 0, "", []),
-        "cluster": Setup(3, 1, "&replication-min=2&replication-max=2", ["--rmin", "2", "--rmax", "2"]),
-        "erasure": Setup(data + parity, parity, f"&erasure={data}%2B{parity}", ["--erasure", f"{data}+{parity}"]),
-    }[options.mode]
+    return SINGLE if options.mode == "single" else Setup(data + parity, f"&erasure={data}%2B{parity}")
 
 
 class InputFile:

@@ -5,7 +5,7 @@ import shutil
 
 from calls import call, with_token
 from catalog import mark
-from client import PARTIAL, REFUSED, Client
+from client import REFUSED, Client
 from cluster import Cluster, VotingCluster, dataset, entries
 from daemon import CheckSkipped, eventually, expect
 from datasets.checks_edits import put

@@ -1,6 +1,7 @@
-"""The log commands and syncs of each kind of write, against the budgets of RFC 0031."""
+"""The log commands, syncs, files and transfers of each kind of write, against the budgets of RFC 0031."""
 
 import collections
+import re
 import time
 
 from catalog import mark
@@ -8,9 +9,11 @@ from cluster import MIB, Cluster, dataset
 from cluster_version import expect_newest_version
 from daemon import eventually, expect
 from datasets.checks_edits import put
+from disks.servers import Servers
 from durability.checks_disk import debug_daemon
 from durability.journal import NO_CHECKPOINTS
 from forms import random_bytes
+from operations.checks_status import metrics
 from s3_clients import listening
 from s3_requests import S3Client
 
@@ -23,12 +26,29 @@ FACT_SECONDS = 5
 # (commands, syncs on all three peers), without those of etcd and of checkpoints.
 REPLICA_BUDGETS = {'upload': (4, 11), 'edit': (4, 7), 'put': (1, 6), 'part': (1, 10)}
 CODED_BUDGETS = {'upload': (6, 18), 'edit': (6, 10), 'put': (1, 6), 'part': (1, 13)}
+# For three servers of four disks and 8+4. Each file that a holder stores has one signed receipt.
+REFERENCE_BUDGETS = {
+    'put': {'commands': 1, 'syncs': 20, 'files': 25, 'directories': 0, 'spools': 0, 'requests': 4, 'receipts': 5},
+    'part': {'commands': 1, 'syncs': 51, 'files': 39, 'directories': 12, 'spools': 0, 'requests': 8, 'receipts': 12},
+}
+# Without what is written periodically, such as probes, facts and the clock.
+OF_WRITES = r'\S*/(journal$|shards|staging|received|roots/)'
+POINT_PATTERNS = {
+    'syncs': 'synchronize ' + OF_WRITES,
+    'files': 'create ' + OF_WRITES,
+    'directories': 'make-directory ' + OF_WRITES,
+    'spools': 'create /staging',
+}
+METRIC_PREFIXES = {
+    'requests': 'ingestd_shard_transfer_duration_seconds_count{direction="send"}',
+    'receipts': 'ingestd_shard_deliveries_total',
+}
 
 
 class Meter:
-    def __init__(self, bench, redundancy):
+    def __init__(self, bench, redundancy=None, cluster=None):
         # A fixed capacity keeps the free space of the machine out of the log.
-        self.cluster = Cluster(bench, capacities=['2GiB'] * 3, environment=NO_CHECKPOINTS | redundancy)
+        self.cluster = cluster or Cluster(bench, capacities=['2GiB'] * 3, environment=NO_CHECKPOINTS | redundancy)
         self._logs = [bench.directory / f'points-{number}' for number in range(3)]
         for peer, log in zip(self.cluster.peers, self._logs, strict=True):
             peer.program = str(debug_daemon(bench))
@@ -67,8 +87,26 @@ class Meter:
         eventually(lambda: not any(peer.leftovers() for peer in peers), 'an upload is still open')
         return self.syncs()
 
+    def costs(self):
+        """The totals of all peers so far, once their background work has ended."""
+        self.settled_syncs()
+        disks = self.cluster.disks
+        records = self.coordinator.names('roots')
+        eventually(lambda: all(len(list(disk.path.glob('roots/*.car'))) == len(records) for disk in disks), 'no copies')
+        points, values = self._points(), metrics(self.coordinator)
+        return collections.Counter(
+            {name: sum(bool(re.match(pattern, point)) for point in points) for name, pattern in POINT_PATTERNS.items()}
+            | {
+                name: sum(value for series, value in values.items() if series.startswith(prefix))
+                for name, prefix in METRIC_PREFIXES.items()
+            }
+        )
+
+    def _points(self):
+        return [line.rpartition(' ')[0] for log in self._logs for line in log.read_text().splitlines()]
+
     def syncs(self):
-        points = [line.rpartition(' ')[0] for log in self._logs for line in log.read_text().splitlines()]
+        points = self._points()
         # The clock's reading is saved periodically, in the top folder.
         periodic = ('synchronize /clock.new', 'synchronize ')
         return collections.Counter(
@@ -117,6 +155,33 @@ def coded_writes_keep_their_budgets(bench):
 
 
 @mark('ci')
+def writes_of_the_reference_installation_keep_their_budgets(bench):
+    meter = Meter(bench, cluster=Servers(bench, disks=4, erasure='8+4', environment=NO_CHECKPOINTS))
+    with meter.cluster as cluster:
+        for peer in cluster.peers:
+            expect_newest_version(peer)
+        s3 = meter.s3
+        s3.request('PUT', 'bucket')
+        upload = s3.begin_upload('bucket/parts', {})
+        writes = {
+            'put': lambda number: s3.request('PUT', f'bucket/{number}', body=random_bytes(f'put {number}', 16_000)),
+            'part': lambda number: s3.put_part(
+                'bucket/parts', upload, number + 1, random_bytes(f'part {number}', 8 * MIB)
+            ),
+        }
+        found = {}
+        for kind, write in writes.items():
+            before = meter.costs()
+            commands, is_series, _ = meter.measure(write)
+            found[kind] = {name: count / WRITE_COUNT for name, count in (meter.costs() - before).items()}
+            found[kind]['commands'] = commands - (0 if is_series else 2)
+        bench.note = str(found)
+        for kind, costs in found.items():
+            budget = REFERENCE_BUDGETS[kind]
+            expect(all(costs[name] <= budget[name] for name in costs), 'a %s costs %s, not %s', kind, costs, budget)
+
+
+@mark('ci')
 def background_records_share_a_sync(bench):
     meter = Meter(bench, {'INGESTD_CLUSTER_COPIES': '1'})
     with meter.cluster as cluster:
@@ -134,5 +199,6 @@ def background_records_share_a_sync(bench):
 CHECKS = [
     writes_with_two_replicas_keep_their_budgets,
     coded_writes_keep_their_budgets,
+    writes_of_the_reference_installation_keep_their_budgets,
     background_records_share_a_sync,
 ]

@@ -5,7 +5,7 @@ import subprocess
 import time
 
 from catalog import mark
-from client import PARTIAL, Client
+from client import Client
 from cluster import MIB, Cluster, VotingCluster, copies, dataset, members
 from daemon import eventually, expect
 from ports import free_port
