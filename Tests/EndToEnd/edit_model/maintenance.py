@@ -201,7 +201,10 @@ class Maintenance:
         path, = holder.path.glob(f'shards/{shard["cid"]}.*')
         flip(path, 50_000)
         call(self._installation.owner_of(holder).api, 'POST', '/scrub')
-        self._advice.run(self._advice.expect_cause('shards_lost')['command'])
+        cause = self._advice.expect_cause('shards_lost')
+        # After a recovery has set files aside, the advice is to look there first.
+        if 'files that the state does not list' not in cause['advice']:
+            self._advice.run(cause['command'])
         expect(add_source() == root, 'the source has another root')
         server.expect_reads(root, content)
         self._judges.await_health()
