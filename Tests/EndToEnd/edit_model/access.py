@@ -18,6 +18,7 @@ class Team:
     """An owner with a quota and one dataset of its own name, whose token is restricted to that dataset."""
     name: str
     token: str = None
+    token_id: str = None
     files: dict = dataclasses.field(default_factory=dict)
 
 
@@ -26,6 +27,8 @@ class Access:
         self._comparison, self._service = sequence.comparison, sequence.comparison.service
         self._inputs, self._random = sequence.inputs, sequence.inputs.random
         self._teams, self._revoked = [], []
+        # {token: ID} of those that a recovery has lost, but that nobody has revoked.
+        self._lost = {}
 
     @property
     def steps(self):
@@ -67,15 +70,18 @@ class Access:
         return f'replace the token of {team.name}'
 
     def restore(self, saved_tokens):
-        """After a recovery in place, recreates the tokens that its backup lacks."""
+        """After a recovery in place, recreates the tokens that its backup lacks, and revokes replaced ones."""
+        for token in self._lost.keys() & saved_tokens:
+            self._service.change('DELETE', '/tokens/' + self._lost.pop(token))
+            self._revoked.append(token)
         for team in self._teams:
             if team.token not in saved_tokens:
-                self._revoked.append(team.token)
+                self._lost[team.token] = team.token_id
                 self._issue(team, quota=QUOTA_BYTES)
 
     def expect_modelled(self, endpoints):
         for endpoint in endpoints:
-            for token in self._revoked:
+            for token in [*self._revoked, *self._lost]:
                 expect_in_time(lambda: _status_other_than(401, with_token(endpoint, token)))
             for team in self._teams:
                 api = with_token(endpoint, team.token)
@@ -91,7 +97,7 @@ class Access:
     def _issue(self, team, **options):
         created, = self._service.change(
             'POST', '/tokens', name=team.name, scopes='read,ingest', dataset=team.name, **options)
-        team.token = created['token']
+        team.token, team.token_id = created['token'], created['id']
 
     def _write(self, team):
         name, content = self._inputs.new_name('f'), self._random.randbytes(70 * KIB)
