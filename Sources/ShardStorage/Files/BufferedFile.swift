@@ -36,6 +36,8 @@ package final class BufferedFile: Sendable {
     /// The CARv1 inside the file.
     package var payload: [ByteBuffer] { slices(of: ShardFormat.payloadOffset..<payloadEnd) }
 
+    var bytes: [UInt8] { read(0..<byteCount).withUnsafeReadableBytes(Array.init) }
+
     /// Copies only a range that spans several parts.
     package func read(_ range: Range<Int>) -> ByteBuffer {
         let slices = slices(of: range)

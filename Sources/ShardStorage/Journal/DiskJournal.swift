@@ -121,10 +121,9 @@ package final class DiskJournal: Sendable {
     /// Saves a small shard file, and makes it and all earlier entries durable.
     ///
     /// - Returns: `false` if nothing was changed, because the journal cannot take the file.
-    func install(_ file: BufferedFile, as path: String) throws -> Bool {
-        let contents = file.read(0..<file.byteCount).withUnsafeReadableBytes(Array.init)
-        return try changing.withLock(path) {
-            try files.stage(contents, for: path, at: file.destination.temporaryPath) { staged in
+    func install(_ contents: [UInt8], as path: String, via temporary: String) throws -> Bool {
+        try changing.withLock(path) {
+            try files.stage(contents, for: path, at: temporary) { staged in
                 try log(contents, at: path, waits: true) { try FileSystem.rename(staged, to: path) }
             }
         }

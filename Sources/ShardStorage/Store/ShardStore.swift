@@ -172,7 +172,8 @@ package final class ShardStore: Sendable {
         let isNew = try naming.withLock(copy.shard) {
             try claim(copy) { path in
                 if let small {
-                    isJournaled = try journal.install(small, as: path)
+                    isJournaled = try journal.install(
+                        small.bytes, as: path, via: small.destination.temporaryPath)
                     if isJournaled { return }
                     try prepareRename(of: staged)
                 }
