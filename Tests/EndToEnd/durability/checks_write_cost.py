@@ -156,7 +156,8 @@ def coded_writes_keep_their_budgets(bench):
 
 @mark('ci')
 def writes_of_the_reference_installation_keep_their_budgets(bench):
-    meter = Meter(bench, cluster=Servers(bench, disks=4, erasure='8+4', environment=NO_CHECKPOINTS))
+    settings = NO_CHECKPOINTS | {'INGESTD_STORAGE_CAPACITY': '2GiB'}
+    meter = Meter(bench, cluster=Servers(bench, disks=4, erasure='8+4', environment=settings))
     with meter.cluster as cluster:
         for peer in cluster.peers:
             expect_newest_version(peer)
