@@ -62,7 +62,7 @@ final class PublishedState: @unchecked Sendable {
         try takingTurn { try run(body, on: &storage.pointee.state) }
     }
 
-    /// Reads the saved state on the caller's thread, unless somebody else has or awaits the turn.
+    /// Reads the saved state on the caller's thread, unless another thread has or awaits the turn.
     func readIfIdle<Value>(_ body: (PinsetState) throws -> Value) throws -> Value? {
         guard !isTurnWanted.load(ordering: .relaxed), pthread_mutex_trylock(turn) == 0 else {
             return nil
