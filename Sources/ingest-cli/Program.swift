@@ -2,6 +2,7 @@ import ArgumentParser
 import CShims
 import FileImport
 import Glibc
+import IngestAPI
 import PosixIO
 
 /// Where the program starts: it parses, runs one command, and turns what comes out of it into an
@@ -51,7 +52,9 @@ enum Program {
             guard isFromParser(error) else { return finish(CommandOutcome(error)) }
             let message = IngestCommand.fullMessage(for: error).replacing("\0", with: "\\x")
             guard IngestCommand.exitCode(for: error) != .success else {
-                return finish { try Console.shared.printLines(Array("\(message)\n".utf8)) }
+                return finish {
+                    try Console.shared.printLines(Array("\(HelpText(message))\n".utf8))
+                }
             }
             Console.shared.printError(message, isMultiline: true)
             return ExitCode.local.rawValue

@@ -23,6 +23,32 @@ struct IngestDaemon: AsyncParsableCommand {
             ReassembleCommand.self, CheckConfigCommand.self,
         ],
         defaultSubcommand: RunCommand.self)
+
+    static func main() async {
+        do {
+            var command = try parseAsRoot()
+            if var asynchronous = command as? any AsyncParsableCommand {
+                try await asynchronous.run()
+            } else {
+                try command.run()
+            }
+        } catch {
+            let message = fullMessage(for: error)
+            guard exitCode(for: error) == .success, !message.isEmpty else { exit(withError: error) }
+            print(help(from: message))
+        }
+    }
+
+    /// Only the help of `run` lists the daemon's flags.
+    static func help(from message: String) -> String {
+        var help = HelpText(message)
+        if !message.contains("USAGE: ingestd run ") {
+            help.abbreviate(
+                group: SettingFlags.title,
+                as: "See `ingestd run --help`. They override the settings.")
+        }
+        return help.description
+    }
 }
 
 struct SecretCommand: ParsableCommand {

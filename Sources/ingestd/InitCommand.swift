@@ -61,7 +61,7 @@ struct InitCommand: AsyncParsableCommand {
     @Option(help: "Display name of this peer. Default: the host name.")
     var name: String?
 
-    @Option(help: "Label shared by peers on the same machine.")
+    @Option(help: "Label of this peer's server.")
     var host: String?
 
     @Option(help: "Failure domain of this peer, e.g. a rack.")

@@ -7,7 +7,7 @@ public struct UploadOptions: Sendable {
     public enum Redundancy: Sendable {
         /// The upload needs `minimum` replicas of each shard; repair maintains `maximum`.
         case replicas(minimum: Int, maximum: Int)
-        /// Each shard is stored as `data + parity` fragments on distinct hosts.
+        /// Each shard is stored as `data + parity` fragments on distinct disks.
         case erasure(data: Int, parity: Int)
     }
 

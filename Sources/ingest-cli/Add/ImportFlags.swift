@@ -179,7 +179,7 @@ struct StorageFlags: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "Store each shard as K data and M parity fragments on distinct hosts, e.g. 4+2.",
+            "Store each shard as K data and M parity fragments on distinct disks, e.g. 4+2.",
             valueName: "K+M"))
     var erasure: String?
 
