@@ -159,7 +159,9 @@ class Recoveries:
         first.start()
         for server in others:
             self._follow(ADOPT, 0, server)
-        start_all(self._installation)
+        # The backup may list servers that have been retired since, and that stay down.
+        for server in self._installation.peers:
+            server.expect_disks(disks=self._installation.disks)
         for server in self._installation.peers:
             server.stop()
         self._finish(self._recover([first, *others], adopts=False, backup=older))
