@@ -4,13 +4,14 @@ import shutil
 
 from calls import bearer, call
 from cluster import expect_in_time
-from cluster_version import expect_newest_version
+from cluster_version import NEWEST_VERSION, expect_newest_version
 from datasets.checks_model import SETTINGS
 from disks.servers import Servers
 from edit_model.faults import start_all
 from edit_model.service import Endpoint
 from imports import sources
 from ports import free_port
+from releases.checks_release import released_version
 from s3_requests import S3Client
 from wire import API, trusting
 
@@ -28,6 +29,7 @@ class Installation(Servers):
         """`bucket`: the `sources.Source` that imports may read. `program`: what the first servers run."""
         self.share = bench.directory / 'share'
         self.share.mkdir()
+        self._build = str(bench.options.daemon)
         self.authority, self.token_file = bench.directory / 'api-ca.crt', bench.directory / 'operator.token'
         self._settings = SERVER_SETTINGS | sources.settings(bench, bucket.url, 's3://b/', f'file://{self.share}/') | {
             'INGESTD_CLUSTER_GRACE_PERIOD': grace_period, 'INGEST_CA_FILE': str(self.authority),
@@ -71,7 +73,7 @@ class Installation(Servers):
     def authorize_operator(self, server):
         """Starts a server that knows only its own admin token, and gives its client a new one of the operator."""
         server.headers = bearer((server.directory / 'admin.token').read_text().strip())
-        expect_newest_version(server.start())
+        expect_newest_version(server.start(), NEWEST_VERSION if server.program == self._build else released_version())
         token = call(server.api, 'POST', '/tokens', name='operator', scopes='admin').json['token']
         server.headers = server.api.headers = bearer(token)
         return server.headers
