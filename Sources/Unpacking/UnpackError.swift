@@ -95,7 +95,8 @@ package enum ForeignFormat: String, CaseIterable, Sendable {
         switch self {
         case .zip: "use ingest-cli with --format zip"
         case .gzip, .zstd, .xz, .bzip2:
-            "decompress it first with \(rawValue) -dc (resumable HTTP uploads take only a plain tar)"
+            "it is compressed twice, or sent as a resumable HTTP upload, which takes only a plain tar; "
+                + "decompress it first with \(rawValue) -dc"
         }
     }
 }

@@ -7,6 +7,8 @@ package struct PathRecord: Equatable, Sendable {
 
     /// The attribute that has the S3 tags.
     package static let tagsKey = "t"
+    /// The attribute that identifies the source of an imported file.
+    package static let stampKey = "i"
 
     /// Milliseconds since 1970.
     package var time: Int64

@@ -208,7 +208,7 @@ extension AttributeStore {
             if request?.draft?.hasPrefix(DraftID.importPrefix) == true, let tree = base?.tree,
                 tree.hasAttributes
             {
-                resolved = Self.keepingTags(of: tree, in: resolved)
+                resolved = Self.keepingAttributes(of: tree, in: resolved)
             }
             sources.append(Self.rows(committing: resolved, of: request?.draft, at: time))
         }
@@ -239,9 +239,9 @@ extension AttributeStore {
         }
     }
 
-    /// A file that an import has fetched again keeps its tags if it has not changed, unless the
-    /// source has some.
-    private static func keepingTags(of tree: AttributeTree, in changes: any ChangeSource)
+    /// A file that an import has fetched again keeps its attributes if it has not changed. A source
+    /// with attributes of its own replaces them, but the tags only if it has some.
+    private static func keepingAttributes(of tree: AttributeTree, in changes: any ChangeSource)
         -> any ChangeSource
     {
         MappedChanges(changes) { change in
@@ -249,10 +249,11 @@ extension AttributeStore {
             guard case .put(let file) = change.action, !change.attributes.isEmpty,
                 change.attributes[key] == nil
             else { return change }
-            var tagged = change
-            tagged.attributes[key] = try await tree.record(at: change.path, file: file.cid)
-                .attributes[key]
-            return tagged
+            let hasOwn = change.attributes.keys.contains { $0 != PathRecord.stampKey }
+            let kept = try await tree.record(at: change.path, file: file.cid).attributes
+            var merged = change
+            merged.attributes.merge(kept.filter { !hasOwn || $0.key == key }) { new, _ in new }
+            return merged
         }
     }
 

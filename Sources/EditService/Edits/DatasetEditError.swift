@@ -39,8 +39,8 @@ package enum DatasetEditError: CodedError, Equatable {
             "the CID options of '\(dataset)' are not recorded and cannot be inferred from its root; "
                 + "specify the profile that it was added with"
         case .foreignCID(let cid, let options):
-            "\(cid) was not made with the CID options of this edit (\(options)); specify the "
-                + "matching profile, or upload the files with the dataset's options"
+            "\(cid) was not made with the CID options of this edit (\(options)); upload the files "
+                + "instead, e.g. with ingest-cli get and put. A new dataset can take the matching profile"
         case .lostWrites(let draft, let count):
             "draft '\(draft)' has lost \(count) changes together with their paths; restore the disk, "
                 + "or commit the other changes with --skip-lost or ?skip-lost=true"

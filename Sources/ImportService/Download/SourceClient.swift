@@ -25,11 +25,12 @@ struct SourceClient: Sendable {
         configuration.httpVersion = .http1Only
         configuration.connectionPool.retryConnectionEstablishment = false
         configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 64
-        configuration.http1_1ConnectionDebugInitializer = {
-            $0.setOption(
+        configuration.http1_1ConnectionDebugInitializer = { channel in
+            channel.setOption(
                 .recvAllocator,
                 value: AdaptiveRecvByteBufferAllocator(
-                    minimum: 4096, initial: 16 << 10, maximum: 256 << 10))
+                    minimum: 4096, initial: 16 << 10, maximum: 256 << 10)
+            ).flatMapThrowing { try RequestTargetHandler.add(to: channel) }
         }
         let client = HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
         let result: Result<Value, any Error>
@@ -47,16 +48,18 @@ struct SourceClient: Sendable {
         return try result.get()
     }
 
+    /// - Parameter target: The path and query, with escapes.
     /// - Parameter sign: Returns further headers, once the request may be sent.
     func send(
-        _ method: HTTPMethod, _ url: String, origin: String, headers: HTTPHeaders,
+        _ method: HTTPMethod, _ target: String, origin: String, headers: HTTPHeaders,
         timeout: TimeAmount? = nil, sign: () throws -> [(name: String, value: String)] = { [] }
     ) async throws -> SourceResponse {
         try await meter.waiting {
             let slot = try await limits.acquire(.init(owner: owner, origin: origin))
-            var request = HTTPClientRequest(url: url)
+            var request = HTTPClientRequest(url: origin)
             (request.method, request.headers) = (method, headers)
             for (name, value) in try sign() { request.headers.add(name: name, value: value) }
+            request.headers.add(name: RequestTargetHandler.header, value: target)
             request.headers.add(name: "User-Agent", value: "ingestd/" + Version.text)
             request.headers.add(name: "Accept-Encoding", value: "identity")
             do {

@@ -45,10 +45,10 @@ struct Comparison {
         var refused: EditPath?
         while let item = try objects.next() {
             if refused?.contains(item.path) == true {
-                if item.object.kind != .directory { objects.fail(item, Self.conflict) }
-            } else if let conflict = try await compare(item) {
-                refused = conflict
-                objects.fail(item, Self.conflict)
+                if item.object.kind != .directory { objects.fail(item, conflict) }
+            } else if let path = try await compare(item) {
+                refused = path
+                objects.fail(item, conflict)
             }
         }
         while deletes, let existing = try await version.entries.peek() {
@@ -56,26 +56,24 @@ struct Comparison {
         }
     }
 
-    private static let conflict =
-        "the dataset has a file where the source has a directory, or the reverse; remove it, or "
-        + "import with --delete"
+    private var conflict: String {
+        deletes
+            ? "it would replace files of the dataset that are ignored; remove them, or ignore this path too"
+            : "the dataset has a file where the source has a directory, or the reverse; remove it, or "
+                + "import with --delete"
+    }
 
     /// - Returns: The path at which the kinds conflict.
     private mutating func compare(_ item: PlanItem) async throws -> EditPath? {
         let existing = try await deletes ? removeAll(before: item.path) : version.find(item.path)
         let isDirectory = item.object.kind == .directory
         let changesKind = existing.map { $0.path != item.path || $0.isFile == isDirectory } ?? false
-        if changesKind, !deletes { return existing?.path }
+        if changesKind, let existing, !deletes || keeps(existing) { return existing.path }
         if isDirectory {
             try await addDirectory(item, over: existing, replaces: changesKind)
             return nil
         }
-        while changesKind, let below = try await version.entries.peek(),
-            item.path.contains(below.path)
-        {
-            if below.isFile { objects.report.removedCount += 1 }
-            version.entries.advance()
-        }
+        if changesKind, try await !replaceEntries(below: item.path) { return item.path }
         if let stamp = existing?.attributes[ImportAttribute.stamp],
             [item.stamp, item.formerStamp].contains(stamp), case .put(let file) = existing?.action,
             try await !losses.affect(file.cid)
@@ -87,7 +85,25 @@ struct Comparison {
         return nil
     }
 
-    /// - Returns: The entry at the path.
+    private func keeps(_ existing: PathChange) -> Bool {
+        objects.hasOmitted(existing.path, isDirectory: !existing.isFile)
+    }
+
+    /// Skips the entries of a directory that a file replaces.
+    ///
+    /// - Returns: `false` if one of them must be kept.
+    private mutating func replaceEntries(below path: EditPath) async throws -> Bool {
+        var (fileCount, isAllowed) = (0, true)
+        while let below = try await version.entries.peek(), path.contains(below.path) {
+            if below.isFile { fileCount += 1 }
+            if keeps(below) { isAllowed = false }
+            version.entries.advance()
+        }
+        if isAllowed { objects.report.removedCount += fileCount }
+        return isAllowed
+    }
+
+    /// - Returns: The entry at the path, or a file above it that must be kept.
     private mutating func removeAll(before path: EditPath) async throws -> PathChange? {
         while let existing = try await version.entries.peek(), existing.path <= path {
             guard existing.path.contains(path) else {
@@ -95,7 +111,7 @@ struct Comparison {
                 continue
             }
             version.entries.advance()
-            if existing.path == path { return existing }
+            if existing.path == path || existing.isFile && keeps(existing) { return existing }
             if existing.isFile {
                 try await plan.add(PlanItem(action: .replaceWithDirectory, path: existing.path))
             }
@@ -106,7 +122,7 @@ struct Comparison {
     private mutating func remove(_ existing: PathChange) async throws {
         version.entries.advance()
         let isFile = existing.isFile
-        guard !objects.hasOmitted(existing.path, isDirectory: !isFile) else { return }
+        guard !keeps(existing) else { return }
         // Removing each file spares those that others add before the commit.
         if isFile { objects.report.removedCount += 1 }
         try await plan.add(PlanItem(action: isFile ? .remove : .removeIfEmpty, path: existing.path))

@@ -126,7 +126,7 @@ extension PlanItem {
 /// The attributes that an import adds to those of S3.
 enum ImportAttribute {
     /// `PlanItem.stamp`. Only this one is committed.
-    static let stamp = "i"
+    static let stamp = PathRecord.stampKey
     /// The job that wrote a row of the draft.
     static let job = "j"
     /// Why the object or part could not be fetched.

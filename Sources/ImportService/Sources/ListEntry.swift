@@ -57,11 +57,14 @@ struct SourceLines {
     mutating func next() async throws -> ListEntry? {
         while let bytes = try await nextLine() {
             do {
-                guard let line = String(validating: bytes, as: UTF8.self),
-                    bytes.count <= Self.lineByteLimit
-                else { throw ImportFailure(.badParameter, "it is too long, or not UTF-8") }
+                guard bytes.count <= Self.lineByteLimit else {
+                    throw ImportFailure(.badParameter, "it is longer than 16 KiB")
+                }
+                guard let line = String(validating: bytes, as: UTF8.self) else {
+                    throw ImportFailure(.badParameter, "it is not UTF-8; save the list as UTF-8")
+                }
                 let text = line.trimmingCharacters(in: CharacterSet(charactersIn: " \r\u{FEFF}"))
-                if text.allSatisfy(\.isWhitespace) || text.hasPrefix("#") { continue }
+                if text.allSatisfy(\.isWhitespace) || !isList && text.hasPrefix("#") { continue }
                 entryCount += 1
                 guard isList || entryCount == 1 else {
                     throw ImportFailure(.badParameter, "several URLs need urls=true")

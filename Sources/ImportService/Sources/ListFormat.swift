@@ -13,11 +13,21 @@ struct ListFormat {
 
     /// Set by a header.
     private var columns: [Column]?
-    private var isCSV = false
+    /// Set by the header of a CSV file.
+    private var csvSeparator: Character?
     private var isFirst = true
 
-    /// - Returns: `nil` for a header.
+    /// - Returns: `nil` for a header, a comment or an empty row.
     mutating func read(_ line: String) throws -> Fields? {
+        // A path in the first column may begin with #.
+        let mayBePath = columns?.first == \.path && line.contains("://")
+        if line.hasPrefix("#") && !mayBePath
+            || line.allSatisfy({ $0.isWhitespace || $0 == csvSeparator })
+        {
+            return nil
+        }
+        // Spreadsheets write this before the header.
+        if isFirst, ["sep=,", "sep=;"].contains(line) { return nil }
         if exchange(&isFirst, with: false), !line.contains("://"), try readHeader(line) {
             return nil
         }
@@ -32,7 +42,7 @@ struct ListFormat {
     }
 
     private mutating func readHeader(_ line: String) throws -> Bool {
-        isCSV = line.contains(",")
+        csvSeparator = line.first { ",;".contains($0) }
         let named = try split(line).map { name -> Column? in
             switch name.lowercased().filter({ $0.isLetter || $0.isNumber }) {
             case "url", "urls", "uri", "link": \.url
@@ -51,7 +61,7 @@ struct ListFormat {
 
     /// Fields are separated by tabs or, in a line without any, by spaces. They may be quoted as in CSV.
     private func split(_ line: String) throws -> [String] {
-        let separator: Character = isCSV ? "," : line.contains("\t") ? "\t" : " "
+        let separator: Character = csvSeparator ?? (line.contains("\t") ? "\t" : " ")
         var (rest, values) = (line[...], [String]())
         repeat {
             rest = rest.drop { $0 == " " }

@@ -45,7 +45,7 @@ final class S3Bucket: Sendable {
                 bucket + "/" + URIText.encode(key, keepingSlashes: true)
                 + (query.isEmpty ? "" : "?" + query)
             let response = try await client.send(
-                method, server.origin + target, origin: server.origin, headers: headers
+                method, target, origin: server.origin, headers: headers
             ) {
                 guard let keys = used.account.keys else { return [] }
                 return try Signer.headers(

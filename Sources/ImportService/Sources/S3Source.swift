@@ -15,7 +15,8 @@ struct S3Source: SourceReader {
     func list(_ emit: (ListedItem) throws -> Void) async throws {
         let prefix = url.components.flatMap { $0 + [Self.slash] }
         let start = "list-type=2&encoding-type=url&prefix=" + Self.escaped(prefix)
-        if !url.endsInSlash, let object = try await examineObject() {
+        var refusal: SourceFault?
+        if !url.endsInSlash, let object = try await examineObject(&refusal) {
             let isMarker = object.byteCount == 0 ? try await hasKeys(start) : false
             if !isMarker { return try emit(.object(object)) }
         }
@@ -24,9 +25,14 @@ struct S3Source: SourceReader {
             let page = try await retries.run { try await loadPage(query) }
             let isEncoded = page["EncodingType"] == "url"
             for entry in page.children(named: "Contents") {
+                refusal = nil
                 try emit(Self.item(entry, below: prefix, isEncoded: isEncoded))
             }
-            if page["IsTruncated"] == "false" { return }
+            if page["IsTruncated"] == "false" {
+                // It is no prefix, so it is an object that cannot be read.
+                if let refusal { throw refusal }
+                return
+            }
             guard let next = page["NextContinuationToken"], !next.isEmpty else {
                 throw SourceFault(
                     .permanent, "the listing ends early, without a continuation token")
@@ -76,15 +82,39 @@ struct S3Source: SourceReader {
                     try await bucket.send(.GET, key: key, query: "tagging=")
                         .collect(upTo: Self.documentByteLimit)
                 }
+                try await checkIsUnchanged(key, since: headers)
                 attributes.tags = try TagSet(document: document, limit: S3Limits.objectTagCount)
             }
         } catch let error as S3Error {
             losses.append("its tags (\(error.message))")
-        } catch let fault as SourceFault where !fault.isOutage {
+        } catch let fault as SourceFault where !fault.isOutage && fault.kind != .changed {
             losses.append("its tags (\(fault))")
         }
         let warning = "it was stored without " + losses.joined(separator: " and ")
         return (attributes.stored, losses.isEmpty ? nil : warning)
+    }
+
+    /// A request for tags takes no condition, so they may be those of a newer object.
+    private func checkIsUnchanged(_ key: [UInt8], since first: HTTPHeaders) async throws {
+        func request(_ range: Range<Int>?) async throws -> SourceResponse {
+            try await retries.run {
+                let response = try await bucket.send(
+                    .GET, key: key, headers: SourceClient.headers(range: range, version: nil))
+                // A connection is reused only after its response has been read.
+                if response.content.byteCount == 1 { _ = try await response.collect(upTo: 1) }
+                return response
+            }
+        }
+        let current: SourceResponse
+        do {
+            current = try await request(0..<1)
+        } catch let fault as SourceFault where !fault.isOutage {
+            // The object is empty, or the server has no ranges.
+            current = try await request(nil)
+        }
+        guard ["ETag", "Last-Modified"].allSatisfy({ current.headers[$0] == first[$0] }) else {
+            throw SourceFault.changed
+        }
     }
 
     private func key(of object: SourceObject) -> [UInt8] {
@@ -94,7 +124,7 @@ struct S3Source: SourceReader {
     }
 
     /// `nil` if the source is no object, and so may be a prefix.
-    private func examineObject() async throws -> SourceObject? {
+    private func examineObject(_ refusal: inout SourceFault?) async throws -> SourceObject? {
         var object = SourceObject(name: [])
         for range in [nil, 0..<1] {
             do {
@@ -111,6 +141,7 @@ struct S3Source: SourceReader {
                 return object
             } catch let fault as SourceFault where !fault.isOutage {
                 // The listing reports a missing bucket or permission with its reason.
+                refusal = fault.status == 403 ? fault : nil
                 if fault.status == 404 { break }
             }
         }

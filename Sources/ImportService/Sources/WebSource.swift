@@ -164,7 +164,7 @@ struct WebSource: SourceReader {
                     name: "Authorization", value: "Basic " + Data(pair).base64EncodedString())
             }
             let response = try await client.send(
-                method, url.withQuery, origin: url.origin, headers: headers,
+                method, url.target, origin: url.origin, headers: headers,
                 timeout: method == .HEAD ? Self.headTimeout : nil)
             if response.hasContent {
                 return Found(response: response, target: count == 0 ? nil : url)

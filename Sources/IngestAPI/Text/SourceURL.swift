@@ -70,7 +70,9 @@ package struct SourceURL: Equatable, Sendable, CustomStringConvertible {
     package var origin: String { "\(scheme.rawValue)://\(authority)" }
     package var description: String { origin + path }
     /// What a request is sent to.
-    package var withQuery: String { description + query }
+    package var withQuery: String { origin + target }
+    /// What the request line has.
+    package var target: String { path + query }
 
     /// Whether `other` is this URL or below it.
     package func contains(_ other: SourceURL) -> Bool {

@@ -86,20 +86,21 @@ struct ImportCommand: AsyncParsableCommand {
     @OptionGroup(title: "Storage options") var storageFlags: StorageFlags
     @OptionGroup(title: "Service options") var service: ServiceOptions
 
-    func validate() throws {
+    func run() async throws {
+        // Not in `validate`, which would blame the value of an unknown option.
         guard arguments.count == (urls == nil ? 2 : 1) else {
             throw ValidationError(
                 "specify a source or --urls, and a destination, e.g. import s3://bucket/ photos")
         }
-    }
-
-    func run() async throws {
         let source =
             try urls.map {
                 try TextFile.normalized(TypedFile($0, byteLimit: Self.listByteLimit).bytes)
             }
             ?? Array(arguments[0].utf8)
-        if urls == nil { _ = try SourceURL(arguments[0]) }
+        let isMounted = try urls == nil && SourceURL(arguments[0]).scheme == .file
+        if !isMounted, format == nil, importFlags.preserveMode || importFlags.preserveMtime {
+            Console.shared.warn("buckets and URLs have no modes or modification times to preserve")
+        }
         try await service.withDatasetClient { client in
             let target = try await client.editTarget(
                 arguments[arguments.count - 1], isOwn: true, draft: nil)

@@ -31,6 +31,7 @@ struct ImportOutputFlags: ParsableArguments {
         Self.name(job.failures, of: job.failed, as: "cannot import")
         if job.state == .done, let root = job.root {
             try service.report(job, as: quieter ? root : Self.summary(of: job))
+            await DraftNotice.warnWriter(of: DatasetAddress(job.dataset, owner: job.owner), client)
         } else if service.isJSON {
             try Console.shared.printLine(JSONBody.encode(job))
         }

@@ -23,7 +23,10 @@ struct ImportInputTests {
         ("\"http://h/a\" \"b \"\"c\"", "b \"c"),
         ("SUM  http://h/a", "a*"), ("SUM *http://h/a", "a*"), ("http://h/a ./#b", "#b"),
         ("URL\nhttp://h/a", "a"), ("sha256,url,name\nSUM,\"http://h/a,b\",c d", "c d*"),
-        ("http://h/a,b", "a,b"),
+        ("http://h/a,b", "a,b"), ("url;path\nhttp://h/a,b;c,d", "c,d"),
+        ("sep=;\nurl;path\nhttp://h/a;b", "b"),
+        ("# list\npath,url\n# first\n#1,http://h/a\n,", "#1"),
+        ("#http://h/b\nhttp://h/a", "a"),
     ])
     func aListIsUnderstood(list: String, entry: String) throws {
         #expect(try entries(list) == [entry])

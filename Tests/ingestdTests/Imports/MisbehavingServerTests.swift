@@ -29,7 +29,8 @@ struct MisbehavingServerTests {
             guard text.hasSuffix("\r\n\r\n") else { return }
             let lines = exchange(&text, with: "").components(separatedBy: "\r\n")
             let words = lines[0].components(separatedBy: " ")
-            let url = URLComponents(string: words[1])
+            // A request must keep the escapes of its URL, which need not be UTF-8.
+            let url = URLComponents(string: words[1].replacing("/caf%E9/", with: "/web/"))
             let headers = lines.dropFirst().map { $0.components(separatedBy: ": ") }.filter {
                 $0.count == 2
             }
@@ -85,13 +86,15 @@ struct MisbehavingServerTests {
     {
         var source = MisbehavingSource(seed: seed)
         sources.all.withLock { [source] in $0[seed] = source }
-        let urls = source.names.map { "\(origin)/web/\(seed)/\($0)" }.joined(separator: "\n")
+        let urls = source.names.map {
+            "\(origin)/\(seed % 3 == 0 ? "caf%E9" : "web")/\(seed)/\($0)"
+        }.joined(separator: "\n")
         let options: [MisbehavingSource.Kind: String] = [
             .list: "&urls=true", .tar: "&format=tar", .zip: "&format=zip",
         ]
         let started = try await api.send(
             .post,
-            "/imports?name=s\(seed)&target=/&chunker=size-16384" + (options[source.kind] ?? ""),
+            "/imports?name=set\(seed)&target=/&chunker=size-16384" + (options[source.kind] ?? ""),
             body: source.kind == .bucket ? "s3://bucket/\(seed)/" : urls
         )
         try #require(started.status == 202, "\(started.text)")
@@ -108,11 +111,15 @@ struct MisbehavingServerTests {
             return
         }
         for name in source.names {
-            let stored = Data(try await api.send(.get, "/ipfs/s\(seed)/\(name)").body)
+            let stored = Data(try await api.send(.get, "/ipfs/set\(seed)/\(name)").body)
             let isKnown = source.contents[name, default: []].contains {
                 $0 == stored || source.hasUndetectableCut && $0.starts(with: stored)
             }
             #expect(isKnown, "\(story): \(name) has \(stored.count) other bytes")
+            guard source.hasTags else { continue }
+            let tags = try await api.signed("GET /set\(seed)/\(name)?tagging").values(of: "Value")
+            #expect(
+                tags == [String(decoding: stored.prefix(1), as: UTF8.self)], "\(story): \(name)")
         }
     }
 }

@@ -64,6 +64,11 @@ struct MisbehavingSource {
         ]
     }
 
+    /// Each object's tag is the first word of its content.
+    var hasTags: Bool {
+        kind == .bucket && [.strong, .changing].contains(validator) && byteCount > 0
+    }
+
     mutating func answer(_ request: Request) -> Response {
         let response = respond(to: request)
         let status = String(decoding: response.bytes.dropFirst(9).prefix(3), as: UTF8.self)
@@ -87,8 +92,16 @@ struct MisbehavingSource {
                 as [Redirect: String]
             return empty(302, ["Location": "\(name)?at=\(target[redirect] ?? "")"])
         }
-        if changeCount > 0, Int.random(in: 0..<3, using: &random) == 0 {
+        if changeCount > 0,
+            request.query["tagging"] != nil || Int.random(in: 0..<3, using: &random) == 0
+        {
             (changeCount, revisions[name]) = (changeCount - 1, revisions[name, default: 0] + 1)
+        }
+        if request.query["tagging"] != nil {
+            let tag = "<Tag><Key>variant</Key><Value>\(revisions[name, default: 0])</Value></Tag>"
+            let document = Array("<Tagging><TagSet>\(tag)</TagSet></Tagging>".utf8)
+            return Response(
+                bytes: Self.head(200, ["Content-Length": "\(document.count)"]) + document)
         }
         // Without a strong validator, and on another mirror, the bytes differ under the same headers.
         let varies = [.weak, .recentDate, .none].contains(validator)
@@ -96,6 +109,7 @@ struct MisbehavingSource {
         let body = body(of: name, variant: varies ? serial : revisions[name, default: 0] + mirror)
         var headers = validators(of: name)
         headers["Accept-Ranges"] = "bytes"
+        if hasTags { headers["x-amz-tagging-count"] = "1" }
         if isEncoded { headers["Content-Encoding"] = "gzip" }
         if request.method == "HEAD" {
             if [.refused, .failing].contains(head) { return empty(head == .refused ? 403 : 500) }
