@@ -9,6 +9,9 @@ package enum PeerProbe: Equatable, Sendable {
     case reachable(clockOffsetMilliseconds: Int64, disk: DiskStatus? = nil)
     case unreachable(cause: String)
 
+    /// After a crash, the lease of the previous process keeps a peer recorded as up.
+    package static let starting = unreachable(cause: "it is starting")
+
     package var failure: String? {
         if case .unreachable(let cause) = self { cause } else { nil }
     }
@@ -44,6 +47,7 @@ extension LivenessMonitor {
     ) async -> PeerProbe {
         do {
             let info = try await client.clusterInfo(of: member, timeout: timeout)
+            if info.isStarting == true { return .starting }
             let local = LogTime.wallClock().millisecondsSinceEpoch
             return .reachable(
                 clockOffsetMilliseconds: Int64(clamping: info.time) - Int64(clamping: local),

@@ -93,7 +93,9 @@ package final class LivenessMonitor: Sendable {
                     "waiting for this peer's lease to expire; it is held by a previous process or a copy of the data directory"
                 )
             } catch {
-                log.warning("waiting for the log", metadata: ["cause": "\(error)"])
+                log.warning(
+                    "waiting for the log; if the voters are lost, see \"Recovery\" in the manual",
+                    metadata: ["cause": "\(error)"])
             }
         }
     }

@@ -1,3 +1,4 @@
+import ClusterCore
 import Multiformats
 import Pinset
 
@@ -12,6 +13,11 @@ extension HealthModel {
                 code: cause == nil ? .peerDown : .peerUnreachable,
                 message: "peer \(label(member.peer)) is \(condition)",
                 remedy: "start it, or restore the network connection to it", peers: [member.peer])
+            if observed.probes[member.peer] == .starting {
+                issue.message = "peer \(label(member.peer)) is starting"
+                issue.remedy = "wait; if this persists, read its log"
+                return issue
+            }
             // Without quorum the recorded status is stale, and peers cannot be removed.
             guard observed.hasQuorum else { return issue }
             if cause != nil {

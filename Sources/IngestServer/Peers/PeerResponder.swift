@@ -71,6 +71,7 @@ package struct PeerResponder: HTTPResponder {
                 (UInt64($0.clusterVersion), $0.failureDomain.rawValue)
             }
             info.disk = peer.diskStatus
+            info.isStarting = peer.phase == .starting
             info.clockLag = peer.clock.local.knownLagMilliseconds
             return try .json(info)
         case .finishRecovery:

@@ -22,6 +22,8 @@ package struct ClusterInfo: Codable, Sendable {
     package var failureDomain: String?
     /// Releases up to 0.2.0 do not report it.
     package var disk: DiskStatus?
+    /// The peer serves nothing else yet. Releases up to 0.4.0 do not report it.
+    package var isStarting: Bool?
 
     package init(cluster: String, endpoints: [String], isManaged: Bool) {
         self.cluster = cluster
@@ -37,6 +39,7 @@ package struct ClusterInfo: Codable, Sendable {
         case stateFormat = "state_format"
         case failureDomain = "failure_domain"
         case isManaged = "managed"
+        case isStarting = "starting"
     }
 
     /// Clocks may differ by so much; log times and certificates are read with this in mind.
