@@ -65,14 +65,17 @@ struct DiskAddition {
         try FileSystem.makeDirectory(path, permissions: 0o700)
         try files.assign(FileSystem.resolved(path), recursively: lock != nil)
         try label.save(to: path)
-        try files.assign(path + "/" + DiskLabel.fileName)
+        for name in [DiskLabel.fileName, DiskLabel.copyName] { try files.assign(path + "/" + name) }
         print("disk \(path): \(report)")
     }
 
     private init(_ path: String, for owner: DiskOwner) throws {
         self.path = path
-        if let found = try DiskLabel.load(from: path), try !Self.isLeftover(found, at: path, owner)
-        {
+        // The label of a disk with data may have been deleted.
+        let known =
+            try DiskLabel.load(from: path)
+            ?? Self.usedFolder(in: path).flatMap { _ in try DiskLabel.loadCopy(from: path) }
+        if let found = known, try !Self.isLeftover(found, at: path, owner) {
             guard found.cluster == owner.cluster else { throw DiskError.otherCluster(path, found) }
             let isOwn = found.owner == owner.peer
             let isListed = isOwn && owner.paths.contains(path)

@@ -49,6 +49,22 @@ final class DiskSetupTests {
             })
     }
 
+    @Test func aCorruptOrDeletedLabelIsRestoredFromItsCopy() async throws {
+        try await initialize(disks: ["a"])
+        var original = try label("a")
+        original.isAttached = true
+        try original.save(to: top + "/a")
+        try write("data", to: "a/shards/file")
+        for name in [DiskLabel.fileName, DiskLabel.copyName, DiskLabel.fileName] {
+            try write("junk", to: "a/" + name)
+            #expect(try label("a") == original)
+            try DiskLabel.repair(in: top + "/a")
+        }
+        try FileSystem.removeFile(top + "/a/" + DiskLabel.fileName)
+        try await add("a")
+        #expect(try label("a").id == original.id)
+    }
+
     @Test func initNeedsNoEditedFile() async throws {
         try await initialize(
             disks: ["a", "b/", "./c"], "--erasure", "2+1", "--host", "h", "--zone", "rack 1",

@@ -58,7 +58,11 @@ enum DiskRules {
             return DiskFailure(.foreign, detail: "it has since been attached as \(record.name)")
         }
         guard record.status == .up else { return nil }
-        return DiskFailure(.starting, detail: "it is attached once \(record.name) is down")
+        return DiskFailure(
+            .starting,
+            detail:
+                "the same disk is still in use as \(record.name); if this is a copy of it, delete its path from storage.disks"
+        )
     }
 
     /// Why the pool of an open disk shows that the disk has failed.

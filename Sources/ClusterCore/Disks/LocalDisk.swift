@@ -113,9 +113,21 @@ struct LocalDisk: Sendable {
             try await probeRequests.wait(atMost: timers.diskProbe * 14 / 15)
             let failure = try await storage.workers.run { [self] in
                 try transfers.watch.check()
-                return Self.probe(path, isOpen: true)
+                let failure = Self.probe(path, isOpen: true)
+                if failure == nil { try repairLabel() }
+                return failure
             }
             if let failure { throw DiskOffline(path, failure) }
+        }
+    }
+
+    private func repairLabel() throws {
+        do {
+            try DiskLabel.repair(in: path)
+        } catch let error as IOError {
+            // The probe judges the disk, and a full one is reported as such.
+            guard !error.isNoSpace else { return }
+            transfers.log.warning("cannot update the label", metadata: ["error": "\(error)"])
         }
     }
 

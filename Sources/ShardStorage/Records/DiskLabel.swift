@@ -7,6 +7,8 @@ import PosixIO
 /// one, so that nothing is written below an unmounted mount point.
 package struct DiskLabel: Equatable, Sendable {
     package static let fileName = "disk.id"
+    /// Stands in for a corrupt label, which would make all files of the disk unreadable.
+    package static let copyName = "disk.id.copy"
 
     /// The holder under which the state records the disk's files.
     package var id: PeerID
@@ -39,12 +41,33 @@ package struct DiskLabel: Equatable, Sendable {
     package static func load(from directory: String) throws -> DiskLabel? {
         let path = directory + "/" + fileName
         guard try FileSystem.loadStatus(path) != nil else { return nil }
+        guard let label = try loadIfValid(path) ?? loadCopy(from: directory) else {
+            throw CorruptDiskLabel(path: path)
+        }
+        return label
+    }
+
+    /// `nil` for a missing or corrupt copy.
+    package static func loadCopy(from directory: String) throws -> DiskLabel? {
+        try loadIfValid(directory + "/" + copyName)
+    }
+
+    /// Rewrites a label and its copy if they differ. The caller holds the disk's lock.
+    package static func repair(in directory: String) throws {
+        guard let label = try load(from: directory),
+            try loadIfValid(directory + "/" + fileName) != loadCopy(from: directory)
+        else { return }
+        try label.save(to: directory)
+    }
+
+    private static func loadIfValid(_ path: String) throws -> DiskLabel? {
+        guard try FileSystem.loadStatus(path) != nil else { return nil }
         let bytes = try FileSystem.loadFile(path, byteLimit: 1 << 16)
         // The parser's details do not change the remedy.
         guard let document = try? JSONDecoder().decode(Document.self, from: Data(bytes)),
             let id = try? PeerID(document.id), let owner = try? PeerID(document.owner),
             let storageID = StorageID(document.storageID), document.epoch < .max
-        else { throw CorruptDiskLabel(path: path) }
+        else { return nil }
         var label = DiskLabel(
             id: id, storageID: storageID, cluster: document.cluster, owner: owner,
             epoch: document.epoch, isAttached: document.isAttached)
@@ -61,8 +84,10 @@ package struct DiskLabel: Equatable, Sendable {
             id: id.description, storageID: storageID.description, cluster: cluster,
             owner: owner.description, epoch: epoch, isAttached: isAttached,
             replaces: replaces?.description)
-        try FileSystem.saveFile(
-            directory + "/" + Self.fileName, Array(try encoder.encode(document)) + [0x0A])
+        let bytes = Array(try encoder.encode(document)) + [0x0A]
+        for name in [Self.fileName, Self.copyName] {
+            try FileSystem.saveFile(directory + "/" + name, bytes)
+        }
     }
 
     private struct Document: Codable {
@@ -86,6 +111,7 @@ package struct CorruptDiskLabel: Error, CustomStringConvertible {
     package let path: String
 
     package var description: String {
-        "\(path) is corrupt; remove the disk with ingest-cli disks rm, empty it, and add it again"
+        "\(path) and its copy are corrupt; replace the disk, and keep its files until "
+            + "ingest-cli verify --all succeeds"
     }
 }
