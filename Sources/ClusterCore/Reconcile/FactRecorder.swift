@@ -18,6 +18,7 @@ package final class FactRecorder: BackgroundWorker {
         let lock = AsyncLock()
         /// The folder has all facts up to here.
         let position = Mutex<LogIndex?>(nil)
+        let isScrubDue = Atomic(false)
 
         init(_ storage: LocalStorage) { self.storage = storage }
     }
@@ -50,6 +51,13 @@ package final class FactRecorder: BackgroundWorker {
             try await update(within: Self.requestTimeout)
         } catch {
             log.warning("cannot record facts; retrying", metadata: ["error": "\(error)"])
+        }
+    }
+
+    /// Makes the next pass compare all facts with every folder, which replaces corrupt pages.
+    func scrub() {
+        for target in targets.withLock({ $0.values }) {
+            target.isScrubDue.store(true, ordering: .relaxed)
         }
     }
 
@@ -106,7 +114,8 @@ package final class FactRecorder: BackgroundWorker {
         defer { target.lock.unlock() }
         let previous = target.position.withLock { $0 }
         let index = try await driver.read { $0.appliedIndex }
-        guard previous != index else { return }
+        let isScrub = target.isScrubDue.exchange(false, ordering: .relaxed)
+        guard previous != index || isScrub else { return }
         let (folder, workers) = (
             FactFolder(in: target.storage.store.dataDirectory), target.storage.workers
         )
@@ -116,7 +125,7 @@ package final class FactRecorder: BackgroundWorker {
             else { return }
         }
         for source in sources.withLock({ $0 }) {
-            try await source.facts(after: previous) { facts in
+            try await source.facts(after: isScrub ? nil : previous) { facts in
                 if facts.isEmpty { return }
                 try await workers.runUnlessCancelled {
                     try folder.update(with: facts, isAfterGap: previous == nil) {

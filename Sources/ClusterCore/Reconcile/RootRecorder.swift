@@ -180,11 +180,18 @@ package final class RootRecorder: BackgroundWorker {
     }
 
     /// Schedules the records that another program has deleted.
-    func noteDeletedFiles() async throws {
-        let deleted = try await roots.findDeleted()
-        // The next pass then reads the file, which may just have been written after all.
-        for upload in deleted { await writer.forget(upload) }
-        updateBacklog { $0.dirty.formUnion(deleted) }
+    func noteDeletedFiles() async throws { await reread(try await roots.findDeleted()) }
+
+    /// Schedules the replacement of corrupt records, in the data directory and on all disks.
+    func scrub() async throws {
+        await reread(try await roots.findCorrupt())
+        roots.mirrors.requestAudit()
+    }
+
+    /// The next pass reads each file first, which may just have been written after all.
+    private func reread(_ uploads: Set<UploadID>) async {
+        for upload in uploads { await writer.forget(upload) }
+        updateBacklog { $0.dirty.formUnion(uploads) }
     }
 
     func refresh() async throws {

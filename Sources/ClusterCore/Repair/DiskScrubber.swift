@@ -230,10 +230,16 @@ final class DiskScrubber: BackgroundWorker {
 
     private func makeRounds() async throws {
         guard let bytesPerSecond else { return monitor.disable() }
+        // The start has just compared the records and facts.
+        var isFirst = true
         while true {
             while !isDue { try await requests.wait(atMost: min(Self.idleInterval, period / 4)) }
             // One that was cut off goes on.
             beginRound()
+            if !isDisk, !exchange(&isFirst, with: false) || isRequested.load(ordering: .relaxed) {
+                environment.reconciler.facts.scrub()
+                try await environment.reconciler.recorder.scrub()
+            }
             try await makeRound(bytesPerSecond)
         }
     }

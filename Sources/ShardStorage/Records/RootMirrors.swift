@@ -50,6 +50,8 @@ package final class RootMirrors: Sendable {
         var errors: [PeerID: (cause: any Error, workers: WorkerPool)] = [:]
         /// The last complete comparison. Until its first, a disk may have records of a newer state.
         var auditedAt: [PeerID: ContinuousClock.Instant] = [:]
+        /// Comparisons from before this must be repeated.
+        var auditRequestedAt: ContinuousClock.Instant?
         /// Disks that are not mirrors, and lack only the changes in `unfollowed`.
         var followers: Set<PeerID> = []
         var unfollowed: Set<UploadID> = []
@@ -187,6 +189,11 @@ package final class RootMirrors: Sendable {
         if let failure = state.withLock({ $0.failure.take() }) { throw failure }
     }
 
+    /// Makes `maintain` compare every disk with the data directory again.
+    package func requestAudit() {
+        state.withLock { ($0.auditRequestedAt, $0.followers) = (.now, []) }
+    }
+
     // MARK: Choosing mirrors
 
     /// The mirrors, after the offline ones have been replaced and the manifest is durable.
@@ -251,8 +258,8 @@ package final class RootMirrors: Sendable {
 
     private func needsAudit(_ id: PeerID) -> Bool {
         state.withLock { state in
-            state.filling.contains(id)
-                || state.auditedAt[id].map { .now - $0 >= delays.audit } ?? true
+            guard !state.filling.contains(id), let last = state.auditedAt[id] else { return true }
+            return .now - last >= delays.audit || last < state.auditRequestedAt ?? last
         }
     }
 

@@ -100,6 +100,16 @@ package final class RootRecords: Sendable {
         }
     }
 
+    /// The uploads whose record is corrupt, missing or unreadable. Saving it again reports the cause.
+    package func findCorrupt() async throws -> Set<UploadID> {
+        var corrupt: Set<UploadID> = []
+        for upload in uploads {
+            try Task.checkCancellation()
+            if (try? await loadIfValid(upload)) == nil { corrupt.insert(upload) }
+        }
+        return corrupt
+    }
+
     /// Writes a record and makes it durable.
     package func write(_ record: RootRecordFile) async throws { try await write([record]) }
 
