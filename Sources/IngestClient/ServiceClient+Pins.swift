@@ -37,10 +37,12 @@ extension ServiceClient {
     /// - Returns: The removed pin, which expires when its shards are deleted, and the number of
     ///   versions and plain pins that the request removed.
     package func removePin(
-        _ root: String, owner: String?, keepingFor duration: String?
+        _ root: String, owner: String?, keepingFor duration: String?, sparesLive: Bool = false
     ) async throws -> (pin: PinDocument, claimCount: Int) {
         let query = Self.items(["keep-for": duration, "owner": owner])
-        let (bytes, headers) = try await call(request(.DELETE, try Self.pinPath(root), query))
+        let path =
+            try sparesLive ? APIPath.removedPin(of: Self.component(root)) : Self.pinPath(root)
+        let (bytes, headers) = try await call(request(.DELETE, path, query))
         return (try decoded(bytes), headers.first(name: "X-Pin-Claims").flatMap { Int($0) } ?? 1)
     }
 

@@ -25,7 +25,8 @@ struct PinCommand: AsyncParsableCommand {
             discussion: """
                 Shards are deleted after --keep-for; until then, `pin restore` undoes the removal. \
                 A name removes only its newest version; `dataset rm` removes all. A CID removes \
-                every version and plain pin with that root.
+                every live version and plain pin with that root, in all datasets. With --now, it deletes \
+                the removed ones only if there is no live one, or with --removed.
 
                 Examples:
                   ingest-cli pin rm photos
@@ -35,21 +36,31 @@ struct PinCommand: AsyncParsableCommand {
         @Argument(help: "Dataset names, NAME@VERSION or root CIDs.")
         var roots: [String]
 
+        @Flag(help: "With --now: delete only versions and pins that are already removed.")
+        var removed = false
+
         @OptionGroup var removal: RemovalFlags
         @OptionGroup var rootOptions: RootOptions
         @OptionGroup(title: "Service options") var service: ServiceOptions
+
+        func validate() throws {
+            if removed, !removal.now {
+                throw ValidationError("--removed deletes permanently, so it needs --now")
+            }
+        }
 
         func run() async throws {
             try await service.withClient { client in
                 for root in roots {
                     let (pin, claimCount) = try await client.removePin(
-                        root, owner: rootOptions.owner, keepingFor: removal.undoWindow)
+                        root, owner: rootOptions.owner, keepingFor: removal.undoWindow,
+                        sparesLive: removed)
                     var text = "removed \(pin.cid)"
                     if !removal.now, let end = pin.expireAt {
                         text += "; `pin restore` can undo this until \(end)"
                     }
                     try service.report(pin, as: text)
-                    if claimCount > 1 {
+                    if claimCount > 1, !removed {
                         Console.notify(
                             "this removed all \(claimCount) versions and pins with that root; "
                                 + "NAME@VERSION removes only one")

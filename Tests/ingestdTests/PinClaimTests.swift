@@ -20,6 +20,20 @@ import Testing
         }
     }
 
+    @Test func deletingTheRemovedClaimsOfARootSparesTheLiveOnes() async throws {
+        try await InProcessAPI.run { api in
+            try await api.addVersions("same", to: "scratch")
+            try await api.addVersions("same", to: "thesis")
+            try await api.perform(.delete, "/pins/scratch?keep-for=1h")
+            let path = "/removed-pins/" + (try await api.newestVersion(of: "thesis").pin.root)
+            #expect(try await api.send(.delete, path).json(PinDocument.self).name == "scratch")
+            #expect(try await api.send(.delete, path).status == 404)
+            #expect(try await api.send(.delete, "/removed-pins/thesis").status == 404)
+            #expect(try await api.versionNumbers(of: "thesis") == [1])
+            #expect(try await api.versionNumbers(of: "scratch", "removed=true") == [])
+        }
+    }
+
     @Test func aNameIsRestoredWhileItsRootIsPinned() async throws {
         try await InProcessAPI.run { api in
             try await api.addVersions("same", to: "old")

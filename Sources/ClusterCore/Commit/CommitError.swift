@@ -26,13 +26,13 @@ package enum CommitError: Error, Equatable, Sendable, CustomStringConvertible {
         case .quotaExceeded(let allowance):
             "token quota of \(ByteCountText.text(allowance.quotaByteCount)) exceeded: its pins, drafts "
                 + "and open uploads leave \(ByteCountText.text(allowance.byteCount)) for this request; "
-                + "abort uploads (ingest-cli uploads), commit or discard drafts (ingest-cli draft ls), "
+                + "abort uploads (ingest-cli uploads; multipart ones with an S3 client), commit or discard drafts (ingest-cli draft ls), "
                 + "remove old versions (ingest-cli prune), or ask an admin for a larger quota"
         case .removedDataExceeded(let byteCount, let allowed):
             "the owner's removed versions and pins still hold \(ByteCountText.text(byteCount)), and its "
                 + "quota allows \(ByteCountText.text(allowed)) of removed data; wait until their undo "
                 + "windows end, or list them (ingest-cli pin ls --removed) and delete some "
-                + "(ingest-cli pin rm --now)"
+                + "(ingest-cli pin rm --now --removed)"
         case .holdersLost(let shard):
             "all peers that hold shard \(shard) of this upload are lost; start one of them, or "
                 + "repeat the upload"

@@ -38,6 +38,7 @@ package enum APIPath {
     package static func drain(_ id: String) -> String { "\(peer(id))/drain" }
     package static func allocation(of cid: String) -> String { "\(allocations)/\(cid)" }
     package static func pin(of cid: String) -> String { "\(pins)/\(cid)" }
+    package static func removedPin(of cid: String) -> String { "/removed-pins/\(cid)" }
     package static func shardTable(of root: String) -> String { "\(shards)/\(root)" }
     package static func shardWhy(of shard: String) -> String { "\(shards)/\(shard)/why" }
     package static func upload(_ id: String) -> String { "\(uploads)/\(id)" }

@@ -53,7 +53,7 @@ extension HealthModel {
             )
         }
         return (
-            "add capacity, or delete removed pins with `ingest-cli pin rm --now`; they still hold "
+            "add capacity, or delete removed pins with `ingest-cli pin rm --now --removed`; they still hold "
                 + "\(ByteCountText.text(observed.removedByteCount)). To list them, run",
             "ingest-cli pin ls -l --removed"
         )
@@ -66,7 +66,7 @@ extension HealthModel {
     private var removedPinHint: String? {
         guard observed.removedByteCount > 0 else { return nil }
         return "removed pins still hold \(ByteCountText.text(observed.removedByteCount)): list "
-            + "them with `ingest-cli pin ls --removed` and delete them with `ingest-cli pin rm --now`"
+            + "them with `ingest-cli pin ls --removed` and delete them with `ingest-cli pin rm --now --removed`"
     }
 
     private static func isNearlyFull(_ member: PeerRecord) -> Bool {

@@ -109,28 +109,36 @@ extension PinRoutes {
 
     // MARK: Removing
 
-    func removePin(_ call: APICall) async throws -> Response {
-        let window = try call.undoWindow()
+    /// - Parameter sparesLive: Permanently deletes only claims that are already removed.
+    func removePin(_ call: APICall, sparesLive: Bool = false) async throws -> Response {
+        let window = try sparesLive ? nil : call.undoWindow()
         let target = try await target(of: call, in: window == nil ? .pinnedOrRemoved : .pinned)
         try await editor.checkIsWritable()
         let end = try await editor.end(ofUndoWindow: window, for: call.token)
         while true {
             do {
-                return try await remove(target, until: end, for: call.token)
+                return try await remove(target, until: end, sparesLive: sparesLive, for: call.token)
             } catch let error as CommandRefused where error.refusal == .catalog(.claimChanged) {
                 // A concurrent request has deleted one of the claims, which this peer now knows.
             }
         }
     }
 
-    private func remove(_ target: Resolution, until end: LogTime?, for token: TokenRecord?)
+    private func remove(
+        _ target: Resolution, until end: LogTime?, sparesLive: Bool, for token: TokenRecord?
+    )
         async throws -> Response
     {
         let root = target.root
         let (claims, found) = try await driver.read { state -> ([Claim], PinDocument?) in
-            let claims = try state.claimsToRemove(target, isImmediate: end == nil, for: token)
+            let claims = try state.claimsToRemove(target, for: token) {
+                $0.isLive ? !sparesLive : end == nil
+            }
             if let shown = Claim.displayed(among: claims) {
                 return (claims, state.pinDocument(of: shown))
+            }
+            if sparesLive, state.hasClaims || state.root(root)?.root == root {
+                throw Problem(.pinNotFound, "\(root) has no removed version or pin to delete")
             }
             return ([], try state.unclaimedPinToRemove(target, for: token).map { PinDocument($0) })
         }
@@ -179,9 +187,9 @@ extension PinsetState {
 
     /// An immediate removal reaches removed claims once no live one is left.
     fileprivate func claimsToRemove(
-        _ target: Resolution, isImmediate: Bool, for token: TokenRecord?
+        _ target: Resolution, for token: TokenRecord?, among isIncluded: (Claim) -> Bool
     ) throws -> [Claim] {
-        let all = claims(addressedBy: target).filter { $0.isLive || isImmediate }
+        let all = claims(addressedBy: target).filter(isIncluded)
         let permitted = all.filter { Permission.remove.isGranted(to: token, on: $0) }
         if permitted.isEmpty { try PinRoutes.checkVisible(all, permit: .remove, token) }
         return permitted.contains(where: \.isLive) ? permitted.filter(\.isLive) : permitted

@@ -33,8 +33,15 @@ struct PinRoutes: Sendable {
                 try .json(await document(of: $0.cid(), as: $0.claim, seenBy: $0.token))
             },
         ]
+        // Not a parameter of DELETE /pins: an older peer that ignored it would delete live claims.
+        let deletion = Route(
+            .delete, APIPath.removedPin(of: "{cid}"), scopes: [.manage],
+            traits: [.audited, .filtersByToken]
+        ) {
+            try await removePin($0, sparesLive: true)
+        }
         // ipfs-cluster's client uses the second form.
-        return reads + writes(at: "/pins/{cid}") + writes(at: "/pins/ipfs/{cid}")
+        return reads + [deletion] + writes(at: "/pins/{cid}") + writes(at: "/pins/ipfs/{cid}")
     }
 
     /// These handlers resolve names themselves, because a name may refer to a removed pin.

@@ -489,6 +489,14 @@ paths:
       security: [{token: [manage]}]
       parameters: [{name: keep-for, in: query, description: 'How long the root can still be restored, e.g. 24h', schema: {type: string}}]
       responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
+  /removed-pins/{cid}:
+    parameters: *cid
+    delete:
+      tags: [pins]
+      operationId: deleteRemovedPin
+      summary: Permanently delete the removed claims on a root. Live claims stay.
+      security: [{token: [manage]}]
+      responses: {"200": *pin, 4XX: *failure, 5XX: *unable}
   /pins/{cid}/recover:
     parameters: *cid
     post:
